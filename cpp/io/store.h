@@ -51,10 +51,12 @@ public:
     virtual IoResult<std::optional<std::string>> get(std::string_view key) = 0;
     // Keys must not begin with a zero byte; those are reserved for the store.
     virtual IoStatus write(const StoreBatch& batch, Durability durability) = 0;
-    // Calls `visit` for each key that begins with `prefix`, in order, until it returns false.
+    // Calls `visit` for each key that begins with `prefix`, in order, until it returns false. Skips
+    // the keys below `from`.
     virtual IoStatus scan(
         std::string_view prefix,
-        const std::function<bool(std::string_view key, std::string_view value)>& visit) = 0;
+        const std::function<bool(std::string_view key, std::string_view value)>& visit,
+        std::string_view from = {}) = 0;
     // Makes everything written so far durable.
     virtual IoStatus flush() = 0;
 };

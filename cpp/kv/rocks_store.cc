@@ -83,7 +83,8 @@ public:
     }
 
     IoStatus scan(std::string_view prefix,
-                  const std::function<bool(std::string_view, std::string_view)>& visit) override {
+                  const std::function<bool(std::string_view, std::string_view)>& visit,
+                  std::string_view from) override {
         rocksdb::ReadOptions options;
         options.fill_cache = false;
         options.verify_checksums = true;
@@ -94,7 +95,7 @@ public:
         const rocksdb::Slice upper_bound = slice(end);
         if (!end.empty()) options.iterate_upper_bound = &upper_bound;
         const std::unique_ptr<rocksdb::Iterator> cursor(database_->NewIterator(options));
-        for (cursor->Seek(slice(prefix)); cursor->Valid(); cursor->Next()) {
+        for (cursor->Seek(slice(std::max(prefix, from))); cursor->Valid(); cursor->Next()) {
             const std::string_view key(cursor->key().data(), cursor->key().size());
             if (!key.empty() && key[0] == '\0') continue;
             if (!visit(key, {cursor->value().data(), cursor->value().size()})) return {};

@@ -22,8 +22,9 @@ public:
         return store_->write(batch, durability);
     }
     IoStatus scan(std::string_view prefix,
-                  const std::function<bool(std::string_view, std::string_view)>& visit) override {
-        return store_->scan(prefix, visit);
+                  const std::function<bool(std::string_view, std::string_view)>& visit,
+                  std::string_view from) override {
+        return store_->scan(prefix, visit, from);
     }
     IoStatus flush() override {
         if (power_->is_off()) return killed_error("cannot flush the store");

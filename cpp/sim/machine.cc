@@ -23,8 +23,9 @@ public:
         return store_.write(batch, durability);
     }
     IoStatus scan(std::string_view prefix,
-                  const std::function<bool(std::string_view, std::string_view)>& visit) override {
-        return store_.scan(prefix, visit);
+                  const std::function<bool(std::string_view, std::string_view)>& visit,
+                  std::string_view from) override {
+        return store_.scan(prefix, visit, from);
     }
     IoStatus flush() override { return store_.flush(); }
 

@@ -158,9 +158,11 @@ IoStatus Store::write(const io::StoreBatch& batch, io::Durability durability) {
 }
 
 IoStatus Store::scan(std::string_view prefix,
-                     const std::function<bool(std::string_view, std::string_view)>& visit) {
+                     const std::function<bool(std::string_view, std::string_view)>& visit,
+                     std::string_view from) {
     PABAL_TRY(admit("scan the store", false));
-    for (auto entry = image_->shown_.lower_bound(prefix); entry != image_->shown_.end(); ++entry) {
+    for (auto entry = image_->shown_.lower_bound(std::max(prefix, from));
+         entry != image_->shown_.end(); ++entry) {
         if (!std::string_view(entry->first).starts_with(prefix)) break;
         if (!visit(entry->first, entry->second)) break;
     }

@@ -74,9 +74,9 @@ public:
 
     IoResult<std::optional<std::string>> get(std::string_view key) override;
     IoStatus write(const io::StoreBatch& batch, io::Durability durability) override;
-    IoStatus scan(
-        std::string_view prefix,
-        const std::function<bool(std::string_view key, std::string_view value)>& visit) override;
+    IoStatus scan(std::string_view prefix,
+                  const std::function<bool(std::string_view key, std::string_view value)>& visit,
+                  std::string_view from = {}) override;
     IoStatus flush() override;
 
 private:

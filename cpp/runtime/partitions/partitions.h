@@ -99,6 +99,7 @@ public:
     void count_out(std::uint64_t bytes) { storage_.traffic.bytes_out += bytes; }
     io::Clock& clock() const { return storage_.ports->clock; }
     io::Ports& ports() const { return *storage_.ports; }
+    BrokerStore& store() const { return *storage_.store; }
 
 private:
     struct Leaving {

@@ -17,16 +17,18 @@ namespace pabal::runtime {
 
 struct Storage {
     // All outlive this object.
-    Storage(io::Ports* node_ports, BrokerStore* store, const Logger* logger,
+    Storage(io::Ports* node_ports, BrokerStore* broker_store, const Logger* logger,
             std::vector<LogDirectory> log_directories, UnflushedLogs::Limits unflushed_limits)
         : ports(node_ports),
+          store(broker_store),
           log(logger),
           background(&node_ports->clock),
           directories(node_ports, logger, &background, std::move(log_directories)),
-          checkpoints(node_ports, store, logger),
+          checkpoints(node_ports, broker_store, logger),
           unflushed(&node_ports->clock, unflushed_limits) {}
 
     io::Ports* ports;
+    BrokerStore* store;
     const Logger* log;
     BackgroundWork background;
     LogDirectories directories;
