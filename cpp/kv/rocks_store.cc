@@ -137,10 +137,12 @@ IoStatus check_format(RocksStore& store, const std::string& directory) {
     PABAL_TRY_ASSIGN(const auto found, store.get(format_key));
     if (!found) {
         bool empty = true;
-        PABAL_TRY(store.scan("", [&empty](std::string_view, std::string_view) {
-            empty = false;
-            return false;
-        }));
+        PABAL_TRY(store.scan("",
+                             [&empty](std::string_view, std::string_view) {
+                                 empty = false;
+                                 return false;
+                             },
+                             {}));
         if (!empty) {
             return IoError{0,
                            "cannot open the store " + directory +
