@@ -15,8 +15,6 @@ from typing import Protocol
 from conformance.kafka import KafkaBroker, KafkaMissing, KafkaReference
 from pabal.cluster.process import ServerProcess
 
-TICKS = os.sysconf("SC_CLK_TCK")
-
 
 class Server(Protocol):
     """A running broker."""
@@ -27,6 +25,8 @@ class Server(Protocol):
     def port(self) -> int: ...
     @property
     def pid(self) -> int: ...
+    @property
+    def log_dir(self) -> Path: ...
     def start(self) -> None: ...
     def stop(self) -> None: ...
     def kill(self) -> None: ...
@@ -56,6 +56,10 @@ class Pabal:
     def pid(self) -> int:
         assert self._process is not None
         return self._process.pid
+
+    @property
+    def log_dir(self) -> Path:
+        return Path(self._directory)
 
     def start(self) -> None:
         properties = {
@@ -101,6 +105,10 @@ class Kafka:
     def pid(self) -> int:
         return self._broker.pid
 
+    @property
+    def log_dir(self) -> Path:
+        return self._broker.log_dir
+
     def start(self) -> None:
         self._broker.start()
 
@@ -129,8 +137,8 @@ def makers() -> list[Make]:
 
 def cpu_seconds(pid: int) -> float:
     """CPU time that all threads of a process have used, user and system."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    # The clock of clock_getcpuclockid(3), which Python lacks. /proc counts in steps of 10 ms.
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def resident_bytes(pid: int) -> int:

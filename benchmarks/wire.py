@@ -8,6 +8,7 @@ from __future__ import annotations
 import socket
 import struct
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from typing_extensions import Self
@@ -15,6 +16,7 @@ from typing_extensions import Self
 from conformance import batches
 
 PRODUCE, FETCH, METADATA, CREATE_TOPICS = 0, 1, 3, 19
+OFFSET_COMMIT, FIND_COORDINATOR, DELETE_TOPICS = 8, 10, 20
 
 
 def record_batch(record_count: int, value: bytes) -> bytes:
@@ -30,14 +32,21 @@ def text(value: str | None) -> bytes:
     return struct.pack(">h", len(encoded)) + encoded
 
 
-def produce_body(topic: str, partition: int, batch: bytes, acks: int) -> bytes:
-    """Body of Produce version 7."""
+def frame(api: int, version: int, body: bytes, correlation: int = 0) -> bytes:
+    """The frame of a request."""
+    header = struct.pack(">hhi", api, version, correlation) + text("benchmark")
+    return struct.pack(">i", len(header) + len(body)) + header + body
+
+
+def produce_body(topic: str, partitions: int | Sequence[int], batch: bytes, acks: int) -> bytes:
+    """Body of Produce version 7, with the batch for one partition or for each of several."""
+    indexes = [partitions] if isinstance(partitions, int) else partitions
     return (
         text(None)
         + struct.pack(">hii", acks, 30_000, 1)
         + text(topic)
-        + struct.pack(">iii", 1, partition, len(batch))
-        + batch
+        + struct.pack(">i", len(indexes))
+        + b"".join(struct.pack(">ii", index, len(batch)) + batch for index in indexes)
     )
 
 
@@ -92,8 +101,7 @@ class Connection:
     def frame(self, api: int, version: int, body: bytes) -> bytes:
         """Builds the frame of a request."""
         self._correlation += 1
-        header = struct.pack(">hhi", api, version, self._correlation) + text("benchmark")
-        return struct.pack(">i", len(header) + len(body)) + header + body
+        return frame(api, version, body, self._correlation)
 
     def send_frame(self, frame: bytes | memoryview) -> None:
         """Sends a frame that was built before."""
@@ -141,6 +149,21 @@ class Connection:
         position = 8
         (length,) = struct.unpack_from(">h", reply, position)
         return int(struct.unpack_from(">h", reply, position + 2 + length)[0])
+
+    def delete_topic(self, name: str) -> int:
+        """Deletes a topic (version 3) and returns the error code."""
+        body = struct.pack(">i", 1) + text(name) + struct.pack(">i", 60_000)
+        return int(struct.unpack(">h", self.request(DELETE_TOPICS, 3, body)[-2:])[0])
+
+    def find_coordinator(self, group: str) -> int:
+        """Asks for the coordinator of a group (version 0) and returns the error code."""
+        return int(struct.unpack_from(">h", self.request(FIND_COORDINATOR, 0, text(group)))[0])
+
+    def commit_offset(self, group: str, topic: str, partition: int, offset: int) -> int:
+        """Commits an offset without being a member (version 2) and returns the error code."""
+        body = text(group) + struct.pack(">i", -1) + text("") + struct.pack(">qi", -1, 1)
+        body += text(topic) + struct.pack(">iiq", 1, partition, offset) + text("")
+        return int(struct.unpack(">h", self.request(OFFSET_COMMIT, 2, body)[-2:])[0])
 
     def produce(self, topic: str, partition: int, batch: bytes, acks: int = -1) -> int:
         """Produces a batch and returns the error code."""

@@ -1,0 +1,117 @@
+"""Targets of the raw client: brokers or the raw server, with a new topic for each measurement."""
+
+from __future__ import annotations
+
+import itertools
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from benchmarks import raw
+from benchmarks.clusters import wait_until
+from benchmarks.servers import Server
+from benchmarks.wire import Connection
+from benchmarks.workload import Workload
+
+# Settings of both brokers, so that they free disk space promptly.
+CONFIG = {"log.segment.delete.delay.ms": "100", "log.retention.check.interval.ms": "250"}
+# By default, Kafka deletes nothing in its first 30 s, and drops bursts of new connections.
+KAFKA_CONFIG = {**CONFIG, "log.initial.task.delay.ms": "0", "socket.listen.backlog.size": "4096"}
+
+_topic_numbers = itertools.count()
+
+
+@dataclass(frozen=True)
+class Topic:
+    """A topic that is ready for its workload."""
+
+    name: str
+    pids: Sequence[int]  # Of the servers.
+    port: Callable[[int, int], int]  # For the number of a client, and a partition.
+
+
+@dataclass(frozen=True)
+class RawServer:
+    """The raw server, with a thread on each of these cores."""
+
+    cores: Sequence[int] = raw.CORES
+
+    @contextmanager
+    def topic(self, workload: Workload) -> Iterator[Topic]:
+        """Runs a server for this workload. Clients are spread evenly over its threads."""
+        with raw.running(
+            "server",
+            self.cores,
+            directory=tempfile.gettempdir(),
+            partitions=workload.partitions,
+            replicas=workload.replicas,
+            retention_bytes=workload.retention_bytes,
+            batch_bytes=len(workload.batch),
+            batch_records=workload.batch_records,
+        ) as server:
+            ports = [int(port) for port in server.receive().split()]
+            yield Topic("load", [server.pid], lambda client, _: ports[client % len(ports)])
+
+
+@dataclass(frozen=True)
+class Brokers:
+    """The running brokers of one cluster, which were started with `CONFIG`."""
+
+    ports: dict[int, int]  # By broker id.
+    pids: Sequence[int]
+    log_dirs: Sequence[Path]
+
+    @staticmethod
+    def single(server: Server) -> Brokers:
+        """The cluster that consists of this server."""
+        return Brokers({1: server.port}, [server.pid], [server.log_dir])
+
+    @contextmanager
+    def topic(self, workload: Workload) -> Iterator[Topic]:
+        """Creates a topic. Afterwards, deletes it and waits until its files are gone."""
+        name = f"load{next(_topic_numbers)}"
+        leaders = self._create(name, workload)
+        try:
+            yield Topic(name, self.pids, lambda _, partition: self.ports[leaders[partition]])
+        finally:
+            with Connection(self.ports[leaders[0]]) as connection:
+                error = connection.delete_topic(name)
+            assert error == 0, f"DeleteTopics answered {error}"
+            wait_until(
+                lambda: not any(any(folder.glob(f"{name}-*")) for folder in self.log_dirs),
+                f"the files of the deleted topic {name} still exist",
+            )
+
+    def _create(self, name: str, workload: Workload) -> dict[int, int]:
+        """Returns the leader of each partition, once all of them have accepted a batch."""
+        config = {}
+        if retained := workload.retention_bytes:
+            config = {"retention.bytes": str(retained), "segment.bytes": str(retained)}
+        with ExitStack() as stack:
+            brokers = {
+                broker: stack.enter_context(Connection(port)) for broker, port in self.ports.items()
+            }
+            first = brokers[min(brokers)]
+            error = first.create_topic(name, workload.partitions, config, workload.replicas)
+            assert error == 0, f"CreateTopics answered {error}"
+            wait_until(
+                lambda: first.has_leaders(name, workload.partitions), f"{name} has no leaders"
+            )
+            leaders = {state.index: state.leader for state in first.partitions(name)}
+            # The second round waits for the followers, which the first one has woken all at once.
+            for acks, index in itertools.product((1, -1), leaders):
+                _retry(brokers[leaders[index]].produce, name, index, workload.batch, acks)
+            for group in workload.group_ids:
+                _retry(first.find_coordinator, group)
+                _retry(first.commit_offset, group, name, 0, 0)
+        return leaders
+
+
+def _retry(request: Callable[..., int], *arguments: object) -> None:
+    """Repeats a request until its error code is 0."""
+    wait_until(lambda: request(*arguments) == 0, f"{request.__name__} fails for {arguments[0]}")
+
+
+Target = RawServer | Brokers
