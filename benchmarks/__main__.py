@@ -1,26 +1,82 @@
-"""``python -m benchmarks [NAME...] [--runs N]``; runs all benchmarks if no name is given."""
+"""Measures pabal beside Apache Kafka; runs all benchmarks if no name is given."""
 
 from __future__ import annotations
 
 import argparse
 import importlib
+from pathlib import Path
 
-NAMES = (
-    *("start", "data_path", "replication", "latency", "durability", "partitions"),
-    *("many_leaders", "failover", "groups", "group_scale", "clients", "simulator"),
+from benchmarks import page
+from benchmarks.options import Options
+from benchmarks.servers import Kafka, makers
+
+# Modules with a function run(runs) that prints a table.
+TABLES = (
+    *("start", "data_path", "replication", "latency", "durability", "partitions", "large_image"),
+    *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
 )
+NAMES = (*page.SECTIONS, *TABLES, "page")
+
+
+def parse_arguments() -> argparse.Namespace:
+    """Returns the checked command line."""
+    parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}")
+    add("--runs", type=int, help="runs of each figure (default 3, or 1 with --short)")
+    add = parser.add_argument_group(f"options of {', '.join(page.SECTIONS)}").add_argument
+    add("--short", action="store_true", help="only these benchmarks, within ten minutes")
+    add("--seconds", type=float, help="length of one measurement; warm-ups scale with it")
+    add("--soak-minutes", type=float, metavar="MINUTES", help="for each server (default 30)")
+    add(
+        "--cell",
+        action="append",
+        default=[],
+        metavar="TEXT",
+        help="only rows of shards and matrix whose name contains TEXT; can be repeated",
+    )
+    add("--baseline", type=Path, metavar="PROGRAM", help="a pabal-server to compare one shard with")
+    add("--no-kafka", action="store_true", help="do not run Apache Kafka")
+    add(
+        "--output",
+        type=Path,
+        default=Path("build/performance"),
+        metavar="FOLDER",
+        help="for the page, its plots and the saved figures (default %(default)s)",
+    )
+    arguments = parser.parse_args()
+    for name in arguments.names:
+        if name not in NAMES:
+            parser.error(f"unknown benchmark {name}; expected one of {', '.join(NAMES)}")
+    for name in ("runs", "seconds", "soak_minutes"):
+        if (value := getattr(arguments, name)) is not None and value <= 0:
+            parser.error(f"--{name.replace('_', '-')} must be positive, got {value}")
+    if arguments.baseline and not arguments.baseline.is_file():
+        parser.error(f"--baseline {arguments.baseline} is not a file")
+    return arguments
 
 
 def main() -> None:
     """Runs the requested benchmarks."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}")
-    parser.add_argument("--runs", type=int, default=3, help="runs of each figure (default 3)")
-    options = parser.parse_args()
-    for name in options.names or NAMES:
-        if name not in NAMES:
-            parser.error(f"unknown benchmark {name}; expected one of {', '.join(NAMES)}")
-        importlib.import_module(f"benchmarks.{name}").run(options.runs)
+    arguments = parse_arguments()
+    names = arguments.names or (page.SECTIONS if arguments.short else NAMES)
+    measures_sections = any(name in page.SECTIONS for name in names)
+    options = Options(
+        runs=arguments.runs or (1 if arguments.short else 3),
+        short=arguments.short,
+        seconds=arguments.seconds,
+        soak_minutes=arguments.soak_minutes,
+        cells=arguments.cell,
+        baseline=arguments.baseline,
+        kafka=measures_sections and not arguments.no_kafka and Kafka in makers(),
+    )
+    for name in names:
+        if name in TABLES:
+            importlib.import_module(f"benchmarks.{name}").run(options.runs)
+            continue
+        if name in page.SECTIONS:
+            page.measure(name, options, arguments.output)
+        print(f"Wrote {page.draw(arguments.output)}\n", flush=True)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import statistics
-from collections.abc import Iterable
+import sys
+import time
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 
 class Report:
@@ -28,17 +30,36 @@ class Report:
         columns = ["kafka", "pabal"]
         if any("floor" in servers for servers in self._figures.values()):
             columns.append("floor")
-        print(f"\n## {self._title}\n")
-        print(f"| | {' | '.join(columns)} | pabal / kafka | aim |")
-        print("| --- " * (len(columns) + 3) + "|")
+        rows = []
         for what, servers in self._figures.items():
-            cells = " | ".join(spread(servers.get(name, ())) for name in columns)
-            ratio = ""
-            if servers.get("kafka") and servers.get("pabal"):
-                base = statistics.median(servers["kafka"])
-                if base:
-                    ratio = f"{statistics.median(servers['pabal']) / base:.3g}"
-            print(f"| {what} | {cells} | {ratio} | {self._aims.get(what, '')} |")
+            median = {name: statistics.median(values) for name, values in servers.items()}
+            cells = [spread(servers.get(name, ())) for name in columns]
+            cells += [ratio(median.get("pabal"), median.get("kafka")), self._aims.get(what, "")]
+            rows.append([what, *cells])
+        print(f"\n## {self._title}\n")
+        print(table(["", *columns, "pabal / kafka", "aim"], rows))
+
+
+def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """A table in Markdown."""
+    return "\n".join(f"| {' | '.join(row)} |" for row in (header, ["---"] * len(header), *rows))
+
+
+def number(value: float) -> str:
+    """Three significant digits, or all digits before the point."""
+    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+
+
+def ratio(value: float | None, base: float | None) -> str:
+    """The quotient, or a dash if there is none."""
+    return number(value / base) if value is not None and base else "-"
+
+
+def progress(title: str, steps: Collection[str]) -> Iterator[str]:
+    """Yields the steps, and announces each on standard error."""
+    for index, step in enumerate(steps, 1):
+        print(f"{time.strftime('%X')} {title} {index}/{len(steps)}: {step}", file=sys.stderr)
+        yield step
 
 
 def spread(values: Iterable[float]) -> str:
@@ -48,5 +69,5 @@ def spread(values: Iterable[float]) -> str:
         return "-"
     median = statistics.median(ordered)
     if len(ordered) == 1:
-        return f"{median:.3g}"
-    return f"{median:.3g} ({ordered[0]:.3g} - {ordered[-1]:.3g})"
+        return number(median)
+    return f"{number(median)} ({number(ordered[0])} - {number(ordered[-1])})"

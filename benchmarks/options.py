@@ -1,0 +1,24 @@
+"""The options of the benchmarks that make up the page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+
+@dataclass(frozen=True)
+class Options:
+    """The command line; ``python -m benchmarks --help`` explains each field."""
+
+    runs: int = 3
+    short: bool = False
+    seconds: float | None = None
+    soak_minutes: float | None = None
+    cells: Sequence[str] = ()
+    baseline: Path | None = None
+    kafka: bool = True
+
+    def select(self, names: Iterable[str]) -> list[str]:
+        """The names that contain one of the texts in `cells`; all if there are none."""
+        return [name for name in names if any(text in name for text in self.cells or [""])]

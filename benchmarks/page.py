@@ -1,0 +1,75 @@
+"""The page of results. Each section is a module with ``measure`` and ``describe``.
+
+The figures of a section are saved as JSON, so the page can be drawn again without measuring.
+"""
+
+from __future__ import annotations
+
+import importlib
+import json
+import os
+import platform
+import textwrap
+import time
+from pathlib import Path
+
+import pabal
+from benchmarks.options import Options
+from benchmarks.raw import CORES
+from conformance.kafka import VERSION
+
+SECTIONS = ("shards",)
+INTRODUCTION = (
+    "`make bench` measures these figures and writes this page. Servers and clients share one "
+    "machine and talk over loopback. The load comes from a raw client, which sends prebuilt "
+    "requests without idempotence, checks their error codes and discards fetched records. The "
+    "*raw server* stands for the limit of the machine: it moves the same bytes through sockets "
+    "and files, with one write for each batch, and does nothing else. Bytes are those of batches "
+    "as sent. At a fixed rate, latency counts from the time at which a request was due until its "
+    "acknowledgement. Figures are medians of the runs."
+)
+
+
+def conditions(options: Options) -> str:
+    """The versions, the machine, and how busy it is."""
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    kafka = f", Kafka {VERSION}" if options.kafka else ""
+    return (
+        f"pabal {pabal.__version__}{kafka}; {len(CORES)} cores ({platform.machine()}), "
+        f"{memory / 2**30:.0f} GiB; load average {os.getloadavg()[0]:.1f} at the start"
+    )
+
+
+def measure(name: str, options: Options, folder: Path) -> None:
+    """Measures a section, saves its figures and prints it."""
+    folder.mkdir(parents=True, exist_ok=True)
+    before, began = conditions(options), time.monotonic()
+    results = importlib.import_module(f"benchmarks.{name}").measure(options)
+    saved = {"conditions": before, "seconds": time.monotonic() - began, "results": results}
+    (folder / f"{name}.json").write_text(json.dumps(saved) + "\n", encoding="utf-8")
+    print(markdown([text for text in section(name, folder) if not text.startswith("![")]))
+
+
+def section(name: str, folder: Path) -> list[str]:
+    """Draws the plots of a saved section, and returns its paragraphs."""
+    saved = json.loads((folder / f"{name}.json").read_text(encoding="utf-8"))
+    paragraphs = importlib.import_module(f"benchmarks.{name}").describe(saved["results"], folder)
+    source = f"`python -m benchmarks {name}` took {saved['seconds']:,.0f} s"
+    return [*paragraphs, f"*{source}: {saved['conditions']}.*"]
+
+
+def markdown(paragraphs: list[str]) -> str:
+    """Joins paragraphs, and wraps those that are prose."""
+    wrapper = textwrap.TextWrapper(120, break_on_hyphens=False)
+    return "\n\n".join(text if "\n" in text else wrapper.fill(text) for text in paragraphs) + "\n"
+
+
+def draw(folder: Path) -> Path:
+    """Writes the page with all sections that are saved in the folder, and returns its path."""
+    names = [name for name in SECTIONS if (folder / f"{name}.json").exists()]
+    if not names:
+        raise SystemExit(f"{folder} contains no results: run `make bench-short` first")
+    paragraphs = [text for name in names for text in section(name, folder)]
+    path = folder / "README.md"
+    path.write_text(markdown(["# Performance", INTRODUCTION, *paragraphs]), encoding="utf-8")
+    return path

@@ -1,0 +1,114 @@
+"""Plots. Each function writes a small SVG and returns the Markdown that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+import matplotlib
+from matplotlib.figure import Figure
+
+from benchmarks.report import number
+
+Rows = Mapping[str, Mapping[str, float]]  # Values by row and series.
+
+WIDTH_INCHES = 8.5
+STYLE = {
+    "svg.fonttype": "none",  # Text stays text.
+    "svg.hashsalt": "pabal",  # The same figures give the same file.
+    "font.size": 9,
+    "font.sans-serif": ["DejaVu Sans"],
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "legend.frameon": False,
+    "figure.constrained_layout.use": True,
+}
+MARK = {"color": "grey", "linestyle": "--", "linewidth": 1}
+
+
+def _series(rows: Rows) -> list[str]:
+    return list(dict.fromkeys(name for row in rows.values() for name in row))
+
+
+def _save(figure: Figure, path: Path, title: str) -> str:
+    handles, labels = figure.axes[0].get_legend_handles_labels()
+    if handles:
+        figure.legend(handles, labels, loc="outside upper center", ncols=4)
+    figure.savefig(path, metadata={"Date": None, "Creator": None})
+    return f"![{title}]({path.name})"
+
+
+@matplotlib.rc_context(STYLE)
+def bars(path: Path, title: str, rows: Rows, *, mark: float) -> str:
+    """Draws a group of bars for each row, and a line at ``mark``."""
+    series = _series(rows)
+    figure = Figure((WIDTH_INCHES, 1 + 0.2 * len(rows) * len(series)))
+    axes = figure.subplots()
+    height = 0.8 / len(series)
+    for index, name in enumerate(series):
+        shift = (index + 0.5) * height - 0.4
+        values = {y + shift: row[name] for y, row in enumerate(rows.values()) if name in row}
+        drawn = axes.barh(list(values), list(values.values()), height, label=name)
+        axes.bar_label(drawn, fmt=number, padding=2)
+    axes.axvline(mark, label="aim", **MARK)
+    axes.set_yticks(range(len(rows)), list(rows))
+    axes.invert_yaxis()
+    axes.set_xlabel(title)
+    return _save(figure, path, title)
+
+
+@matplotlib.rc_context(STYLE)
+def factors(path: Path, title: str, rows: Rows) -> str:
+    """Draws a panel for each series, with bars from 1 on a logarithmic scale; red is below 1."""
+    series = _series(rows)
+    figure = Figure((WIDTH_INCHES, 1 + 0.18 * len(rows)))
+    panels = figure.subplots(1, len(series), sharey=True, squeeze=False)[0]
+    for axes, name in zip(panels, series, strict=True):
+        values = [row[name] for row in rows.values()]
+        colors = ["C0" if value >= 1 else "C3" for value in values]
+        axes.barh(list(rows), [value - 1 for value in values], left=1, color=colors)
+        axes.set_xscale("log", base=2)
+        axes.set(title=name, xlim=(min(1, *values) / 2, max(1, *values) * 2))
+        axes.set_ylim(len(rows) - 0.5, -0.5)
+        axes.xaxis.set_major_formatter(lambda value, _: number(value))
+        axes.tick_params(left=False)
+        axes.axvline(1, **MARK)
+    figure.supxlabel(title, fontsize="medium")
+    return _save(figure, path, title)
+
+
+@matplotlib.rc_context(STYLE)
+def stacks(path: Path, title: str, panels: Mapping[str, Rows]) -> str:
+    """Draws a stacked bar for each row. All rows have the same series."""
+    figure = Figure((WIDTH_INCHES, 0.8 + 1.1 * len(panels)))
+    for index, (heading, rows) in enumerate(panels.items(), 1):
+        axes = figure.add_subplot(len(panels), 1, index)
+        ends = [0.0] * len(rows)
+        for name in _series(rows):
+            values = [row[name] for row in rows.values()]
+            axes.barh(list(rows), values, left=ends, label=name)
+            ends = [end + value for end, value in zip(ends, values, strict=True)]
+        axes.set_title(heading, loc="left", fontsize="medium")
+        axes.invert_yaxis()
+    figure.supxlabel(title, fontsize="medium")
+    return _save(figure, path, title)
+
+
+@matplotlib.rc_context(STYLE)
+def timelines(
+    path: Path,
+    title: str,
+    labels: Mapping[str, str],
+    series: Mapping[str, Sequence[Mapping[str, float]]],
+) -> str:
+    """Draws each figure in ``labels`` over the figure ``minute``, in a column for each series."""
+    figure = Figure((WIDTH_INCHES, 0.6 + 1.3 * len(labels)))
+    grid = figure.subplots(len(labels), len(series), sharex=True, squeeze=False)
+    for column, (name, points) in zip(grid.T, series.items(), strict=True):
+        for axes, (key, label) in zip(column, labels.items(), strict=True):
+            values = [point[key] for point in points]
+            axes.plot([point["minute"] for point in points], values)
+            axes.set(ylabel=label, ylim=(0, 1.15 * max(values)))
+        column[0].set_title(name)
+        column[-1].set_xlabel("minutes")
+    return _save(figure, path, title)

@@ -1,0 +1,217 @@
+"""One shard against two, and the latency of small requests beside large ones."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager, nullcontext
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from benchmarks.load import Figures, loading, medians
+from benchmarks.options import Options
+from benchmarks.plots import bars
+from benchmarks.raw import CORES, pinned
+from benchmarks.report import number, progress, ratio, spread, table
+from benchmarks.servers import Kafka, Pabal
+from benchmarks.targets import CONFIG, KAFKA_CONFIG, Brokers, RawServer, Target
+from benchmarks.workload import Workload
+
+SMALL = Workload(record_bytes=100, batch_bytes=0, producers=8, partitions=8, in_flight=64)
+LARGE = Workload(batch_bytes=1_000_000, producers=8, partitions=8, in_flight=2)
+WORKLOADS = {
+    "100 B, one partition per connection": replace(SMALL, sticky=True),
+    "100 B, all partitions in turn": SMALL,
+    "100 B, all partitions in each request": replace(SMALL, batches_per_request=8),
+    "1 MB, one partition per connection": replace(LARGE, sticky=True),
+    "1 MB, all partitions in turn": LARGE,
+}
+# Consecutive partitions are on different shards, so one of these shares a shard with the neighbour.
+PROBE = replace(SMALL, producers=2, partitions=2, sticky=True)
+PROBE_RATE = 2000
+NEIGHBOUR = replace(LARGE, codec="zstd", producers=1, partitions=1, in_flight=5)
+
+ONE, TWO, UNMOVED = "1 shard", "2 shards", "2 shards, connections stay"
+RAW_ONE, RAW_TWO, BASELINE = "raw, 1 thread", "raw, 2 threads", "baseline"
+SPARE = ", load on a spare core"
+RATIOS = {
+    "2 / 1 shards (aim ≥ 1.7)": (TWO, ONE),
+    "if connections stay": (UNMOVED, ONE),
+    "raw 2 / 1": (RAW_TWO, RAW_ONE),
+    "2 / 1 with a spare core": (TWO, ONE + SPARE),
+    "raw 2 / 1 with a spare core": (RAW_TWO, RAW_ONE + SPARE),
+    "1 shard / baseline (aim ≥ 1)": (ONE, BASELINE),
+}
+
+
+@contextmanager
+def pinned_pabal(
+    shards: int, *, move: bool = True, program: Path | None = None
+) -> Iterator[Brokers]:
+    """Runs a server on the first cores, one for each shard."""
+    config = {
+        **CONFIG,
+        "pabal.shards": str(shards),
+        "pabal.shards.pin": "true",
+        "pabal.shards.move.connections": str(move).lower(),
+    }
+    launcher = pinned(CORES[:shards])
+    if program:  # The shell replaces the installed program, which is its first argument.
+        launcher += ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())]
+    with closing(Pabal(config, launcher)) as server:
+        yield Brokers.single(server)
+
+
+def setups(
+    targets: dict[str, Target], workload: Workload
+) -> Iterator[tuple[str, Target, Sequence[int]]]:
+    """The name, server and load cores of each measurement of a workload."""
+    shares_cores = len(CORES) < 4
+    load_cores = CORES[:2] if shares_cores else CORES[2:4]
+    for name, target in targets.items():
+        if workload.sticky or isinstance(target, Brokers):
+            yield name, target, load_cores[: 1 if name in (ONE, RAW_ONE, BASELINE) else 2]
+        if workload.sticky and shares_cores and name in (ONE, RAW_ONE):
+            yield name + SPARE, target, CORES[1:2]
+
+
+def scaling(
+    targets: dict[str, Target], workload: Workload, seconds: float, runs: int
+) -> dict[str, list[Figures]]:
+    """Measures the throughput of the servers in turn."""
+    results = defaultdict(list)
+    for _ in range(runs):
+        for name, target, cores in setups(targets, workload):
+            with loading(target, workload, cores) as clients:
+                clients.measure(min(seconds / 3, 0.3))
+                results[name].append(clients.measure(seconds).throughput())
+    return results
+
+
+def beside_neighbour(target: Target, seconds: float) -> Figures:
+    """Measures the latency of small requests, first alone and then beside the neighbour."""
+    with loading(target, PROBE) as probe, loading(target, NEIGHBOUR) as neighbour:
+        probe.measure(seconds / 10, PROBE_RATE)
+        alone = probe.measure(seconds / 3, PROBE_RATE)
+        with probe.sampling(PROBE_RATE) as beside:
+            large = neighbour.measure(seconds)
+    return {**beside.latency(), "alone": alone.percentile_ms(0.99), **large.throughput()}
+
+
+@contextmanager
+def warm_kafka(seconds: float) -> Iterator[Brokers]:
+    """Runs Kafka, after a load that lets the JVM compile its code."""
+    with closing(Kafka(KAFKA_CONFIG)) as server:
+        kafka = Brokers.single(server)
+        for workload, share in ((NEIGHBOUR, 0.2), (PROBE, 0.8)):
+            with loading(kafka, workload) as clients:
+                clients.measure(seconds * share)
+        yield kafka
+
+
+def measure(options: Options) -> dict[str, Any]:
+    """Returns the figures of every run."""
+    if len(CORES) < 2:
+        raise SystemExit("the benchmark shards needs two cores, but only one is available")
+    seconds = options.seconds or 0.4
+    results: dict[str, Any] = {"scaling": {}, "neighbour": {}}
+    with ExitStack() as stack:
+        targets: dict[str, Target] = {
+            ONE: stack.enter_context(pinned_pabal(1)),
+            TWO: stack.enter_context(pinned_pabal(2)),
+            UNMOVED: stack.enter_context(pinned_pabal(2, move=False)),
+            RAW_ONE: RawServer(CORES[:1]),
+            RAW_TWO: RawServer(CORES[:2]),
+        }
+        if options.baseline:
+            targets[BASELINE] = stack.enter_context(pinned_pabal(1, program=options.baseline))
+        for name in progress("shards", options.select(WORKLOADS)):
+            results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
+        servers = {
+            name: nullcontext(targets[name]) for name in (ONE, TWO, BASELINE) if name in targets
+        }
+        if options.kafka:
+            servers["Kafka"] = warm_kafka(25 * seconds)
+        if options.select(["neighbour"]):
+            for name in progress("neighbour", servers):
+                with servers[name] as target:
+                    results["neighbour"][name] = [
+                        beside_neighbour(target, 3 * seconds) for _ in range(options.runs)
+                    ]
+    return results
+
+
+def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
+    """Yields the paragraphs of the page."""
+    if results["scaling"]:
+        yield from describe_scaling(results["scaling"], folder)
+    if results["neighbour"]:
+        yield from describe_neighbour(results["neighbour"], folder)
+
+
+def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path) -> Iterator[str]:
+    """Yields the section on throughput."""
+    rates = {
+        workload: {name: medians(runs)["requests"] for name, runs in servers.items()}
+        for workload, servers in results.items()
+    }
+    yield "## One shard against two"
+    yield (
+        f"{SMALL.producers} connections write to {SMALL.partitions} partitions: "
+        "batches of one 100 B record with "
+        f"{SMALL.in_flight} requests in flight, or 1 MB batches with {LARGE.in_flight}. "
+        "Each shard is pinned to a core, and there is one pinned load thread per shard. With "
+        "fewer than four cores, the load threads run on the shards' cores, so the ratio compares "
+        "one core with two. *With a spare core*, the single shard has its core to itself, while "
+        "two shards still share theirs with the load. *Connections stay* means "
+        "`pabal.shards.move.connections=false`."
+    )
+    shown = {
+        title: pair
+        for title, pair in RATIOS.items()
+        if any(pair[1] in rate for rate in rates.values())
+    }
+    yield table(
+        ["batches", *shown],
+        (
+            [workload, *(ratio(rate.get(new), rate.get(old)) for new, old in shown.values())]
+            for workload, rate in rates.items()
+        ),
+    )
+    speedups = {
+        workload: {name: rate[name] / rate[ONE] for name in (TWO, UNMOVED)}
+        | ({RAW_TWO: rate[RAW_TWO] / rate[RAW_ONE]} if RAW_ONE in rate else {})
+        for workload, rate in rates.items()
+    }
+    yield bars(folder / "shards.svg", "throughput of two threads / one", speedups, mark=1.7)
+    rows = []
+    for workload, servers in results.items():
+        for name, runs in servers.items():
+            costs = (medians(runs)[key] for key in ("produced_mb", "server_cores", "client_cores"))
+            requests = spread(run["requests"] / 1000 for run in runs)
+            rows.append([workload if name == ONE else "", name, requests, *map(number, costs)])
+    yield table(
+        ["batches", "server", "1,000 requests/s", "MB/s", "server cores", "client cores"], rows
+    )
+
+
+def describe_neighbour(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
+    """Yields the section on latency."""
+    figures = {name: medians(runs) for name, runs in results.items()}
+    yield "## Small requests beside large ones"
+    yield (
+        f"One client sends {PROBE_RATE:,} one-record requests per second, to a partition on each "
+        "shard. Its neighbour sends zstd batches of 1 MB after compression as fast as it can. "
+        "The shards are pinned; the two clients and Kafka are not. Latencies are in ms."
+    )
+    keys = ("alone", "p50", "p99", "p99.9", "produced_mb")
+    yield table(
+        ["server", "p99 alone", "p50", "p99 (aim ≤ 1)", "p99.9", "neighbour's MB/s"],
+        ([name, *(number(each[key]) for key in keys)] for name, each in figures.items()),
+    )
+    p99 = {
+        name: {"alone": each["alone"], "beside the neighbour": each["p99"]}
+        for name, each in figures.items()
+    }
+    yield bars(folder / "neighbour.svg", "p99 of one-record requests, ms", p99, mark=1)
