@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from benchmarks import raw
+from benchmarks.clusters import wait_until
 from benchmarks.servers import measured
 from benchmarks.targets import Target, Topic
 from benchmarks.wire import PRODUCE, frame, produce_body
@@ -78,7 +79,16 @@ class Clients:
         self._workload = workload
         self._programs = programs
         self._rate = 0
-        self._collect(Sample())  # Waits until all are connected.
+
+    def await_responses(self, count: int) -> None:
+        """Waits for so many responses to produce requests."""
+        sample = Sample()
+
+        def have_arrived() -> bool:
+            self._collect(sample)
+            return sample.latencies.total() >= count
+
+        wait_until(have_arrived, f"the server did not answer {count} requests")
 
     def measure(self, seconds: float, rate: int = CLOSED_LOOP) -> Sample:
         """Sends ``rate`` produce requests per second, or as many as the server takes."""
@@ -156,7 +166,7 @@ def _plans(topic: Topic, workload: Workload) -> Iterator[str]:
 @contextmanager
 def connected(topic: Topic, workload: Workload, cores: Sequence[int] = ()) -> Iterator[Clients]:
     """Connects the clients: one process on each of ``cores``, or else one that is not pinned."""
-    affinities = [(core,) for core in cores] or [raw.CORES]
+    affinities: list[Sequence[int]] = [(core,) for core in cores] or [raw.CORES]
     plans = list(_plans(topic, workload))
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pabal-load-")))
@@ -177,7 +187,10 @@ def connected(topic: Topic, workload: Workload, cores: Sequence[int] = ()) -> It
                 batch_records=workload.batch_records,
             )
             programs.append(stack.enter_context(program))
-        yield Clients(topic, workload, programs)
+        clients = Clients(topic, workload, programs)
+        # Each producing connection starts with one request, which shows that it is being served.
+        clients.await_responses(sum(plan.count("\n") for plan in plans[: workload.producers]))
+        yield clients
 
 
 @contextmanager

@@ -1,7 +1,7 @@
 // One thread of producers and readers that use as little CPU as possible. load.py runs it.
 //
 // The file `plan` has a line for each connection:
-//   produce PORT FRAME...              sends these frames of the file `frames` in turn
+//   produce PORT FRAME...              sends these frames of the file `frames`, the first at once
 //   tail PORT GROUP PARTITION...       follows the log end; commits offsets unless GROUP is "-"
 //   catch-up PORT GROUP PARTITION...   starts again at offset 0 when it reaches the log end
 //
@@ -356,7 +356,7 @@ public:
             int port = 0;
             words >> role >> port;
             if (role == "produce")
-                producers_.emplace_back(load_, port, words);
+                producers_.emplace_back(load_, port, words).schedule(now());
             else
                 consumers_.emplace_back(load_, port, role == "catch-up", words).write_requests();
         }
