@@ -42,7 +42,7 @@ def parse_arguments() -> argparse.Namespace:
         type=Path,
         default=Path("build/performance"),
         metavar="FOLDER",
-        help="for the page, its plots and the saved figures (default %(default)s)",
+        help="for plots and saved figures; the page is FOLDER.md (default %(default)s)",
     )
     arguments = parser.parse_args()
     for name in arguments.names:
@@ -60,6 +60,7 @@ def main() -> None:
     """Runs the requested benchmarks."""
     arguments = parse_arguments()
     names = arguments.names or (page.SECTIONS if arguments.short else NAMES)
+    folder = arguments.output.resolve()
     measures_sections = any(name in page.SECTIONS for name in names)
     options = Options(
         runs=arguments.runs or (1 if arguments.short else 3),
@@ -75,8 +76,8 @@ def main() -> None:
             importlib.import_module(f"benchmarks.{name}").run(options.runs)
             continue
         if name in page.SECTIONS:
-            page.measure(name, options, arguments.output)
-        print(f"Wrote {page.draw(arguments.output)}\n", flush=True)
+            page.measure(name, options, folder)
+        print(f"Wrote {page.draw(folder)}\n", flush=True)
 
 
 if __name__ == "__main__":

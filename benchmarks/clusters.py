@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import Protocol
 
 import pabal
@@ -32,12 +33,12 @@ class Cluster(Protocol):
 
 
 class Pabal:
-    """Three ``pabal-server`` processes."""
+    """Three ``pabal-server`` processes with one shard each, the default of `pabal.Cluster`."""
 
     name = "pabal"
 
-    def __init__(self) -> None:
-        self._cluster = pabal.Cluster(brokers=BROKERS, isolation="process")
+    def __init__(self, config: Mapping[str, str] | None = None) -> None:
+        self._cluster = pabal.Cluster(brokers=BROKERS, isolation="process", config=config)
 
     @property
     def bootstrap_servers(self) -> str:
@@ -51,6 +52,10 @@ class Pabal:
     @property
     def pids(self) -> list[int]:
         return [broker.pid for broker in self._cluster.brokers if broker.is_running]
+
+    @property
+    def log_dirs(self) -> list[Path]:
+        return [broker.directory for broker in self._cluster.brokers]
 
     def kill(self, broker: int) -> None:
         self._cluster.broker(broker).kill()
@@ -74,7 +79,8 @@ class Kafka:
 
     name = "kafka"
 
-    def __init__(self) -> None:
+    def __init__(self, config: Mapping[str, str] | None = None) -> None:
+        self._config = config or {}
         self._kafka = KafkaReference()
         ports = free_ports(2 * BROKERS)
         self._ports, controllers = ports[:BROKERS], ports[BROKERS:]
@@ -98,6 +104,7 @@ class Kafka:
             "controller.listener.names": "CONTROLLER",
             "controller.quorum.voters": voters,
             "min.insync.replicas": "2",
+            **self._config,
         }
         self._nodes.append(KafkaNode(self._kafka, properties))
 
@@ -112,6 +119,10 @@ class Kafka:
     @property
     def pids(self) -> list[int]:
         return [node.pid for node in self._nodes if node.is_running]
+
+    @property
+    def log_dirs(self) -> list[Path]:
+        return [node.log_dir for node in self._nodes]
 
     def kill(self, broker: int) -> None:
         self._nodes[broker].kill()

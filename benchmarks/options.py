@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,6 +19,14 @@ class Options:
     baseline: Path | None = None
     kafka: bool = True
 
-    def select(self, names: Iterable[str]) -> list[str]:
+    @property
+    def brokers(self) -> list[str]:
+        """The names of the brokers to measure."""
+        return ["pabal", "Kafka"] if self.kafka else ["pabal"]
+
+    def select(self, names: Collection[str]) -> list[str]:
         """The names that contain one of the texts in `cells`; all if there are none."""
-        return [name for name in names if any(text in name for text in self.cells or [""])]
+        selected = [name for name in names if any(text in name for text in self.cells or [""])]
+        if not selected:
+            raise SystemExit("\n  ".join(["--cell matches none of these rows:", *names]))
+        return selected

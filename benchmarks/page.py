@@ -1,6 +1,7 @@
 """The page of results. Each section is a module with ``measure`` and ``describe``.
 
-The figures of a section are saved as JSON, so the page can be drawn again without measuring.
+``measure`` yields its results whenever they have grown. They are saved as JSON, so an interrupted
+run keeps them, and the page can be drawn again without measuring.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from benchmarks.options import Options
 from benchmarks.raw import CORES
 from conformance.kafka import VERSION
 
-SECTIONS = ("shards",)
+SECTIONS = ("matrix", "shards", "request_cost", "soak")
 INTRODUCTION = (
     "`make bench` measures these figures and writes this page. Servers and clients share one "
     "machine and talk over loopback. The load comes from a raw client, which sends prebuilt "
@@ -26,7 +27,8 @@ INTRODUCTION = (
     "*raw server* stands for the limit of the machine: it moves the same bytes through sockets "
     "and files, with one write for each batch, and does nothing else. Bytes are those of batches "
     "as sent. At a fixed rate, latency counts from the time at which a request was due until its "
-    "acknowledgement. Figures are medians of the runs."
+    "acknowledgement. Figures are medians of the runs. To bound the disk space, both brokers "
+    "check retention four times a second and delete files promptly."
 )
 
 
@@ -44,9 +46,12 @@ def measure(name: str, options: Options, folder: Path) -> None:
     """Measures a section, saves its figures and prints it."""
     folder.mkdir(parents=True, exist_ok=True)
     before, began = conditions(options), time.monotonic()
-    results = importlib.import_module(f"benchmarks.{name}").measure(options)
-    saved = {"conditions": before, "seconds": time.monotonic() - began, "results": results}
-    (folder / f"{name}.json").write_text(json.dumps(saved) + "\n", encoding="utf-8")
+    path = folder / f"{name}.json"
+    for results in importlib.import_module(f"benchmarks.{name}").measure(options):
+        saved = {"conditions": before, "seconds": time.monotonic() - began, "results": results}
+        # Six digits are plenty, and halve the size of the file.
+        rounded = json.loads(json.dumps(saved), parse_float=lambda text: float(f"{float(text):g}"))
+        path.write_text(json.dumps(rounded) + "\n", encoding="utf-8")
     print(markdown([text for text in section(name, folder) if not text.startswith("![")]))
 
 
@@ -65,11 +70,11 @@ def markdown(paragraphs: list[str]) -> str:
 
 
 def draw(folder: Path) -> Path:
-    """Writes the page with all sections that are saved in the folder, and returns its path."""
+    """Writes ``FOLDER.md`` with all sections that are saved in the folder, and returns its path."""
     names = [name for name in SECTIONS if (folder / f"{name}.json").exists()]
     if not names:
         raise SystemExit(f"{folder} contains no results: run `make bench-short` first")
     paragraphs = [text for name in names for text in section(name, folder)]
-    path = folder / "README.md"
+    path = folder.with_name(f"{folder.name}.md")
     path.write_text(markdown(["# Performance", INTRODUCTION, *paragraphs]), encoding="utf-8")
     return path

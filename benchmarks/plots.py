@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import matplotlib
 from matplotlib.figure import Figure
@@ -13,7 +14,7 @@ from benchmarks.report import number
 Rows = Mapping[str, Mapping[str, float]]  # Values by row and series.
 
 WIDTH_INCHES = 8.5
-STYLE = {
+STYLE: dict[Any, Any] = {
     "svg.fonttype": "none",  # Text stays text.
     "svg.hashsalt": "pabal",  # The same figures give the same file.
     "font.size": 9,
@@ -23,7 +24,7 @@ STYLE = {
     "legend.frameon": False,
     "figure.constrained_layout.use": True,
 }
-MARK = {"color": "grey", "linestyle": "--", "linewidth": 1}
+MARK: dict[str, Any] = {"color": "grey", "linestyle": "--", "linewidth": 1}
 
 
 def _series(rows: Rows) -> list[str]:
@@ -35,7 +36,7 @@ def _save(figure: Figure, path: Path, title: str) -> str:
     if handles:
         figure.legend(handles, labels, loc="outside upper center", ncols=4)
     figure.savefig(path, metadata={"Date": None, "Creator": None})
-    return f"![{title}]({path.name})"
+    return f"![{title}]({path.parent.name}/{path.name})"
 
 
 @matplotlib.rc_context(STYLE)
@@ -66,9 +67,11 @@ def factors(path: Path, title: str, rows: Rows) -> str:
     for axes, name in zip(panels, series, strict=True):
         values = [row[name] for row in rows.values()]
         colors = ["C0" if value >= 1 else "C3" for value in values]
-        axes.barh(list(rows), [value - 1 for value in values], left=1, color=colors)
-        axes.set_xscale("log", base=2)
-        axes.set(title=name, xlim=(min(1, *values) / 2, max(1, *values) * 2))
+        drawn = axes.barh(list(rows), [value - 1 for value in values], left=1, color=colors)
+        axes.bar_label(drawn, [number(value) for value in values], padding=2, fontsize="small")
+        axes.set_xscale("log")
+        axes.minorticks_off()
+        axes.set(title=name, xlim=(min(1, *values) / 3, max(1, *values) * 4))
         axes.set_ylim(len(rows) - 0.5, -0.5)
         axes.xaxis.set_major_formatter(lambda value, _: number(value))
         axes.tick_params(left=False)
@@ -79,13 +82,14 @@ def factors(path: Path, title: str, rows: Rows) -> str:
 
 @matplotlib.rc_context(STYLE)
 def stacks(path: Path, title: str, panels: Mapping[str, Rows]) -> str:
-    """Draws a stacked bar for each row. All rows have the same series."""
+    """Draws a stacked bar for each row."""
     figure = Figure((WIDTH_INCHES, 0.8 + 1.1 * len(panels)))
+    series = dict.fromkeys(name for rows in panels.values() for name in _series(rows))
     for index, (heading, rows) in enumerate(panels.items(), 1):
         axes = figure.add_subplot(len(panels), 1, index)
         ends = [0.0] * len(rows)
-        for name in _series(rows):
-            values = [row[name] for row in rows.values()]
+        for name in series:
+            values = [row.get(name, 0) for row in rows.values()]
             axes.barh(list(rows), values, left=ends, label=name)
             ends = [end + value for end, value in zip(ends, values, strict=True)]
         axes.set_title(heading, loc="left", fontsize="medium")

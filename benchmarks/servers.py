@@ -8,6 +8,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -34,7 +35,7 @@ class Server(Protocol):
 
 
 class Pabal:
-    """``pabal-server`` in its own process and a temporary directory."""
+    """``pabal-server`` in a temporary directory, by default with one shard per core."""
 
     name = "pabal"
 
@@ -139,6 +140,16 @@ def cpu_seconds(pid: int) -> float:
     """CPU time that all threads of a process have used, user and system."""
     # The clock of clock_getcpuclockid(3), which Python lacks. /proc counts in steps of 10 ms.
     return time.clock_gettime(~pid << 3 | 2)
+
+
+def compiler_seconds(pid: int) -> float:
+    """CPU time that the compiler threads of a JVM have used; 0 for other processes."""
+    nanoseconds = 0
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):  # The thread has ended.
+            if "Compiler" in (thread / "comm").read_text():
+                nanoseconds += int((thread / "schedstat").read_text().split()[0])
+    return nanoseconds / 1e9
 
 
 def resident_bytes(pid: int) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,10 +12,15 @@ from typing import Any
 from benchmarks.load import Figures, loading, medians
 from benchmarks.options import Options
 from benchmarks.plots import bars
-from benchmarks.raw import CORES, pinned
+from benchmarks.raw import CORES
 from benchmarks.report import number, progress, ratio, spread, table
-from benchmarks.servers import Kafka, Pabal
-from benchmarks.targets import CONFIG, KAFKA_CONFIG, Brokers, RawServer, Target
+from benchmarks.targets import (
+    Brokers,
+    RawServer,
+    Target,
+    pinned_pabal,
+    started,
+)
 from benchmarks.workload import Workload
 
 SMALL = Workload(record_bytes=100, batch_bytes=0, producers=8, partitions=8, in_flight=64)
@@ -43,24 +48,6 @@ RATIOS = {
     "raw 2 / 1 with a spare core": (RAW_TWO, RAW_ONE + SPARE),
     "1 shard / baseline (aim ≥ 1)": (ONE, BASELINE),
 }
-
-
-@contextmanager
-def pinned_pabal(
-    shards: int, *, move: bool = True, program: Path | None = None
-) -> Iterator[Brokers]:
-    """Runs a server on the first cores, one for each shard."""
-    config = {
-        **CONFIG,
-        "pabal.shards": str(shards),
-        "pabal.shards.pin": "true",
-        "pabal.shards.move.connections": str(move).lower(),
-    }
-    launcher = pinned(CORES[:shards])
-    if program:  # The shell replaces the installed program, which is its first argument.
-        launcher += ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())]
-    with closing(Pabal(config, launcher)) as server:
-        yield Brokers.single(server)
 
 
 def setups(
@@ -102,18 +89,18 @@ def beside_neighbour(target: Target, seconds: float) -> Figures:
 @contextmanager
 def warm_kafka(seconds: float) -> Iterator[Brokers]:
     """Runs Kafka, after a load that lets the JVM compile its code."""
-    with closing(Kafka(KAFKA_CONFIG)) as server:
-        kafka = Brokers.single(server)
+    with started("Kafka") as kafka:
         for workload, share in ((NEIGHBOUR, 0.2), (PROBE, 0.8)):
             with loading(kafka, workload) as clients:
                 clients.measure(seconds * share)
         yield kafka
 
 
-def measure(options: Options) -> dict[str, Any]:
-    """Returns the figures of every run."""
+def measure(options: Options) -> Iterator[dict[str, Any]]:
+    """Yields the figures of every run."""
     if len(CORES) < 2:
         raise SystemExit("the benchmark shards needs two cores, but only one is available")
+    rows = options.select([*WORKLOADS, "neighbour"])
     seconds = options.seconds or 0.4
     results: dict[str, Any] = {"scaling": {}, "neighbour": {}}
     with ExitStack() as stack:
@@ -126,20 +113,21 @@ def measure(options: Options) -> dict[str, Any]:
         }
         if options.baseline:
             targets[BASELINE] = stack.enter_context(pinned_pabal(1, program=options.baseline))
-        for name in progress("shards", options.select(WORKLOADS)):
+        for name in progress("shards", [row for row in rows if row in WORKLOADS]):
             results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
-        servers = {
+            yield results
+        servers: dict[str, AbstractContextManager[Target]] = {
             name: nullcontext(targets[name]) for name in (ONE, TWO, BASELINE) if name in targets
         }
         if options.kafka:
             servers["Kafka"] = warm_kafka(25 * seconds)
-        if options.select(["neighbour"]):
+        if "neighbour" in rows:
             for name in progress("neighbour", servers):
                 with servers[name] as target:
                     results["neighbour"][name] = [
                         beside_neighbour(target, 3 * seconds) for _ in range(options.runs)
                     ]
-    return results
+                yield results
 
 
 def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
@@ -203,7 +191,8 @@ def describe_neighbour(results: dict[str, list[Figures]], folder: Path) -> Itera
     yield (
         f"One client sends {PROBE_RATE:,} one-record requests per second, to a partition on each "
         "shard. Its neighbour sends zstd batches of 1 MB after compression as fast as it can. "
-        "The shards are pinned; the two clients and Kafka are not. Latencies are in ms."
+        "The shards are pinned; the two clients and Kafka are not. Kafka has only a short "
+        "warm-up here. Latencies are in ms."
     )
     keys = ("alone", "p50", "p99", "p99.9", "produced_mb")
     yield table(

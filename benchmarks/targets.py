@@ -5,11 +5,11 @@ from __future__ import annotations
 import itertools
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from benchmarks import raw
+from benchmarks import clusters, raw, servers
 from benchmarks.clusters import wait_until
 from benchmarks.servers import Server
 from benchmarks.wire import Connection
@@ -115,3 +115,33 @@ def _retry(request: Callable[..., int], *arguments: object) -> None:
 
 
 Target = RawServer | Brokers
+
+
+@contextmanager
+def started(name: str, replicas: int = 1) -> Iterator[Brokers]:
+    """Runs "pabal" or "Kafka", with a broker for each replica."""
+    is_kafka = name == "Kafka"
+    if replicas == 1:
+        with closing(servers.Kafka(KAFKA_CONFIG) if is_kafka else servers.Pabal(CONFIG)) as server:
+            yield Brokers.single(server)
+    else:
+        with closing(clusters.Kafka(KAFKA_CONFIG) if is_kafka else clusters.Pabal(CONFIG)) as three:
+            yield Brokers(dict(enumerate(three.ports)), three.pids, three.log_dirs)
+
+
+@contextmanager
+def pinned_pabal(
+    shards: int, *, move: bool = True, program: Path | None = None
+) -> Iterator[Brokers]:
+    """Runs a server on the first cores, one for each shard."""
+    config = {
+        **CONFIG,
+        "pabal.shards": str(shards),
+        "pabal.shards.pin": "true",
+        "pabal.shards.move.connections": str(move).lower(),
+    }
+    launcher = raw.pinned(raw.CORES[:shards])
+    if program:  # The shell replaces the installed program, which is its first argument.
+        launcher += ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())]
+    with closing(servers.Pabal(config, launcher)) as server:
+        yield Brokers.single(server)

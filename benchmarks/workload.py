@@ -68,7 +68,7 @@ def _encode(record_bytes: int, count: int, codec: str) -> bytes:
     plain = batches.record_batch(values, int(time.time() * 1000), attributes=CODECS[codec])
     if codec == "none":
         return plain
-    checked = plain[ATTRIBUTES:RECORDS] + pyarrow.compress(plain[RECORDS:], codec, asbytes=True)
+    checked = plain[ATTRIBUTES:RECORDS] + bytes(pyarrow.compress(plain[RECORDS:], codec))
     return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, batches.crc32c(checked)) + checked
 
 

@@ -1,0 +1,84 @@
+"""Memory and latency over time, at a fixed rate while retention deletes segments."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from benchmarks.load import Figures, loading, medians
+from benchmarks.matrix import warm_up
+from benchmarks.options import Options
+from benchmarks.plots import timelines
+from benchmarks.report import number, progress, ratio, table
+from benchmarks.servers import resident_bytes
+from benchmarks.targets import Brokers, started
+from benchmarks.workload import Workload
+
+WORKLOAD = Workload(partitions=4, groups=1, retention_bytes=16 << 20)
+RATE = 1000
+INTERVAL_COUNT = 60
+PLOTTED = {"memory": "resident MB", "p99": "p99 ms", "p99.9": "p99.9 ms", "disk": "log MB"}
+LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requests/s"}
+
+
+def segment_bytes(log_dir: Path, topic: str) -> int:
+    """The size of a topic's segments, including those that wait for their deletion."""
+    total = 0
+    for path in log_dir.glob(f"{topic}-*/*.log*"):
+        with suppress(FileNotFoundError):
+            total += path.stat().st_size
+    return total
+
+
+def soak(name: str, broker: Brokers, minutes: float) -> Iterator[Figures]:
+    """Yields the figures of each interval."""
+    count = max(4, min(INTERVAL_COUNT, round(minutes * 30)))
+    ends = [minutes * (index + 1) / count for index in range(count)]
+    steps = progress(f"soak of {name}", [f"until minute {end:.2f}" for end in ends])
+    with loading(broker, WORKLOAD) as clients:
+        for end, _ in zip(ends, steps, strict=True):
+            sample = clients.measure(minutes * 60 / count, RATE)
+            yield {
+                "minute": end,
+                "memory": resident_bytes(broker.pids[0]) / 1e6,
+                "disk": segment_bytes(broker.log_dirs[0], clients.topic.name) / 1e6,
+                **sample.latency(),
+                **sample.throughput(),
+            }
+
+
+def measure(options: Options) -> Iterator[dict[str, list[Figures]]]:
+    """Yields the intervals of each broker. The short form has no time to warm Kafka up."""
+    minutes = options.soak_minutes or (0.5 if options.short else 30)
+    results: dict[str, list[Figures]] = {}
+    for name in ["pabal"] if options.short else options.brokers:
+        with started(name) as broker:
+            if name == "Kafka":
+                warm_up(broker, 60 * (options.seconds or 1))
+            for interval in soak(name, broker, minutes):
+                results.setdefault(name, []).append(interval)
+                yield results
+
+
+def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
+    """Yields the paragraphs of the page."""
+    yield "## Soak"
+    yield (
+        f"For {results['pabal'][-1]['minute']:g} minutes, {WORKLOAD.producers} producers write "
+        f"{RATE:,} batches of 16 KB per second to {WORKLOAD.partitions} partitions. A group reads "
+        f"them, and retention keeps {WORKLOAD.retention_bytes >> 20} MiB of each partition. The "
+        "first quarter of the time counts as warm-up."
+    )
+    yield timelines(folder / "soak.svg", "memory and latency over time", PLOTTED, results)
+    rows = []
+    for name, points in results.items():
+        count = len(points)
+        early = medians(points[count // 4 : (count + 1) // 2])
+        late = medians(points[3 * count // 4 :])
+        rows += [
+            [f"{name}, second quarter", *(number(early[key]) for key in LISTED)],
+            [f"{name}, last quarter", *(number(late[key]) for key in LISTED)],
+            ["last / second", *(ratio(late[key], early[key]) for key in LISTED)],
+        ]
+    yield table(["", *LISTED.values()], rows)

@@ -1,0 +1,32 @@
+"""The benchmarks run against this broker and write their page. No speed is asserted."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+
+
+def run_benchmarks(*arguments: str | Path) -> None:
+    command = [sys.executable, "-m", "benchmarks", *arguments]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
+    """The raw client fails at any error code for its produce, fetch and commit requests."""
+    folder, page = tmp_path / "figures", tmp_path / "figures.md"
+    run_benchmarks(
+        *("matrix", "soak", "--short", "--no-kafka", "--cell", "ten groups"),
+        *("--seconds", "0.05", "--soak-minutes", "0.005", "--output", folder),
+    )
+    measured = page.read_text(encoding="utf-8")
+    assert "| ten groups |" in measured
+    assert "(figures/soak.svg)" in measured
+    assert "resident MB" in (folder / "soak.svg").read_text(encoding="utf-8")
+
+    page.unlink()
+    run_benchmarks("page", "--output", folder)
+    assert page.read_text(encoding="utf-8") == measured
