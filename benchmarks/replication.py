@@ -3,7 +3,7 @@
 Kafka's kafka-producer-perf-test with acks=all writes to six partitions of three brokers in separate
 processes. The results are CPU seconds of all brokers per GB (1e9 bytes of values), and records per
 second. The producer shares the machine with the brokers, so its own cost limits the throughput on
-few cores. The floor is the cost of the same bytes in pieces of 16 KB, three times from a socket to
+few cores. The floor is the raw server, which copies batches of 16 KB three times from a socket to
 a file and twice from a file with sendfile. Both clusters are warmed up with the same load, because
 the JVM compiles its code.
 """
@@ -14,13 +14,15 @@ import os
 from dataclasses import dataclass
 
 from benchmarks.clusters import Cluster, cluster_makers, create_topic
-from benchmarks.data_path import floors
 from benchmarks.java_producer import Produced, produce_by_java
+from benchmarks.load import loading
 from benchmarks.report import Report
+from benchmarks.targets import RawServer
+from benchmarks.workload import Workload
 
 PARTITIONS = 6
 TOPIC = "replicated"
-PIECE = 16_000
+FLOOR = Workload(producers=1, partitions=PARTITIONS, replicas=3)
 
 
 @dataclass(frozen=True)
@@ -56,8 +58,8 @@ def measure(report: Report, cluster: Cluster, runs: int) -> None:
                 return
             cost = f"{cell.name} records: CPU s/GB, three brokers"
             report.add(cost, cluster.name, produced.cpu_seconds_per_gigabyte, cell.aim)
-            into_file, out_of_file = floors(PIECE, cell.record_bytes * cell.count // PIECE)
-            report.add(cost, "floor", 3 * into_file + 2 * out_of_file)
+            with loading(RawServer(), FLOOR) as producer:
+                report.add(cost, "floor", producer.measure(1).throughput()["cpu_per_gb"])
             speed = f"{cell.name} records: thousand records/s"
             report.add(speed, cluster.name, produced.records_per_second / 1000, "> Kafka's")
 

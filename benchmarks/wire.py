@@ -15,7 +15,7 @@ from typing_extensions import Self
 
 from conformance import batches
 
-PRODUCE, FETCH, METADATA, CREATE_TOPICS = 0, 1, 3, 19
+PRODUCE, METADATA, CREATE_TOPICS = 0, 3, 19
 OFFSET_COMMIT, FIND_COORDINATOR, DELETE_TOPICS = 8, 10, 20
 
 
@@ -48,27 +48,6 @@ def produce_body(topic: str, partitions: int | Sequence[int], batch: bytes, acks
         + struct.pack(">i", len(indexes))
         + b"".join(struct.pack(">ii", index, len(batch)) + batch for index in indexes)
     )
-
-
-def fetch_body(topic: str, partition: int, offset: int, max_bytes: int, max_wait_ms: int) -> bytes:
-    """Body of Fetch version 10, without a session."""
-    return (
-        struct.pack(">iiiibii", -1, max_wait_ms, 1, max_bytes, 0, 0, -1)
-        + struct.pack(">i", 1)
-        + text(topic)
-        + struct.pack(">iiiqqi", 1, partition, -1, offset, -1, max_bytes)
-        + struct.pack(">i", 0)
-    )
-
-
-@dataclass(frozen=True)
-class Fetched:
-    """The result of a fetch."""
-
-    error: int
-    high_watermark: int
-    size_bytes: int
-    next_offset: int
 
 
 @dataclass(frozen=True)
@@ -177,23 +156,6 @@ class Connection:
         (length,) = struct.unpack_from(">h", reply, 4)
         return int(struct.unpack_from(">h", reply, 4 + 2 + length + 8)[0])
 
-    def fetch(
-        self, topic: str, partition: int, offset: int, max_bytes: int, max_wait_ms: int = 500
-    ) -> Fetched:
-        """Fetches from one partition (version 10)."""
-        reply = self.request(
-            FETCH, 10, fetch_body(topic, partition, offset, max_bytes, max_wait_ms)
-        )
-        position = 4 + 2 + 4 + 4
-        (length,) = struct.unpack_from(">h", reply, position)
-        position += 2 + length + 4
-        error, high_watermark = struct.unpack_from(">4xhq", reply, position)
-        (aborted,) = struct.unpack_from(">i", reply, position + 4 + 2 + 8 + 8 + 8)
-        position += 4 + 2 + 8 + 8 + 8 + 4 + max(0, aborted) * 16
-        (size,) = struct.unpack_from(">i", reply, position)
-        records = reply[position + 4 :]
-        return Fetched(error, high_watermark, max(0, size), _next_offset(records, offset))
-
     def partitions(self, topic: str) -> list[PartitionState]:
         """The state of each partition (Metadata version 1); empty if the topic is unknown."""
         reply = self.request(METADATA, 1, struct.pack(">i", 1) + text(topic))
@@ -234,16 +196,3 @@ class Connection:
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-
-def _next_offset(records: memoryview, offset: int) -> int:
-    """The offset after the last complete batch."""
-    position = 0
-    while position + 61 <= len(records):
-        base, length = struct.unpack_from(">qi", records, position)
-        if position + 12 + length > len(records):
-            break
-        (last_delta,) = struct.unpack_from(">i", records, position + 23)
-        offset = base + last_delta + 1
-        position += 12 + length
-    return offset
