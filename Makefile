@@ -3,7 +3,7 @@
 # make build  set everything up and install pabal into .venv
 # make wheel  make dist/pabal-*.whl, which needs nothing installed
 # make docs   the documents and the API reference as pages, in build/docs
-# make check-all, sanitize, bench, clean: see below
+# make check-all, sanitize, bench, bench-short, clean: see below
 #
 # Set-up is done once and again only when something that it depends on changed.
 
@@ -21,7 +21,7 @@ export CCACHE_NOHASHDIR := true
 CONFIGURE_TESTS = cmake -S . -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" -DPython3_EXECUTABLE=$(CURDIR)/$(BIN)/python
 
-.PHONY: demo test build wheel docs sanitize sanitize-build check-all bench clean
+.PHONY: demo test build wheel docs sanitize sanitize-build check-all bench bench-short clean
 
 # The demonstration can do without pabal-sim, which takes a third of the compile time: the first
 # `make build` or `make test` adds it.
@@ -59,8 +59,12 @@ check-all: test sanitize
 	    done; \
 	done
 
+# Both write build/performance.md. The first takes hours, the second less than ten minutes.
 bench: $(VENV)/.test $(VENV)/.installed
-	$(BIN)/python -m benchmarks
+	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
+
+bench-short: $(VENV)/.test $(VENV)/.installed
+	$(BIN)/python -m benchmarks --short $(BENCH_FLAGS)
 
 clean:
 	rm -rf build dist $(VENV)

@@ -1,8 +1,8 @@
 """Time to the first acknowledgement, memory and CPU time of an idle broker, duration of a command.
 
 The time to the first acknowledgement includes formatting, starting, creating a topic and producing
-one record with a raw client. pabal is measured as a server process, from its exec, and inside this
-process, from the ``Cluster()`` call.
+one record with a raw client. pabal is measured as a server process with one shard per core, from
+its exec, and inside this process with one shard, from the ``Cluster()`` call.
 """
 
 from __future__ import annotations
