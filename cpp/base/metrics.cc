@@ -77,6 +77,15 @@ void LatencyHistogram::record(Duration duration) {
     sum_nanoseconds_.fetch_add(nanoseconds, std::memory_order_relaxed);
 }
 
+void LatencyHistogram::add(const LatencyHistogram& other) {
+    const Buckets* added = other.buckets_.load(std::memory_order_acquire);
+    if (!added) return;
+    for (int bucket = 0; bucket < bucket_count; ++bucket)
+        buckets().counts[bucket] += added->counts[bucket];
+    count_ += other.count_;
+    sum_nanoseconds_ += other.sum_nanoseconds_;
+}
+
 Duration LatencyHistogram::quantile(double fraction) const {
     const Buckets* buckets = buckets_.load(std::memory_order_acquire);
     if (!buckets) return {};
@@ -140,7 +149,7 @@ struct Metrics::State {
     std::map<std::string, Family, std::less<>> families;
 
     template <class T>
-    T& find(std::string_view name, std::string_view help, Labels labels) {
+    T& find(std::string_view name, std::string_view help, const std::string& labels) {
         const std::lock_guard lock(mutex);
         auto family = families.find(name);
         Metric fresh = std::make_unique<T>();
@@ -148,7 +157,7 @@ struct Metrics::State {
             family = families.emplace(name, Family{std::string(help), fresh.index(), {}}).first;
         }
         ASSERT(family->second.kind == fresh.index(), "a metric's name has one kind");
-        auto row = family->second.rows.try_emplace(rendered_labels(labels), std::move(fresh)).first;
+        auto row = family->second.rows.try_emplace(labels, std::move(fresh)).first;
         return **std::get_if<std::unique_ptr<T>>(&row->second);
     }
 };
@@ -157,15 +166,31 @@ Metrics::Metrics() : state_(std::make_unique<State>()) {}
 Metrics::~Metrics() = default;
 
 Counter& Metrics::counter(std::string_view name, std::string_view help, Labels labels) {
-    return state_->find<Counter>(name, help, labels);
+    return state_->find<Counter>(name, help, rendered_labels(labels));
 }
 
 Gauge& Metrics::gauge(std::string_view name, std::string_view help, Labels labels) {
-    return state_->find<Gauge>(name, help, labels);
+    return state_->find<Gauge>(name, help, rendered_labels(labels));
 }
 
 LatencyHistogram& Metrics::latency(std::string_view name, std::string_view help, Labels labels) {
-    return state_->find<LatencyHistogram>(name, help, labels);
+    return state_->find<LatencyHistogram>(name, help, rendered_labels(labels));
+}
+
+void Metrics::add(const Metrics& other) {
+    const std::lock_guard lock(other.state_->mutex);
+    for (const auto& [name, family] : other.state_->families) {
+        for (const auto& [labels, metric] : family.rows) {
+            if (const auto* counter = std::get_if<std::unique_ptr<Counter>>(&metric)) {
+                state_->find<Counter>(name, family.help, labels).add((*counter)->value());
+            } else if (const auto* gauge = std::get_if<std::unique_ptr<Gauge>>(&metric)) {
+                state_->find<Gauge>(name, family.help, labels).add((*gauge)->value());
+            } else {
+                state_->find<LatencyHistogram>(name, family.help, labels)
+                    .add(**std::get_if<std::unique_ptr<LatencyHistogram>>(&metric));
+            }
+        }
+    }
 }
 
 std::string Metrics::render() const {

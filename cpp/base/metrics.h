@@ -1,5 +1,5 @@
 // The counters and timings of a node, and their Prometheus text. There is one Metrics object per
-// node. Components look up their metrics once and keep the references, which are valid as long as
+// shard. Components look up their metrics once and keep the references, which are valid as long as
 // the Metrics object. Counting is a relaxed atomic addition on any thread; look-ups and rendering
 // take a lock.
 #pragma once
@@ -47,6 +47,7 @@ public:
     LatencyHistogram& operator=(const LatencyHistogram&) = delete;
 
     void record(Duration duration);
+    void add(const LatencyHistogram& other);
 
     std::uint64_t count() const { return count_.load(std::memory_order_relaxed); }
     Duration sum() const {
@@ -93,6 +94,8 @@ public:
     Gauge& gauge(std::string_view name, std::string_view help, Labels labels = {});
     LatencyHistogram& latency(std::string_view name, std::string_view help, Labels labels = {});
 
+    // Adds the values of all metrics of `other` to those with the same name and labels here.
+    void add(const Metrics& other);
     // Returns all metrics in Prometheus' text format 0.0.4, ordered by name and labels.
     std::string render() const;
 
