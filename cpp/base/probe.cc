@@ -13,7 +13,13 @@ std::string& current_sabotage() {
     return id;
 }
 
+std::vector<Witness*> current_witnesses;
+
 }  // namespace
+
+const std::vector<Witness*>& witnesses() {
+    return current_witnesses;
+}
 
 #ifdef PABAL_PROBES
 
@@ -32,7 +38,8 @@ const std::map<std::string, std::uint64_t>& counts() {
     return all_counts();
 }
 
-void begin(const std::string& sabotage) {
+void begin(const std::string& sabotage, std::vector<Witness*> observing) {
+    current_witnesses = std::move(observing);
     all_counts().clear();
     current_sabotage() = sabotage;
 #ifdef PABAL_PROBES
@@ -45,6 +52,7 @@ void end() {
     enabled = false;
 #endif
     current_sabotage().clear();
+    current_witnesses.clear();
 }
 
 }  // namespace pabal::probe

@@ -1,14 +1,37 @@
 // Marks in the code for the simulator. REACHED("id") reports that a rare place was visited; a batch
 // of seeds that never reaches it fails. SABOTAGED("id") is true only if the simulator has enabled
-// this fault, to prove that its checkers detect it. In all other programs a probe is a test of a
-// global that is never set; without PABAL_PROBES the probes are compiled out.
+// this fault, to prove that its checkers detect it. WITNESS(event) shows the checkers what no
+// client can see. In all other programs a probe is a test of a global that is never set; without
+// PABAL_PROBES the probes are compiled out.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
+
+#include "base/ids.h"
 
 namespace pabal::probe {
+
+// The receiver of events within a broker.
+class Witness {
+public:
+    virtual ~Witness() = default;
+    // A shard has taken or released the log of a replica.
+    virtual void log_taken(BrokerId, const TopicPartition&, std::size_t /*shard*/) {}
+    virtual void log_released(BrokerId, const TopicPartition&) {}
+    // `link` identifies the sending and the receiving shard.
+    virtual void message_sent(const void* /*link*/, std::uint64_t /*number*/) {}
+    virtual void message_handled(const void* /*link*/, std::uint64_t /*number*/) {}
+};
+const std::vector<Witness*>& witnesses();
+
+#define WITNESS(event)                                                        \
+    do {                                                                      \
+        if (::pabal::probe::enabled) [[unlikely]]                             \
+            for (auto* witness : ::pabal::probe::witnesses()) witness->event; \
+    } while (false)
 
 #ifdef PABAL_PROBES
 
@@ -27,6 +50,8 @@ bool sabotaged(const char* id);
 
 #else
 
+inline constexpr bool enabled = false;
+
 #define REACHED(id) static_cast<void>(0)
 #define SABOTAGED(id) false
 
@@ -35,7 +60,7 @@ bool sabotaged(const char* id);
 // Returns how often each probe was reached since `begin`. Empty while probes are off.
 const std::map<std::string, std::uint64_t>& counts();
 // Resets the counts and enables one fault. An empty id enables none.
-void begin(const std::string& sabotage);
+void begin(const std::string& sabotage, std::vector<Witness*> observing = {});
 void end();
 
 }  // namespace pabal::probe

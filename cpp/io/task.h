@@ -1,5 +1,5 @@
 // Task<T>: a coroutine that starts when it is awaited and resumes its awaiter when it ends. Used in
-// the shell only. It stays on the thread of one shard, so nothing here is atomic.
+// the shell only. It runs on one shard at a time (mailbox.h), so nothing here is atomic.
 //
 // Rule (g++ 12 miscompiles other forms; tests/unit/tidy_test.py checks it): a co_await is a whole
 // statement, `auto x = co_await f(named, arguments);`, or stands in a `co_return`. Coroutines take
