@@ -88,7 +88,7 @@ public:
         if (!accepted) network.wires_->connected(local().port, network.node_);
     }
     ~WiredStream() override {
-        if (!state_->accepted) state_->network.wires_->disconnected(local().port);
+        if (!state_->accepted) state_->network->wires_->disconnected(local().port);
         end();
     }
 
@@ -96,7 +96,7 @@ public:
         return readable_over_wire(state_, deadline);
     }
     IoResult<io::ReadSome> read_some(MutableByteView into) override {
-        if (!state_->network.wires_->is_undisturbed() && state_->is_held_back()) {
+        if (!state_->network->wires_->is_undisturbed() && state_->is_held_back()) {
             return io::ReadSome();
         }
         return state_->below->read_some(into);
@@ -112,6 +112,11 @@ public:
         state_->below->reset();
         end();
     }
+    void leave_shard() override { state_->below->leave_shard(); }
+    void join_shard(io::Network& network) override {
+        state_->network = &static_cast<WiredNetwork&>(network);
+        state_->below->join_shard(state_->network->below_);
+    }
     const io::Address& local() const override { return state_->below->local(); }
     const io::Address& peer() const override { return state_->below->peer(); }
 
@@ -120,7 +125,7 @@ private:
     struct State {
         State(WiredNetwork& its_network, std::unique_ptr<io::Stream> stream, std::int32_t its_peer,
               bool was_accepted)
-            : network(its_network),
+            : network(&its_network),
               below(std::move(stream)),
               peer(its_peer),
               accepted(was_accepted) {}
@@ -128,17 +133,17 @@ private:
         std::int32_t peer_node() {
             // The connecting broker may register its port only after the connection was accepted.
             if (peer == Wires::no_node && accepted) {
-                peer = network.wires_->node_at(below->peer().port);
+                peer = network->wires_->node_at(below->peer().port);
             }
             return peer;
         }
         bool is_held_back() {
             const auto from = peer_node();
-            return from != Wires::no_node && network.wires_->is_cut(from, network.node_);
+            return from != Wires::no_node && network->wires_->is_cut(from, network->node_);
         }
-        Duration lateness() { return network.wires_->delay_of(peer_node(), network.node_); }
+        Duration lateness() { return network->wires_->delay_of(peer_node(), network->node_); }
 
-        WiredNetwork& network;
+        WiredNetwork* network;
         std::unique_ptr<io::Stream> below;
         std::int32_t peer;
         bool accepted;
@@ -148,7 +153,7 @@ private:
     void end() {
         if (state_->closed) return;
         state_->closed = true;
-        if (!state_->network.waits_.empty()) state_->network.look_again();
+        if (!state_->network->waits_.empty()) state_->network->look_again();
     }
 
     static io::Task<IoResult<bool>> readable_over_wire(std::shared_ptr<State> state,
@@ -157,16 +162,16 @@ private:
         auto ready = co_await state->below->readable(deadline);
         if (!ready.ok() || !*ready) co_return ready;
         // Checked after the wait, because the connection may have been cut meanwhile.
-        if (state->closed || state->network.wires_->is_undisturbed()) co_return ready;
-        const Instant arrival = state->network.clock_.now() + state->lateness();
-        while (state->network.clock_.now() < arrival) {
-            co_await state->network.wait_until_healed(arrival);
-            if (state->closed || state->network.dead_) co_return ended;
+        if (state->closed || state->network->wires_->is_undisturbed()) co_return ready;
+        const Instant arrival = state->network->clock_.now() + state->lateness();
+        while (state->network->clock_.now() < arrival) {
+            co_await state->network->wait_until_healed(arrival);
+            if (state->closed || state->network->dead_) co_return ended;
             if (state->lateness() <= Duration()) break;
         }
         while (state->is_held_back()) {
-            auto in_time = co_await state->network.wait_until_healed(deadline);
-            if (state->closed || state->network.dead_) co_return ended;
+            auto in_time = co_await state->network->wait_until_healed(deadline);
+            if (state->closed || state->network->dead_) co_return ended;
             if (!in_time) co_return false;
         }
         co_return true;

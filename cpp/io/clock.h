@@ -23,6 +23,8 @@ public:
     virtual Instant policy_now() const = 0;
     // Policy time in milliseconds since 1970, as written into records.
     virtual WallTime wall_now() const = 0;
+    // The processor time that the shard has used. A clock that cannot tell reports a busy shard.
+    virtual Duration busy_time() const { return now() - Instant(); }
 
     // Calls `action` on the shard once link time reaches `when`, never from within this call.
     virtual TimerId at(Instant when, std::function<void()> action) = 0;

@@ -30,6 +30,8 @@ struct ReadSome {
     bool end_of_stream = false;
 };
 
+class Network;
+
 class Stream {
 public:
     virtual ~Stream() = default;
@@ -47,6 +49,11 @@ public:
     virtual void close() = 0;
     // Aborts the connection: the peer sees a reset.
     virtual void reset() = 0;
+
+    // Moves the stream to another shard of its node: `leave_shard` is called on the old one while
+    // nothing waits for the stream, then `join_shard` on the new one, with that shard's network.
+    virtual void leave_shard() = 0;
+    virtual void join_shard(Network& network) = 0;
 
     virtual const Address& local() const = 0;
     virtual const Address& peer() const = 0;

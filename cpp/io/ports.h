@@ -1,4 +1,4 @@
-// Everything through which a node reaches the outside world. The ports are implemented for
+// Everything through which a shard reaches the outside world. The ports are implemented for
 // operating systems (os/, kv/) and by the simulator (sim/); the same contract tests run against
 // both.
 #pragma once
@@ -21,6 +21,8 @@ struct Ports {
     Prng random;  // Each user forks its own generator from it.
     // Opens the store in a directory, when it is first needed. Blocks.
     std::function<IoResult<std::unique_ptr<Store>>(const std::string& directory)> open_store;
+    // Like Disk::run, for work that needs the processor for long. It never waits behind a disk.
+    std::function<Task<void>(std::function<void()> work)> compute;
 };
 
 }  // namespace pabal::io

@@ -1,13 +1,15 @@
-// Resources that all nodes of a process share: the disk pool, the open files and the resolver.
+// Resources that all nodes of a process share: the thread pools, the open files and the resolver.
 // Created with the first node, destroyed with the last.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 
-#include "os/disk_pool.h"
+#include "os/cores.h"
 #include "os/open_files.h"
 #include "os/socket_address.h"
+#include "os/thread_pool.h"
 
 namespace pabal::os {
 
@@ -19,7 +21,8 @@ public:
     OpenFiles open_files;
     // Looks up the addresses of a name. Blocks.
     std::function<decltype(resolve)> resolver = resolve;
-    DiskPool disk_pool;
+    ThreadPool disk_pool{"pabal-disk", std::max<std::size_t>(core_count(), 2)};
+    ThreadPool compute_pool{"pabal-compute", core_count()};
 };
 
 }  // namespace pabal::os

@@ -103,6 +103,17 @@ public:
     RegisteredSocket(const RegisteredSocket&) = delete;
     RegisteredSocket& operator=(const RegisteredSocket&) = delete;
 
+    // Returns the descriptor. Only `replace` may follow.
+    int release() {
+        registry_->sockets.erase(socket_.get());
+        return std::exchange(socket_, nullptr)->release();
+    }
+    void replace(std::shared_ptr<Network::Registry> registry, std::shared_ptr<Socket> socket) {
+        registry_ = std::move(registry);
+        socket_ = std::move(socket);
+        registry_->sockets.emplace(socket_.get(), socket_);
+    }
+
     Socket* operator->() const { return socket_.get(); }
     const std::shared_ptr<Socket>& shared() const { return socket_; }
 
@@ -118,21 +129,22 @@ Task<IoResult<bool>> wait_readable(std::shared_ptr<Socket> socket, Instant deadl
     co_return readiness == Readiness::ready;
 }
 
-Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<Machine> machine,
-                         std::string what, Rope rope, Instant deadline) {
+Task<IoStatus> write_all(std::shared_ptr<Socket> socket, Machine* machine, Address peer, Rope rope,
+                         Instant deadline) {
+    const auto what = [&peer] { return "sending to " + text(peer); };
     SendCursor cursor(std::move(rope));
     for (;;) {
         const SendStep step = socket->send(cursor);
         if (step == SendStep::done) co_return IoStatus();
         if (step == SendStep::failed) {
-            co_return IoError{cursor.error.errno_value, what + ": " + cursor.error.message};
+            co_return IoError{cursor.error.errno_value, what() + ": " + cursor.error.message};
         }
         if (step == SendStep::wait) {
             auto wait = socket->wait(Direction::write, deadline);
             const Readiness readiness = co_await wait;
-            if (readiness == Readiness::closed) co_return closed_here(what);
+            if (readiness == Readiness::closed) co_return closed_here(what());
             if (readiness == Readiness::deadline_passed) {
-                co_return IoError{ETIMEDOUT, what + ": only " + std::to_string(cursor.sent) +
+                co_return IoError{ETIMEDOUT, what() + ": only " + std::to_string(cursor.sent) +
                                                  " of " + std::to_string(cursor.rope.size()) +
                                                  " bytes were sent in time"};
             }
@@ -174,8 +186,7 @@ public:
     }
 
     Task<IoStatus> write(Rope rope, Instant deadline) override {
-        return write_all(socket_.shared(), machine_, "sending to " + text(peer_), std::move(rope),
-                         deadline);
+        return write_all(socket_.shared(), machine_.get(), peer_, std::move(rope), deadline);
     }
 
     void close() override {
@@ -190,6 +201,12 @@ public:
     }
     void reset() override { socket_->reset(); }
 
+    void leave_shard() override { moving_descriptor_ = socket_.release(); }
+    void join_shard(io::Network& network) override {
+        auto& joined = static_cast<Network&>(network);
+        socket_.replace(joined.registry(), joined.adopt(moving_descriptor_));
+    }
+
     const Address& local() const override { return local_; }
     const Address& peer() const override { return peer_; }
 
@@ -198,6 +215,7 @@ private:
     std::shared_ptr<Machine> machine_;
     Address local_;
     Address peer_;
+    int moving_descriptor_ = -1;
 };
 
 IoResult<std::unique_ptr<io::Stream>> stream_of(std::shared_ptr<Network::Registry> registry,
@@ -449,6 +467,12 @@ IoResult<std::unique_ptr<io::Listener>> Network::listen(Address address) {
 
 Task<IoResult<std::unique_ptr<io::Stream>>> Network::connect(Address address, Instant deadline) {
     return connect_to(registry_, power_, machine_, shard_, std::move(address), deadline);
+}
+
+std::shared_ptr<Socket> Network::adopt(int descriptor) {
+    auto socket = std::make_shared<Socket>(*shard_, power_, descriptor);
+    if (power_->is_off()) socket->reset();
+    return socket;
 }
 
 void Network::reset_all() {

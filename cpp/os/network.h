@@ -33,6 +33,9 @@ public:
     struct Registry {
         std::unordered_map<Socket*, std::weak_ptr<Socket>> sockets;
     };
+    const std::shared_ptr<Registry>& registry() const { return registry_; }
+    // Returns a socket on this network's shard for a connection that another shard has released.
+    std::shared_ptr<Socket> adopt(int descriptor);
 
 private:
     std::shared_ptr<Machine> machine_;

@@ -42,23 +42,43 @@ NodePorts::NodePorts(std::string name, std::shared_ptr<PolicyTime> policy_time,
                      OpenStore open_store, std::uint64_t seed)
     : machine_(Machine::shared()),
       power_(std::make_shared<Power>()),
-      shard_(std::move(name), std::move(policy_time)),
-      network_(machine_, power_, &shard_),
-      disk_(machine_, power_, &shard_),
-      ports_{shard_, network_, disk_, Prng(seed),
-             [power = power_, open = std::move(open_store)](
-                 const std::string& directory) -> IoResult<std::unique_ptr<io::Store>> {
-                 if (power->is_off()) return killed_error("cannot open the store " + directory);
-                 PABAL_TRY_ASSIGN(auto store, open(directory));
-                 return std::unique_ptr<io::Store>(
-                     std::make_unique<NodeStore>(power, std::move(store)));
-             }} {}
+      name_(std::move(name)),
+      policy_time_(std::move(policy_time)),
+      open_store_([power = power_, open = std::move(open_store)](
+                      const std::string& directory) -> IoResult<std::unique_ptr<io::Store>> {
+          if (power->is_off()) return killed_error("cannot open the store " + directory);
+          PABAL_TRY_ASSIGN(auto store, open(directory));
+          return std::unique_ptr<io::Store>(std::make_unique<NodeStore>(power, std::move(store)));
+      }) {
+    shards_.emplace_back(*this, name_, Prng(seed));
+}
 
-NodePorts::~NodePorts() = default;
+NodePorts::ShardPorts::ShardPorts(const NodePorts& node, std::string name, Prng random)
+    : shard(std::move(name), node.policy_time_),
+      network(node.machine_, node.power_, &shard),
+      disk(node.machine_, node.power_, &shard),
+      ports{shard,
+            network,
+            disk,
+            random,
+            node.open_store_,
+            [this, pool = &node.machine_->compute_pool](std::function<void()> work) {
+                return pool->run(&shard, std::move(work));
+            }} {}
+
+// The first shard ends last, because the others send their last messages to it.
+NodePorts::~NodePorts() {
+    while (!shards_.empty()) shards_.pop_back();
+}
+
+void NodePorts::add_shard() {
+    const std::string name = name_ + '.' + std::to_string(shards_.size());
+    shards_.emplace_back(*this, name, ports().random.fork(name));
+}
 
 void NodePorts::kill() {
     power_->cut();
-    shard_.run([this] { network_.reset_all(); });
+    for (ShardPorts& each : shards_) each.shard.run([&each] { each.network.reset_all(); });
 }
 
 std::uint64_t NodePorts::random_seed() {

@@ -1,5 +1,5 @@
-// All ports of one node on this machine: its shard, its network, its disk and access to its store.
-// Owned by the code that starts the node, and outlives the node. `kill` ends the node like a
+// All ports of one node on this machine: its shards, each with network, disk and access to the
+// store. Owned by the code that starts the node, and outlives the node. `kill` ends the node like a
 // SIGKILL ends a process: everything written so far stays, and nothing else happens.
 //
 // To shut down, and after a kill, first stop the node on the shard, so that all its coroutines end.
@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -26,18 +27,21 @@ public:
     using OpenStore =
         std::function<IoResult<std::unique_ptr<io::Store>>(const std::string& directory)>;
 
-    // Starts the shard's thread, which is called `name`. Stores from `open_store` must lose
+    // Starts the first shard's thread, which is called `name`. Stores from `open_store` must lose
     // unflushed rebuildable writes when they are destroyed (see kv/).
     NodePorts(std::string name, std::shared_ptr<PolicyTime> policy_time, OpenStore open_store,
               std::uint64_t seed = random_seed());
     ~NodePorts();
 
-    // For use on the shard only.
-    io::Ports& ports() { return ports_; }
-    Shard& shard() { return shard_; }
+    // Starts another shard. Must be called before the node starts.
+    void add_shard();
+    std::size_t shard_count() const { return shards_.size(); }
+    // For use on that shard only.
+    io::Ports& ports(std::size_t shard = 0) { return shards_[shard].ports; }
+    Shard& shard(std::size_t shard = 0) { return shards_[shard].shard; }
     bool is_killed() const { return power_->is_off(); }
 
-    // Disables all ports at once, whatever the shard is doing. kill() does this too, and then
+    // Disables all ports at once, whatever the shards are doing. kill() does this too, and then
     // closes the connections.
     void cut() { power_->cut(); }
     // Disables all ports at once: writes, syncs, sends and store writes fail with an error that
@@ -49,12 +53,20 @@ public:
     static std::uint64_t random_seed();
 
 private:
+    struct ShardPorts {
+        ShardPorts(const NodePorts& node, std::string name, Prng random);
+        Shard shard;
+        Network network;
+        Disk disk;
+        io::Ports ports;
+    };
+
     std::shared_ptr<Machine> machine_;
     std::shared_ptr<Power> power_;
-    Shard shard_;
-    Network network_;
-    Disk disk_;
-    io::Ports ports_;
+    std::string name_;
+    std::shared_ptr<PolicyTime> policy_time_;
+    OpenStore open_store_;
+    std::deque<ShardPorts> shards_;
 };
 
 }  // namespace pabal::os

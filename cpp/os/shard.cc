@@ -72,6 +72,7 @@ Instant Shard::steady_now() {
 
 Instant Shard::policy_now() const {
     const Instant policy = policy_time_->at(steady_now());
+    if (!is_current()) return policy;
     if (policy > last_policy_now_) last_policy_now_ = policy;
     return last_policy_now_;
 }
@@ -82,6 +83,12 @@ WallTime Shard::wall_now() const {
                           .count();
     const Duration moved = policy_now() - steady_now();
     return WallTime{(wall + moved.to_nanoseconds()) / 1'000'000};
+}
+
+Duration Shard::busy_time() const {
+    timespec used = {};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return Duration::seconds(used.tv_sec) + Duration::nanoseconds(used.tv_nsec);
 }
 
 io::TimerId Shard::at(Instant when, std::function<void()> action) {
@@ -176,13 +183,19 @@ void Shard::main() {
             if (policy_timers_.earliest() <= policy) handled_ += policy_timers_.fire_due(policy);
         }
         if (run_posted()) {
-            loop_->context.poll_one();
+            run_ready();
         } else {
             set_alarm();
             loop_->context.run_one();
         }
     }
     current_shard = nullptr;
+}
+
+void Shard::run_ready() {
+    const Instant until = steady_now() + posted_time;
+    while (loop_->context.poll_one() > 0 && steady_now() < until) {
+    }
 }
 
 void Shard::take_remote() {

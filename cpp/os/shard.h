@@ -35,6 +35,7 @@ public:
     Instant now() const override { return steady_now(); }
     Instant policy_now() const override;
     WallTime wall_now() const override;
+    Duration busy_time() const override;
     io::TimerId at(Instant when, std::function<void()> action) override;
     io::TimerId at_policy(Instant when, std::function<void()> action) override;
     void cancel(io::TimerId timer) override;
@@ -71,6 +72,8 @@ private:
     // Runs posted tasks, and for a limited time those that they post. Returns true if some are
     // left.
     bool run_posted();
+    // Handles the events of sockets that are ready, for a limited time.
+    void run_ready();
     void take_remote();
     void set_alarm();
 

@@ -29,7 +29,7 @@ constexpr std::size_t most_copied_bytes = 64 << 10;
 // checked.
 constexpr std::size_t window_bytes = 1 << 20;
 // After this many bytes, other work of the shard runs.
-constexpr std::size_t bytes_per_turn = 2 << 20;
+constexpr std::size_t bytes_per_turn = 1 << 20;
 
 #ifdef MSG_NOSIGNAL
 constexpr int send_flags = MSG_NOSIGNAL | MSG_DONTWAIT;
@@ -146,6 +146,11 @@ void Socket::reset() {
     const linger now{1, 0};
     setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &now, sizeof now);
     close();
+}
+
+int Socket::release() {
+    ASSERT(!read_.wait && !write_.wait, "nothing waits for a socket that is released");
+    return std::exchange(open_, false) ? descriptor_.release() : -1;
 }
 
 bool Socket::Wait::await_ready() {

@@ -62,6 +62,8 @@ public:
     void close();
     // Does the same with a reset.
     void reset();
+    // Gives up the descriptor without closing it. Returns -1 if the socket is closed.
+    int release();
 
     // Waits until the socket is ready in `direction`, or until the deadline. It may end too early;
     // the next system call then reports that it would block.

@@ -69,14 +69,16 @@ std::unique_ptr<Process> Machine::boot() {
     return std::unique_ptr<Process>(new Process(*this));
 }
 
+Process::Shard::Shard(Machine& machine, const std::string& name)
+    : clock(machine.scheduler_, name, machine.skew_),
+      network(machine.network_, clock, machine.name_),
+      disk(machine.disk_, clock),
+      random(machine.scheduler_.random("process " + name)) {}
+
 Process::Process(Machine& machine)
-    : machine_(machine),
-      clock_(machine.scheduler_, machine.name_ + "." + std::to_string(machine.boots_),
-             machine.skew_),
-      network_(machine.network_, clock_, machine.name_),
-      disk_(machine.disk_, clock_),
-      random_(machine.scheduler_.random("process " + machine.name_ + "." +
-                                        std::to_string(machine.boots_))) {}
+    : machine_(machine), name_(machine.name_ + "." + std::to_string(machine.boots_)) {
+    shards_.emplace_back(machine_, name_);
+}
 
 Process::~Process() {
     ASSERT(open_stores_.empty(), "stores are closed before their process ends");
@@ -84,7 +86,24 @@ Process::~Process() {
     machine_.in_use_ = false;
 }
 
-io::Ports Process::ports() {
+io::Ports Process::add_shard() {
+    return ports_of(shards_.emplace_back(machine_, name_ + "/" + std::to_string(shards_.size())));
+}
+
+void Process::advance_policy(Duration duration) {
+    for (Shard& shard : shards_) shard.clock.advance_policy(duration);
+}
+
+std::optional<Instant> Process::next_policy_timer() const {
+    std::optional<Instant> next;
+    for (const Shard& shard : shards_) {
+        const auto due = shard.clock.next_policy_timer();
+        if (due && (!next || *due < *next)) next = due;
+    }
+    return next;
+}
+
+io::Ports Process::ports_of(Shard& shard) {
     auto open_store = [this](const std::string& directory) -> IoResult<std::unique_ptr<io::Store>> {
         if (!alive_) {
             return IoError{EIO, "cannot open a store in " + directory + ": the process was killed"};
@@ -95,7 +114,9 @@ io::Ports Process::ports() {
         }
         return std::unique_ptr<io::Store>(std::make_unique<OpenStore>(*this, std::move(image)));
     };
-    return io::Ports{clock_, network_, disk_, random_, std::move(open_store)};
+    auto compute = [&shard](std::function<void()> work) { return shard.disk.run(std::move(work)); };
+    return io::Ports{shard.clock,  shard.network,         shard.disk,
+                     shard.random, std::move(open_store), compute};
 }
 
 void Process::die(Death death) {
@@ -104,8 +125,10 @@ void Process::die(Death death) {
     auto& scheduler = machine_.scheduler_;
     scheduler.trace().event(scheduler.now(), "process-dies", machine_.name_,
                             {static_cast<std::uint64_t>(death)});
-    network_.die(death == Death::power_lost);
-    disk_.die();
+    for (Shard& shard : shards_) {
+        shard.network.die(death == Death::power_lost);
+        shard.disk.die();
+    }
     for (auto* store : open_stores_) store->die();
     if (death == Death::power_lost) {
         machine_.disk_.power_lost();
@@ -122,7 +145,7 @@ void Process::die(Death death) {
 }
 
 void Process::set_paused(bool paused) {
-    machine_.scheduler_.set_paused(clock_.lane(), paused);
+    for (Shard& shard : shards_) machine_.scheduler_.set_paused(shard.clock.lane(), paused);
 }
 
 }  // namespace pabal::sim

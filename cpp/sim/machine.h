@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -69,25 +70,38 @@ public:
     Process(const Process&) = delete;
     Process& operator=(const Process&) = delete;
 
-    io::Ports ports();
-    sim::Clock& clock() { return clock_; }
+    // Of the first shard.
+    io::Ports ports() { return ports_of(shards_.front()); }
+    sim::Clock& clock() { return shards_.front().clock; }
+    // Starts another shard and returns its ports.
+    io::Ports add_shard();
+    // As for a Clock, on all shards.
+    void advance_policy(Duration duration);
+    std::optional<Instant> next_policy_timer() const;
     // Takes effect at once. May be called from anywhere, even from within a port.
     void die(Death death);
     bool is_alive() const { return alive_; }
-    // A paused shard does nothing.
+    // A paused process does nothing.
     void set_paused(bool paused);
 
 private:
     friend class Machine;
     friend class OpenStore;
 
+    struct Shard {
+        Shard(Machine& machine, const std::string& name);
+        sim::Clock clock;
+        NetworkPort network;
+        DiskPort disk;
+        Prng random;
+    };
+
     explicit Process(Machine& machine);
+    io::Ports ports_of(Shard& shard);
 
     Machine& machine_;
-    sim::Clock clock_;
-    NetworkPort network_;
-    DiskPort disk_;
-    Prng random_;
+    std::string name_;
+    std::deque<Shard> shards_;
     std::vector<Store*> open_stores_;
     bool alive_ = true;
 };

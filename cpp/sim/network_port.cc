@@ -21,7 +21,7 @@ class SimStream final : public io::Stream {
 public:
     SimStream(sim::Network& network, io::Clock& clock, std::shared_ptr<Connection> connection,
               int end)
-        : network_(network), clock_(clock), connection_(std::move(connection)), end_(end) {}
+        : network_(network), clock_(&clock), connection_(std::move(connection)), end_(end) {}
     ~SimStream() override {
         ASSERT(!self().readable && !self().writable, "a stream outlives its waits");
         network_.close(connection_, end_);
@@ -29,7 +29,7 @@ public:
 
     io::Task<IoResult<bool>> readable(Instant deadline) override {
         if (!has_news()) {
-            io::Gate gate(clock_);
+            io::Gate gate(*clock_);
             self().readable = &gate;
             auto opened = gate.opened(deadline);
             const bool in_time = co_await opened;
@@ -81,7 +81,7 @@ public:
                 if (self().broken) co_return broken("write to");
                 const std::size_t space = free_space();
                 if (space == 0) {
-                    io::Gate gate(clock_);
+                    io::Gate gate(*clock_);
                     self().writable = &gate;
                     auto opened = gate.opened(deadline);
                     const bool in_time = co_await opened;
@@ -112,6 +112,13 @@ public:
 
     void close() override { network_.close(connection_, end_); }
     void reset() override { network_.reset(connection_, end_); }
+    void leave_shard() override {
+        ASSERT(!self().readable && !self().writable, "nothing waits for a stream that moves");
+        clock_ = nullptr;
+    }
+    void join_shard(io::Network& network) override {
+        clock_ = &static_cast<NetworkPort&>(network).clock();
+    }
     const io::Address& local() const override { return self().local; }
     const io::Address& peer() const override { return self().peer; }
 
@@ -154,7 +161,7 @@ private:
     }
 
     sim::Network& network_;
-    io::Clock& clock_;
+    io::Clock* clock_;
     std::shared_ptr<Connection> connection_;
     int end_;
 };

@@ -1,4 +1,4 @@
-// The Network port of one process on one host. Owned by the Process. When that is killed, its
+// The Network port of one shard on one host. Owned by the Process. When that is killed, its
 // streams are reset (or fall silent after a loss of power), its listeners disappear, and no call
 // has an effect.
 #pragma once
@@ -18,6 +18,7 @@ public:
 
     // Disables all further effects. With `silent`, the peers are not notified.
     void die(bool silent);
+    io::Clock& clock() const { return clock_; }
 
     IoResult<std::unique_ptr<io::Listener>> listen(io::Address address) override;
     io::Task<IoResult<std::unique_ptr<io::Stream>>> connect(io::Address address,

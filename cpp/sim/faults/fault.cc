@@ -263,9 +263,10 @@ public:
         const Instant target =
             clock.policy_now() + Duration::seconds(stage->random.between(1, 7200));
         while (broker->is_up() && clock.policy_now() < target) {
-            const auto next = clock.next_policy_timer();
+            const auto next = broker->process().next_policy_timer();
             const Instant step = next && *next < target ? *next : target;
-            if (step > clock.policy_now()) clock.advance_policy(step - clock.policy_now());
+            if (step > clock.policy_now())
+                broker->process().advance_policy(step - clock.policy_now());
             co_await wait(&stage->clock, Duration::milliseconds(2));
         }
         co_return true;

@@ -7,8 +7,8 @@
 #include <thread>
 #include <vector>
 
-#include "os/disk_pool.h"
 #include "os/policy_time.h"
+#include "os/thread_pool.h"
 
 namespace pabal::os {
 namespace {
@@ -83,7 +83,7 @@ TEST(PolicyTimeTest, advance_fires_the_timers_of_all_shards_in_order) {
     const auto time = std::make_shared<PolicyTime>();
     Shard first("first", time);
     Shard second("second", time);
-    DiskPool pool;
+    ThreadPool pool;
     std::mutex mutex;
     std::vector<int> order;
     const auto note = [&](int value) {
@@ -112,9 +112,9 @@ TEST(PolicyTimeTest, advance_fires_the_timers_of_all_shards_in_order) {
 TEST(PolicyTimeTest, advance_waits_for_the_disk_pool) {
     const auto time = std::make_shared<PolicyTime>();
     Shard shard("test", time);
-    DiskPool pool;
+    ThreadPool pool;
     std::vector<int> order;
-    const auto work = [](DiskPool* disk_pool, Shard* on, std::vector<int>* noted,
+    const auto work = [](ThreadPool* disk_pool, Shard* on, std::vector<int>* noted,
                          int value) -> io::Task<void> {
         std::function<void()> sleep = [] {
             std::this_thread::sleep_for(std::chrono::milliseconds(20));

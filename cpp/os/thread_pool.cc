@@ -1,10 +1,11 @@
-#include "os/disk_pool.h"
+#include "os/thread_pool.h"
 
 #include <pthread.h>
 #include <signal.h>
 
 #include <coroutine>
 
+#include "os/cores.h"
 #include "os/shard.h"
 
 namespace pabal::os {
@@ -13,7 +14,7 @@ namespace {
 // Suspends a coroutine of `shard` while `work` runs on the pool.
 class Away {
 public:
-    Away(DiskPool* pool, Shard* shard, std::function<void()>* work)
+    Away(ThreadPool* pool, Shard* shard, std::function<void()>* work)
         : pool_(pool), shard_(shard), work_(work) {}
     bool await_ready() const noexcept { return false; }
     void await_suspend(std::coroutine_handle<> waiter) {
@@ -29,14 +30,14 @@ public:
     void await_resume() const noexcept {}
 
 private:
-    DiskPool* pool_;
+    ThreadPool* pool_;
     Shard* shard_;
     std::function<void()>* work_;
 };
 
 }  // namespace
 
-DiskPool::~DiskPool() {
+ThreadPool::~ThreadPool() {
     {
         const std::lock_guard lock(mutex_);
         stopping_ = true;
@@ -45,7 +46,7 @@ DiskPool::~DiskPool() {
     for (auto& thread : threads_) thread.join();
 }
 
-void DiskPool::submit(std::function<void()> work) {
+void ThreadPool::submit(std::function<void()> work) {
     const std::lock_guard lock(mutex_);
     queue_.push_back(std::move(work));
     if (idle_count_ >= queue_.size() || threads_.size() == thread_count_) {
@@ -60,16 +61,17 @@ void DiskPool::submit(std::function<void()> work) {
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
-io::Task<void> DiskPool::run(Shard* shard, std::function<void()> work) {
+io::Task<void> ThreadPool::run(Shard* shard, std::function<void()> work) {
     Away away(this, shard, &work);
     co_await away;
 }
 
-void DiskPool::main() {
+void ThreadPool::main() {
+    unpin_thread();
 #ifdef __linux__
-    pthread_setname_np(pthread_self(), "pabal-disk");
+    pthread_setname_np(pthread_self(), name_);
 #else
-    pthread_setname_np("pabal-disk");
+    pthread_setname_np(name_);
 #endif
     std::unique_lock lock(mutex_);
     for (;;) {

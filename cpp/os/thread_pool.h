@@ -1,5 +1,5 @@
-// The threads for blocking work of the shards. There are two per process, which start with the
-// first work and process one queue in order. The queue has no limit of its own: each entry belongs
+// Threads for work that would hold up a shard. They start when they are needed
+// and process one queue in order. The queue has no limit of its own: each entry belongs
 // to a suspended coroutine, which needs more memory than the entry and whose number its owner
 // limits.
 #pragma once
@@ -17,13 +17,14 @@ namespace pabal::os {
 
 class Shard;
 
-class DiskPool {
+class ThreadPool {
 public:
-    explicit DiskPool(std::size_t thread_count = 2) : thread_count_(thread_count) {}
+    ThreadPool(const char* name, std::size_t thread_count)
+        : name_(name), thread_count_(thread_count) {}
     // Finishes the queued work first.
-    ~DiskPool();
-    DiskPool(const DiskPool&) = delete;
-    DiskPool& operator=(const DiskPool&) = delete;
+    ~ThreadPool();
+    ThreadPool(const ThreadPool&) = delete;
+    ThreadPool& operator=(const ThreadPool&) = delete;
 
     void submit(std::function<void()> work);
     // Runs `work` while a coroutine of `shard` waits for it. The coroutine continues on its shard.
@@ -32,6 +33,7 @@ public:
 private:
     void main();
 
+    const char* name_;
     const std::size_t thread_count_;
     std::mutex mutex_;
     std::condition_variable ready_;
