@@ -83,7 +83,7 @@ TEST(PolicyTimeTest, advance_fires_the_timers_of_all_shards_in_order) {
     const auto time = std::make_shared<PolicyTime>();
     Shard first("first", time);
     Shard second("second", time);
-    ThreadPool pool;
+    ThreadPool pool("test", 2);
     std::mutex mutex;
     std::vector<int> order;
     const auto note = [&](int value) {
@@ -112,7 +112,7 @@ TEST(PolicyTimeTest, advance_fires_the_timers_of_all_shards_in_order) {
 TEST(PolicyTimeTest, advance_waits_for_the_disk_pool) {
     const auto time = std::make_shared<PolicyTime>();
     Shard shard("test", time);
-    ThreadPool pool;
+    ThreadPool pool("test", 2);
     std::vector<int> order;
     const auto work = [](ThreadPool* disk_pool, Shard* on, std::vector<int>* noted,
                          int value) -> io::Task<void> {
