@@ -9,6 +9,7 @@
 #include "log/batch_scanner.h"
 #include "log/file_name.h"
 #include "log/partition_log_state.h"
+#include "log/planned_append.h"
 #include "log/recovery.h"
 #include "record/control_record.h"
 #include "record/legacy_message.h"
@@ -109,9 +110,24 @@ IoStatus PartitionLog::State::account(const BatchPlace& place, LeaderEpoch epoch
                                            completed->last_offset, completed->last_stable_offset});
 }
 
+IoStatus PlannedAppend::write(std::size_t first, std::size_t count) const {
+    const ByteView part = bytes.subspan(first, std::min(count, bytes.size() - first));
+    if (part.empty()) return {};
+    if (first > 0) return file->write(position + first, {&part, 1});
+    const ByteView pieces[] = {prefix, part.subspan(prefix.size())};
+    return file->write(position, pieces);
+}
+
 Result<AppendedBatch> PartitionLog::append(const record::ValidatedBatch& batch, LeaderEpoch epoch,
                                            WallTime now, AppendOrigin origin,
                                            std::vector<WrittenBatches>* written) {
+    PABAL_TRY_ASSIGN(const PlannedAppend plan, plan_append(batch, epoch, now, origin));
+    return complete_append(batch, plan, plan.write(), written);
+}
+
+Result<PlannedAppend> PartitionLog::plan_append(const record::ValidatedBatch& batch,
+                                                LeaderEpoch epoch, WallTime now,
+                                                AppendOrigin origin) {
     State& log = *state_;
     if (!usable()) return Error{ErrorCode::kafka_storage_error, log.offline_reason};
 
@@ -121,7 +137,8 @@ Result<AppendedBatch> PartitionLog::append(const record::ValidatedBatch& batch, 
     const WallTime append_time = batch.timestamp_type == record::TimestampType::log_append_time
                                      ? batch.max_timestamp
                                      : WallTime{};
-    ProducerBatch producer;
+    PlannedAppend plan;
+    ProducerBatch& producer = plan.producer;
     if (batch.producer_id != no_producer_id) {
         producer = producer_batch_of(view);
         producer.base_offset = base;
@@ -132,12 +149,13 @@ Result<AppendedBatch> PartitionLog::append(const record::ValidatedBatch& batch, 
                 const auto duplicate = log.producers->duplicate_of(producer);
                 if (duplicate && !SABOTAGED("duplicate-is-not-known")) {
                     REACHED("duplicate-is-answered");
-                    return AppendedBatch{duplicate->base_offset,
-                                         duplicate->last_offset,
-                                         WallTime{duplicate->timestamp},
-                                         log.log_start,
-                                         true,
-                                         false};
+                    plan.appended = {duplicate->base_offset,
+                                     duplicate->last_offset,
+                                     WallTime{duplicate->timestamp},
+                                     log.log_start,
+                                     true,
+                                     false};
+                    return plan;
                 }
             }
             PABAL_TRY(log.producers->check(producer, origin));
@@ -156,10 +174,31 @@ Result<AppendedBatch> PartitionLog::append(const record::ValidatedBatch& batch, 
         }
     }
 
+    auto file = log.active().file();
+    if (!file.ok()) return log.storage_error(file.error());
+    const bool flush_due =
+        rolled || log.unflushed_records + batch.record_count >= log.config.flush_messages;
+    plan.appended = {base, last, append_time, log.log_start, false, flush_due};
+    plan.epoch = epoch;
+    plan.file = std::move(*file);
+    plan.position = static_cast<std::uint64_t>(log.active().size());
+    plan.bytes = batch.bytes;
+    plan.prefix = record::patched_prefix(view, base, epoch);
+    return plan;
+}
+
+Result<AppendedBatch> PartitionLog::complete_append(const record::ValidatedBatch& batch,
+                                                    const PlannedAppend& plan, IoStatus status,
+                                                    std::vector<WrittenBatches>* written) {
+    if (plan.appended.duplicate) return plan.appended;
+    State& log = *state_;
     Segment& segment = log.active();
-    const auto prefix = record::patched_prefix(view, base, epoch);
-    const ByteView pieces[] = {prefix, batch.bytes.view().subspan(prefix.size())};
-    if (auto status = segment.write(pieces, size); !status.ok()) {
+    const Offset base = plan.appended.base_offset;
+    const Offset last = plan.appended.last_offset;
+    ASSERT(base == log.log_end && plan.position == static_cast<std::uint64_t>(segment.size()),
+           "the end of the log stays where it is during an append");
+    const auto size = static_cast<std::int64_t>(plan.bytes.size());
+    if (status = segment.wrote(std::move(status), size); !status.ok()) {
         if (!segment.usable()) log.offline_reason = status.error().message;
         return log.storage_error(status.error());
     }
@@ -168,17 +207,15 @@ Result<AppendedBatch> PartitionLog::append(const record::ValidatedBatch& batch, 
     segment.appended(place);
     log.unflushed_bytes += size;
     log.unflushed_records += batch.record_count;
-    if (auto status = log.account(place, epoch, producer); !status.ok()) {
+    if (status = log.account(place, plan.epoch, plan.producer); !status.ok()) {
         log.offline_reason = status.error().message;
         return log.storage_error(status.error());
     }
     if (written) {
-        written->push_back({segment.base(), place.position, base, last + 1, Bytes::copy_of(prefix),
-                            batch.bytes.slice(prefix.size())});
+        written->push_back({segment.base(), place.position, base, last + 1,
+                            Bytes::copy_of(plan.prefix), batch.bytes.slice(plan.prefix.size())});
     }
-    return AppendedBatch{base,        last,
-                         append_time, log.log_start,
-                         false,       rolled || log.unflushed_records >= log.config.flush_messages};
+    return plan.appended;
 }
 
 Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime now,

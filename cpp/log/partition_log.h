@@ -2,8 +2,8 @@
 // history, and the state of idempotent and transactional producers. Owned by the partition's shard,
 // which makes all calls; only `open` and the `run` of a prepared flush may happen on the disk pool.
 // Synchronous: it waits only for the Disk port. Files and layout are Kafka's, and while a log is
-// open, no `.log` file has bytes beyond the log's end. A partition takes less than 1 KiB of memory
-// while idle and a few KiB while it is written to.
+// open, no `.log` file has bytes beyond the log's end, except during an append. A partition takes
+// less than 1 KiB of memory while idle and a few KiB while it is written to.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,8 @@ struct ValidatedBatch;
 }
 
 namespace pabal::log {
+
+struct PlannedAppend;
 
 // The topic settings that the log needs. Durations and sizes of -1 mean "no limit".
 struct LogConfig {
@@ -204,6 +206,13 @@ public:
     Result<AppendedBatch> append(const record::ValidatedBatch& batch, LeaderEpoch epoch,
                                  WallTime now, AppendOrigin origin = AppendOrigin::client,
                                  std::vector<WrittenBatches>* written = nullptr);
+    // The same in two steps, between which the caller writes the bytes, with the result `status`.
+    // Meanwhile the log may be read and flushed, but not appended to, rolled or truncated.
+    Result<PlannedAppend> plan_append(const record::ValidatedBatch& batch, LeaderEpoch epoch,
+                                      WallTime now, AppendOrigin origin);
+    Result<AppendedBatch> complete_append(const record::ValidatedBatch& batch,
+                                          const PlannedAppend& plan, IoStatus status,
+                                          std::vector<WrittenBatches>* written);
     // Appends batches that already have offsets and leader epochs, as a follower and the metadata
     // log do. Returns the log end offset. Ignores a partial batch at the end. Errors:
     // corrupt_message, and offset_out_of_range if the first batch begins below the log end offset.

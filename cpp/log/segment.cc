@@ -99,14 +99,17 @@ IoStatus Segment::create_file() {
 
 IoStatus Segment::write(std::span<const ByteView> pieces, std::int64_t bytes) {
     PABAL_TRY_ASSIGN(const auto log, file());
-    auto written = log->write(static_cast<std::uint64_t>(size_), pieces);
+    return wrote(log->write(static_cast<std::uint64_t>(size_), pieces), bytes);
+}
+
+IoStatus Segment::wrote(IoStatus written, std::int64_t bytes) {
     if (written.ok()) {
         file_exists_ = true;
         return written;
     }
     // A part may have been written. The next append would overwrite it, but a crash before that
     // would keep it.
-    if (auto cut = log->truncate(static_cast<std::uint64_t>(size_)); !cut.ok()) {
+    if (auto cut = file_->truncate(static_cast<std::uint64_t>(size_)); !cut.ok()) {
         usable_ = false;
         return IoError{written.error().errno_value,
                        written.error().message + "; the partly written " + std::to_string(bytes) +

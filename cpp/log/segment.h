@@ -68,6 +68,8 @@ public:
     IoStatus create_file();
     // Writes at the end. After an error the file has its old length, or `usable` returns false.
     IoStatus write(std::span<const ByteView> pieces, std::int64_t bytes);
+    // The same, if the caller has written to the file, with the result `written`.
+    IoStatus wrote(IoStatus written, std::int64_t bytes);
     // Extends the segment by a written batch and adds index entries.
     void appended(const BatchPlace& batch);
     bool usable() const { return usable_; }
