@@ -16,6 +16,8 @@ def default_properties(brokers: int, *, embedded: bool = True) -> dict[str, str]
     '2'
     """
     properties = {"pabal.group.reconnect.timeout.ms": "500"} if embedded else {}
+    if embedded or brokers >= 2:
+        properties["pabal.shards"] = "1"  # The brokers share the cores of one machine.
     if brokers >= 2:
         replicas = str(min(brokers, 3))
         properties["default.replication.factor"] = replicas
