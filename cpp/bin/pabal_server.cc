@@ -149,6 +149,7 @@ int main(int argument_count, char** arguments) {
     if (!properties.ok()) return refuse(properties.error().message);
     volatile sig_atomic_t failed = 0;
     pabal::embedded::BrokerOptions options;
+    options.is_server = true;
     options.cluster_id = cluster_id;
     options.standalone = standalone;
     options.no_initial_controllers = no_initial_controllers;

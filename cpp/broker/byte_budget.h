@@ -1,7 +1,7 @@
-// The limit on the memory that all requests of one broker may use together
-// (queued.max.request.bytes). A frame reserves its length before its memory is allocated; until
-// then, its socket is not read. Reservations are granted in the order in which they were requested.
-// Lives on the broker's shard.
+// The limit on the memory that all requests of one shard may use together
+// (its share of queued.max.request.bytes). A frame reserves its length before its memory is
+// allocated; until then, its socket is not read. Reservations are granted in the order in which
+// they were requested. Lives on that shard.
 #pragma once
 
 #include <cstddef>

@@ -4,11 +4,6 @@
 
 namespace pabal::broker {
 
-bool is_internal_topic(std::string_view name) {
-    return name == "__consumer_offsets" || name == "__transaction_state" ||
-           name == "__share_group_state";
-}
-
 const metadata::Endpoint* ClusterView::reachable(BrokerId id) const {
     const metadata::BrokerImage* broker = image_.broker(id);
     return broker && !broker->fenced ? broker->endpoint(listener_) : nullptr;

@@ -9,11 +9,11 @@
 #include "base/ids.h"
 #include "base/prng.h"
 #include "metadata/cluster_image.h"
+#include "runtime/partitions/internal_topics.h"
 
 namespace pabal::broker {
 
-// Returns true for __consumer_offsets, __transaction_state and __share_group_state.
-bool is_internal_topic(std::string_view name);
+using runtime::is_internal_topic;
 
 class ClusterView {
 public:

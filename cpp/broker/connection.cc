@@ -4,7 +4,9 @@
 
 #include <cstring>
 
+#include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
+#include "runtime/partitions/partitions.h"
 #include "wire/api_key.h"
 
 namespace pabal::broker {
@@ -18,9 +20,6 @@ std::int32_t frame_length(const std::uint8_t* at) {
 // The size of the first read when a large frame is expected. It is enough to learn the frame's
 // length; the rest is then read directly into the frame's own buffer.
 constexpr std::size_t first_look_bytes = 4096;
-
-// After reading this many bytes, a connection lets the others run.
-constexpr std::size_t turn_bytes = 1 << 20;
 
 }  // namespace
 
@@ -39,11 +38,27 @@ Connection::~Connection() {
     }
 }
 
-io::Task<void> Connection::run() {
+void Connection::leave_shard() {
+    if (long_frame_ && long_frame_->reserved) shared_.budget->release(long_frame_->length);
+    stream_->leave_shard();
+}
+
+void Connection::join_shard(const ConnectionShared& shared) {
+    shared_ = shared;
+    stream_->join_shard(shared_.context->partitions.ports().network);
+    if (long_frame_ && long_frame_->reserved) shared_.budget->reserve_present(long_frame_->length);
+}
+
+io::Task<std::optional<io::ShardId>> Connection::run() {
     while (!broken_) {
+        if (since_turn_bytes_ >= shared_.turn_bytes) {
+            since_turn_bytes_ = 0;
+            io::Turn turn(shared_.context->clock);
+            co_await turn;
+        }
         if (may_read()) read_input();
         start_work();
-        if (calls_.size() > 1 || end_of_stream_ || input_ended_) release_delayed();
+        if (calls_.size() > 1 || end_of_stream_ || input_ended_ || destination_) release_delayed();
         collect_replies();
         if (!output_.empty() && !broken_) {
             release_read_buffer();
@@ -60,11 +75,6 @@ io::Task<void> Connection::run() {
                     {{"peer", peer_.address}, {"reason", written.error().message}});
                 broken_ = true;
             }
-            if (since_turn_bytes_ > turn_bytes) {
-                since_turn_bytes_ = 0;
-                io::Turn turn(shared_.context->clock);
-                co_await turn;
-            }
             continue;
         }
         if (broken_ || closing_) break;
@@ -73,6 +83,7 @@ io::Task<void> Connection::run() {
         since_turn_bytes_ = 0;
         if (calls_.empty()) {
             if (input_ended_ || (end_of_stream_ && unparsed_.empty())) break;
+            if (destination_ && !watching_) co_return std::exchange(destination_, std::nullopt);
             bool awaits_memory = long_frame_ && !long_frame_->reserved;
             // A frame that has its memory waits for its remaining bytes, not for more memory.
             if (awaits_memory || (!long_frame_ && shared_.budget->exhausted())) {
@@ -121,8 +132,13 @@ io::Task<void> Connection::run() {
         wake_.reset();
     }
     // A connection that the broker ended says nothing about the client.
-    if (peer_.group_heartbeat && !input_ended_)
-        shared_.context->groups.connection_lost(*peer_.group_heartbeat);
+    if (peer_.group_heartbeat && !input_ended_) {
+        const group::LastHeartbeat& last = *peer_.group_heartbeat;
+        shared_.context->siblings.notify(
+            shard_of_group(*shared_.context, last.group_id),
+            [last](Context* there) { there->groups.connection_lost(last); });
+    }
+    co_return std::nullopt;
 }
 
 io::Task<void> Connection::watch_input() {
@@ -175,14 +191,15 @@ void Connection::expire() {
 
 bool Connection::may_read() const {
     if (input_ended_ || broken_ || calls_.size() >= read_ahead_frames) return false;
-    if (held_bytes_ >= read_ahead_bytes) return false;
+    if (held_bytes_ >= read_ahead_bytes || destination_) return false;
     if (long_frame_) return long_frame_->reserved;
     return !shared_.budget->exhausted();
 }
 
 void Connection::read_input() {
     if (!unparsed_.empty()) parse();
-    while (input_ready_ && unparsed_.empty() && may_read()) {
+    while (input_ready_ && unparsed_.empty() && may_read() &&
+           since_turn_bytes_ < shared_.turn_bytes) {
         last_active_ = shared_.context->clock.now();
         if (long_frame_) {
             read_long_frame();
@@ -319,9 +336,13 @@ io::Task<void> Connection::work_on(Work* work) {
 // requests behind them would wait too.
 void Connection::release_delayed() {
     for (auto& work : calls_) {
-        if (!work->started || work->done || !work->call.request.delayed) continue;
-        work->call.request.released = true;
-        work->call.request.delayed->open();
+        if (!work->started || work->done) continue;
+        RequestContext& request = work->call.request;
+        if (request.release_elsewhere) {
+            request.release_elsewhere();
+        } else {
+            request.release();
+        }
     }
 }
 
@@ -332,6 +353,9 @@ void Connection::collect_replies() {
         shared_.budget->release(work->reserved_bytes);
         held_bytes_ -= work->reserved_bytes;
         served_ |= wire::ApiKey{work->call.request.api_key} != wire::ApiKey::api_versions;
+        const auto favourite = peer_.affinity.request_ended();
+        if (favourite && shared_.connections_move && *favourite != shared_.context->siblings.here())
+            destination_ = favourite;
         Dispatch::Answer answer = std::move(work->answer);
         Bytes buffer = std::move(work->buffer);
         work.reset();

@@ -1,6 +1,6 @@
 // A client's connection. Cuts the stream into frames, handles the requests in the order of their
 // arrival, and sends the responses in the same order; all responses that are ready leave in one
-// gathered write. Lives on the broker's shard, owned by Connections.
+// gathered write. Lives on one shard at a time, owned by Connections.
 //
 // Memory is bounded. An idle connection holds no buffer. A frame reserves its length from the byte
 // budget before its memory is allocated. Reading pauses while the connection holds
@@ -36,13 +36,15 @@ struct LongFrame {
     bool reserved = false;
 };
 
-// The parts that all connections of one broker share.
+// The parts that all connections of one shard share.
 struct ConnectionShared {
     Context* context = nullptr;
     Dispatch* dispatch = nullptr;
     ByteBudget* budget = nullptr;
     FrameBuffers* frame_buffers = nullptr;
     std::int32_t max_frame_bytes = 100 << 20;  // socket.request.max.bytes
+    std::size_t turn_bytes = 0;     // After reading this much, a connection lets the others run.
+    bool connections_move = false;  // pabal.shards.move.connections
     Counter* bytes_in = nullptr;
     Counter* bytes_out = nullptr;
     Counter* refused = nullptr;  // Connections that were closed because of a request.
@@ -59,7 +61,11 @@ public:
     Connection& operator=(const Connection&) = delete;
 
     // Serves the connection. Ends when it is closed and none of its handlers runs any more.
-    io::Task<void> run();
+    // Ends earlier, with a shard, if it should continue there.
+    io::Task<std::optional<io::ShardId>> run();
+    // Between two runs: called on the old shard, and then on the new one.
+    void leave_shard();
+    void join_shard(const ConnectionShared& shared);
     // Stops reading, answers the requests that were received, then closes the connection. An idle
     // connection that has answered only ApiVersions is reset: franz-go takes an orderly close at
     // that point for a wrong configuration, and drops its buffered records.
@@ -117,6 +123,7 @@ private:
     Bytes unparsed_;                    // The rest of read_buffer_, not yet cut into frames.
     std::size_t since_turn_bytes_ = 0;  // Bytes read since other connections had a turn.
     Rope output_;
+    std::optional<io::ShardId> destination_;  // No request is read while this is set.
     std::optional<io::Gate> wake_;
     Instant last_active_;
     bool watching_ = false;        // watch_input runs.

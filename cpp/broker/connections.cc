@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/probe.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 #include "runtime/controller/controller.h"
@@ -16,7 +17,8 @@ constexpr Duration accept_retry = Duration::milliseconds(100);
 
 Connections::Connections(Context* context, Dispatch* dispatch)
     : context_(context),
-      budget_(context->clock, context->config.integer("queued.max.request.bytes")),
+      budget_(context->clock, io::share_of(context->config.integer("queued.max.request.bytes"),
+                                           context->siblings.count())),
       max_idle_(Duration::milliseconds(context->config.integer("connections.max.idle.ms"))) {
     Metrics& metrics = context->metrics;
     shared_.context = context;
@@ -25,6 +27,9 @@ Connections::Connections(Context* context, Dispatch* dispatch)
     shared_.frame_buffers = &frame_buffers_;
     shared_.max_frame_bytes =
         static_cast<std::int32_t>(context->config.integer("socket.request.max.bytes"));
+    shared_.turn_bytes =
+        static_cast<std::size_t>(context->config.integer("pabal.shards.turn.bytes"));
+    shared_.connections_move = context->config.boolean("pabal.shards.move.connections");
     shared_.bytes_in =
         &metrics.counter("pabal_network_received_bytes_total", "Bytes read from all connections.");
     shared_.bytes_out =
@@ -34,10 +39,12 @@ Connections::Connections(Context* context, Dispatch* dispatch)
         "Connections closed because a request was invalid, or failed with acks=0.");
     open_ = &metrics.gauge("pabal_connections", "Open connections of clients and other brokers.");
     accepted_ = &metrics.counter("pabal_connections_accepted_total", "Connections accepted.");
+    moved_ = &metrics.counter("pabal_connection_moves_total",
+                              "Connections that moved to another shard.");
 }
 
 Connections::~Connections() {
-    ASSERT(connections_.empty() && accepting_count_ == 0, "connections end before their node");
+    ASSERT(open_count_ == 0 && accepting_count_ == 0, "connections end before their node");
 }
 
 void Connections::serve(std::unique_ptr<io::Listener> listener, std::string name,
@@ -58,9 +65,9 @@ std::int64_t Connections::limit(std::string_view name) const {
 
 io::Task<void> Connections::accept_from(Accepting* accepting) {
     while (!stops(accepting->role)) {
-        if (static_cast<std::int64_t>(connections_.size()) >= limit("max.connections")) {
+        if (static_cast<std::int64_t>(open_count_) >= limit("max.connections")) {
             context_->log.warning("reached max.connections: new connections have to wait",
-                                  {{"listener", accepting->name}, {"open", connections_.size()}});
+                                  {{"listener", accepting->name}, {"open", open_count_}});
             co_await room_.wait(&context_->clock);
             continue;
         }
@@ -96,71 +103,102 @@ void Connections::admit(std::unique_ptr<io::Stream> stream, const Accepting& acc
     from_host += 1;
     accepted_->add();
     open_->add(1);
-    std::uint64_t id = next_id_++;
-    connections_.emplace(id,
-                         std::make_unique<Connection>(shared_, std::move(stream), std::move(peer)));
-    arm_sweep();
-    io::detach(serve_connection(id));
+    ++open_count_;
+    const io::ShardId shard =
+        peer.role == ListenerRole::broker ? next_shard_++ % siblings.count() : io::first_shard;
+    io::detach(serve_connection(
+        std::make_unique<Connection>(shared_, std::move(stream), std::move(peer)), shard));
 }
 
-io::Task<void> Connections::serve_connection(std::uint64_t id) {
-    Connection* connection = connections_.find(id)->second.get();
-    co_await connection->run();
-    if (const Peer& peer = connection->peer(); peer.heartbeat_of != no_broker && !stopping_)
-        context_->controller.connection_lost(peer.heartbeat_of, peer.heartbeat_epoch);
-    auto host = per_host_.find(connection->peer().host);
-    if (--host->second == 0) per_host_.erase(host);
-    connections_.erase(id);
+// Travels with the connection, and returns to the first shard at its end.
+io::Task<void> Connections::serve_connection(std::unique_ptr<Connection> connection,
+                                             io::ShardId shard) {
+    Connections* here = this;
+    for (std::optional<io::ShardId> next = shard; next;) {
+        if (here != siblings[*next]) {
+            connection->leave_shard();
+            co_await here->siblings.hop_to(*next);
+            here = siblings[*next];
+            connection->join_shard(here->shared_);
+        }
+        next = co_await here->host(connection.get());
+    }
+    const Peer peer = connection->peer();
+    connection.reset();
+    co_await here->siblings.hop_to(io::first_shard);
+    if (peer.heartbeat_of != no_broker && phase_ < Phase::stopped)
+        context_->controller->connection_lost(peer.heartbeat_of, peer.heartbeat_epoch);
+    if (--per_host_[peer.host] == 0) per_host_.erase(peer.host);
+    --open_count_;
     open_->add(-1);
     room_.notify_all();
     note_end();
 }
 
-void Connections::close_listeners() {
-    for (auto& accepting : listeners_)
-        if (stops(accepting->role)) accepting->listener->close();
-    room_.notify_all();
-}
-
-void Connections::stop() {
-    stopping_ = true;
-    close_listeners();
-    for_each([](Connection& connection) { connection.stop(); });
-    budget_.close();
+io::Task<std::optional<io::ShardId>> Connections::host(Connection* connection) {
+    const std::uint64_t id = next_id_++;
+    connections_.emplace(id, connection);
+    apply_phase(*connection);
+    arm_sweep();
+    const auto next = co_await connection->run();
+    connections_.erase(id);
+    if (next) {
+        REACHED("connection-changes-its-shard");
+        moved_->add();
+    }
+    co_return next;
 }
 
 void Connections::stop_clients() {
-    clients_stopping_ = true;
-    close_listeners();
-    for_each([](Connection& connection) {
-        if (connection.peer().role == ListenerRole::broker) connection.stop();
-    });
+    enter(Phase::clients_stopped);
+}
+
+void Connections::stop() {
+    enter(Phase::stopped);
 }
 
 void Connections::reset() {
-    stopping_ = true;
-    close_listeners();
-    for_each([](Connection& connection) { connection.reset(); });
-    budget_.close();
+    enter(Phase::reset);
+}
+
+void Connections::enter(Phase phase) {
+    siblings.notify_each([phase](Connections* each) {
+        each->phase_ = std::max(each->phase_, phase);
+        for (auto& accepting : each->listeners_)
+            if (each->stops(accepting->role)) accepting->listener->close();
+        each->room_.notify_all();
+        each->for_each([each](Connection& connection) { each->apply_phase(connection); });
+        if (phase < Phase::stopped) return;
+        each->budget_.close();
+        each->context_->clock.cancel(std::exchange(each->sweep_timer_, 0));
+    });
+}
+
+void Connections::apply_phase(Connection& connection) const {
+    if (phase_ == Phase::reset) {
+        connection.reset();
+    } else if (stops(connection.peer().role)) {
+        connection.stop();
+    }
 }
 
 io::Task<bool> Connections::ended(Instant deadline) {
-    while (!connections_.empty() || accepting_count_ != 0) {
+    while (open_count_ != 0 || accepting_count_ != 0) {
         bool ended = co_await ended_.wait(&context_->clock, deadline);
         if (!ended) co_return false;
     }
-    if (sweep_timer_ != 0) context_->clock.cancel(sweep_timer_);
-    sweep_timer_ = 0;
     co_return true;
 }
 
 void Connections::note_end() {
-    if (connections_.empty() && accepting_count_ == 0) ended_.notify_all();
+    if (open_count_ == 0 && accepting_count_ == 0) ended_.notify_all();
 }
 
 // One timer checks all connections for idleness, so requests need no timer of their own.
 void Connections::arm_sweep() {
-    if (sweep_timer_ != 0 || stopping_ || max_idle_ <= Duration() || connections_.empty()) return;
+    if (sweep_timer_ != 0 || phase_ >= Phase::stopped || max_idle_ <= Duration() ||
+        connections_.empty())
+        return;
     Duration interval = std::clamp(Duration::nanoseconds(max_idle_.to_nanoseconds() / 4),
                                    Duration::milliseconds(10), Duration::seconds(60));
     sweep_timer_ = context_->clock.at(context_->clock.now() + interval, [this] {

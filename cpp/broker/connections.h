@@ -1,6 +1,8 @@
-// The client connections of one broker, and the listeners that accept them. Enforces
+// The client connections of one shard, and the listeners that accept them. Enforces
 // max.connections and max.connections.per.ip, closes connections that were idle for
-// connections.max.idle.ms, and closes all of them when the node stops. Lives on the broker's shard.
+// connections.max.idle.ms, and closes all of them when the node stops. The first shard accepts and
+// counts all connections and deals them out in turns. The functions from `serve` to `count` are
+// called there, and act on all shards.
 #pragma once
 
 #include <cstdint>
@@ -37,10 +39,13 @@ public:
     // Waits until all connections have ended. Returns false if the deadline passed first.
     io::Task<bool> ended(Instant deadline);
 
-    std::size_t count() const { return connections_.size(); }
+    std::size_t count() const { return open_count_; }
     const ByteBudget& budget() const { return budget_; }
 
+    io::Siblings<Connections> siblings{this};
+
 private:
+    enum class Phase { serving, clients_stopped, stopped, reset };
     struct Accepting {
         std::unique_ptr<io::Listener> listener;
         std::string name;
@@ -48,14 +53,18 @@ private:
     };
 
     io::Task<void> accept_from(Accepting* accepting);
-    io::Task<void> serve_connection(std::uint64_t id);
+    io::Task<void> serve_connection(std::unique_ptr<Connection> connection, io::ShardId shard);
+    // Serves a connection on this shard until it ends or wants to move.
+    io::Task<std::optional<io::ShardId>> host(Connection* connection);
     void admit(std::unique_ptr<io::Stream> stream, const Accepting& accepting);
     std::int64_t limit(std::string_view name) const;
     void for_each(const std::function<void(Connection&)>& action);
     bool stops(ListenerRole role) const {
-        return stopping_ || (clients_stopping_ && role == ListenerRole::broker);
+        return phase_ >= (role == ListenerRole::broker ? Phase::clients_stopped : Phase::stopped);
     }
-    void close_listeners();
+    // Enters a later phase, on all shards.
+    void enter(Phase phase);
+    void apply_phase(Connection& connection) const;
     void note_end();
     void arm_sweep();
     void sweep();
@@ -66,17 +75,19 @@ private:
     ConnectionShared shared_;
     Duration max_idle_;
     std::vector<std::unique_ptr<Accepting>> listeners_;
-    std::size_t accepting_count_ = 0;  // Running calls of accept_from.
-    std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;
+    std::size_t accepting_count_ = 0;                   // Running calls of accept_from.
+    std::map<std::uint64_t, Connection*> connections_;  // On this shard.
+    std::size_t open_count_ = 0;                        // On all shards.
+    io::ShardId next_shard_ = io::first_shard;
     std::map<std::string, std::size_t> per_host_;
     std::uint64_t next_id_ = 0;
     io::TimerId sweep_timer_ = 0;
     io::Condition room_;  // For another connection.
     io::Condition ended_;
-    bool stopping_ = false;
-    bool clients_stopping_ = false;
+    Phase phase_ = Phase::serving;
     Gauge* open_ = nullptr;
     Counter* accepted_ = nullptr;
+    Counter* moved_ = nullptr;
 };
 
 }  // namespace pabal::broker

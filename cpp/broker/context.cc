@@ -5,7 +5,7 @@
 namespace pabal::broker {
 
 std::shared_ptr<const metadata::ClusterImage> Context::image() const {
-    return controller.image();
+    return controller ? controller->image() : applied_image;
 }
 
 }  // namespace pabal::broker

@@ -1,5 +1,6 @@
-// The parts of one broker that request handlers use; all live on its shard. Owned by node::Node,
-// outlives every connection.
+// The parts of a broker that request handlers use on one shard. Those that exist only once are null
+// except on the first shard; routing.h sends the requests that need them there. Owned by
+// node::Node, outlives every connection.
 #pragma once
 
 #include <functional>
@@ -11,6 +12,7 @@
 #include "base/metrics.h"
 #include "base/prng.h"
 #include "io/clock.h"
+#include "io/siblings.h"
 
 namespace pabal::metadata {
 class BrokerConfig;
@@ -38,11 +40,11 @@ struct Context {
     const metadata::BrokerConfig& config;
     io::Clock& clock;
     Prng random;
-    runtime::Controller& controller;
+    runtime::Controller* controller;
     runtime::Partitions& partitions;
     FetchSessions& fetch_sessions;
-    ProducerIds& producer_ids;
-    TopicCreation& topic_creation;
+    ProducerIds* producer_ids;
+    TopicCreation* topic_creation;
     runtime::GroupCoordinator& groups;
     Metrics& metrics;
     const Logger& log;
@@ -55,6 +57,9 @@ struct Context {
     runtime::Fetchers* fetchers = nullptr;
     runtime::TransactionCoordinator* transactions = nullptr;
     LostBrokers* lost_brokers = nullptr;
+    // What this shard's partitions and coordinators have applied.
+    std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
+    io::Siblings<Context> siblings{this};
 
     // Returns the cluster's metadata: all committed records that this broker has applied. Never
     // null.

@@ -32,7 +32,7 @@ io::Task<Response> ask_controller(Context* context, RequestContext* request, Req
     runtime::CallContext call = control_call(*context, timeout_ms);
     if (request->peer->role == ListenerRole::controller || !context->link) {
         auto response =
-            co_await context->controller.answer(std::move(message), request->version, call);
+            co_await context->controller->answer(std::move(message), request->version, call);
         co_return response;
     }
     runtime::ControllerLink::Client client;

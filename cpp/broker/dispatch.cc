@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "broker/routing.h"
 #include "wire/add_offsets_to_txn.h"
 #include "wire/add_partitions_to_txn.h"
 #include "wire/add_raft_voter.h"
@@ -98,7 +99,10 @@ io::Task<Dispatch::Answer> run_row(Context* context, Dispatch::Call* call) {
                         call->request.version, decoded.error().message);
         co_return answer;
     }
-    Response response = co_await handle(context, &call->request, std::move(message));
+    Visit visit(context, &call->request, shard_for(*context, message));
+    co_await visit.begin();
+    Response response = co_await handle(visit.context(), &call->request, std::move(message));
+    co_await visit.end();
     if (call->request.close_connection) {
         answer.close_because =
             fmt::format("{} failed with {}, but the client expects no response",
@@ -148,7 +152,7 @@ Dispatch::Dispatch(Context* context) : context_(context) {
 Dispatch::~Dispatch() = default;
 
 bool Dispatch::Call::pipelined() const {
-    return row && row->api->key == wire::ApiKey::produce && !request.blocks_next;
+    return row && row->api->key == wire::ApiKey::produce;
 }
 
 bool Dispatch::open(Bytes frame, Peer* peer, Instant received, Call* call,

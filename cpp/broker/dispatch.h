@@ -25,8 +25,7 @@ namespace pabal::wire {
 namespace pabal::broker {
 
 // The handlers, each in its own file handlers/NN_name.cc. `context` and `request` must outlive the
-// task. The Produce handler appends before it first suspends, because the connection's next Produce
-// starts at that point; see RequestContext::blocks_next for the exception.
+// task. routing.h says on which shard each runs.
 #define PABAL_SERVED_API(Name, name)                                                        \
     io::Task<wire::Name##Response> handle_##name(Context* context, RequestContext* request, \
                                                  wire::Name##Request message);

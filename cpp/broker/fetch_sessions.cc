@@ -14,11 +14,38 @@ constexpr Duration eviction_age = Duration::seconds(120);
 }  // namespace
 
 void FetchedPartition::partition_changed(bool wake) {
-    session_->add_pending(this, wake);
+    if (!home_ || home_->shard() == shard) return session_->add_pending(this, wake);
+    const Reported report = wake ? Reported::wake : Reported::change;
+    if (reported_ >= report) return;
+    reported_ = report;
+    home_->of(shard)->send(home_->shard(), [self = shared_from_this(), wake] {
+        if (self->session_) self->session_->add_pending(self.get(), wake);
+    });
+}
+
+void FetchedPartition::watch(runtime::Partition* found, Interest interest) {
+    reported_ = Reported::nothing;
+    if (found == partition.get()) return;
+    unobserve();
+    partition = found ? found->shared_from_this() : nullptr;
+    observes = found != nullptr;
+    if (found) observe(found->observers(), interest);
 }
 
 FetchSession::~FetchSession() {
     ASSERT(!waiting_, "a session outlives the fetch that waits in it");
+    // The order of messages must not depend on that of the hash table.
+    for (FetchedPartition* partition : order_)
+        if (partition) let_go(partition->shared_from_this());
+}
+
+// The partition is released on the shard that reads it.
+void FetchSession::let_go(std::shared_ptr<FetchedPartition> partition) {
+    partition->session_ = nullptr;
+    if (!partition->observes) return;
+    const auto release = [partition] { partition->watch(nullptr, {}); };
+    if (!mailbox_ || mailbox_->shard() == partition->shard) return release();
+    mailbox_->send(partition->shard, release);
 }
 
 std::size_t FetchSession::KeyHash::operator()(const Key& key) const {
@@ -40,7 +67,8 @@ FetchedPartition* FetchSession::add(std::string_view topic_name, const TopicId& 
         add_pending(found->second.get());
         return found->second.get();
     }
-    auto partition = std::make_unique<FetchedPartition>();
+    auto partition = std::make_shared<FetchedPartition>();
+    partition->home_ = mailbox_;
     partition->session_ = this;
     partition->index = index;
     if (uses_topic_ids_) {
@@ -66,6 +94,7 @@ bool FetchSession::remove(std::string_view topic_name, const TopicId& topic_id,
                  static_cast<FetchedPartition*>(nullptr));
     order_[partition->place_] = nullptr;
     ++order_holes_;
+    let_go(found->second);
     partitions_.erase(found);
     return true;
 }
@@ -91,6 +120,7 @@ void FetchSession::add_pending(FetchedPartition* partition, bool wake) {
         partition->changed_ = true;
         changed_.push_back(partition);
     }
+    woken_ |= wake;
     if (waiting_ && wake) waiting_->open();
 }
 
@@ -117,6 +147,7 @@ void FetchSession::move_to_end(FetchedPartition* partition) {
 
 std::vector<FetchedPartition*> FetchSession::take_changed() {
     std::vector<FetchedPartition*> changed;
+    woken_ = false;
     changed.swap(changed_);
     std::erase(changed, nullptr);
     for (auto* partition : changed) partition->changed_ = false;
@@ -126,6 +157,7 @@ std::vector<FetchedPartition*> FetchSession::take_changed() {
 void FetchSession::set_waiting(io::Gate* gate) {
     if (waiting_) waiting_->open();
     waiting_ = gate;
+    if (woken_) gate->open();
 }
 
 void FetchSession::stop_waiting(io::Gate* gate) {
@@ -145,7 +177,8 @@ FetchSessions::Continued FetchSessions::resume(std::int32_t id, std::int32_t epo
     const auto found = sessions_.find(id);
     if (found == sessions_.end()) return {ErrorCode::fetch_session_id_not_found, nullptr};
     auto& session = *found->second;
-    if (session.epoch_ != epoch) return {ErrorCode::invalid_fetch_session_epoch, nullptr};
+    if (session.epoch_ != epoch || session.reading_)
+        return {ErrorCode::invalid_fetch_session_epoch, nullptr};
     if (session.uses_topic_ids_ != uses_topic_ids)
         return {ErrorCode::fetch_session_topic_id_error, nullptr};
     session.epoch_ = next_epoch(epoch);
@@ -192,6 +225,26 @@ bool FetchSessions::make_room(std::size_t size, Instant now) {
 
 void FetchSessions::close(std::int32_t id) {
     sessions_.erase(id);
+}
+
+std::shared_ptr<FetchSession> FetchSessions::hand_over(std::int32_t id, io::Mailbox* mailbox) {
+    const auto closed = sessions_.extract(id);
+    if (!closed || closed.mapped().use_count() > 1) return nullptr;
+    FetchSession& old = *closed.mapped();
+    auto copy = std::make_shared<FetchSession>(old.uses_topic_ids_, mailbox);
+    copy->id_ = id;
+    copy->epoch_ = old.epoch_;
+    copy->created_ = old.created_;
+    copy->last_used_ = old.last_used_;
+    for (const FetchedPartition* each : old.in_order())
+        static_cast<FetchPosition&>(*copy->add(each->topic_name, each->topic_id, each->index)) =
+            *each;
+    return copy;
+}
+
+void FetchSessions::take_over(std::shared_ptr<FetchSession> session, Instant now) {
+    if (sessions_.size() < max_sessions_ || make_room(session->size(), now))
+        sessions_.emplace(session->id_, session);
 }
 
 std::size_t FetchSessions::partition_count() const {

@@ -2,7 +2,7 @@
 // fetches, so that requests and responses contain only partitions that changed. Its partitions
 // observe their logs, and those with something to send are on a list, the pending partitions.
 // Therefore a fetch of 10,000 idle partitions costs nothing while it waits. A fetch without a
-// session uses a temporary one. Lives on the broker's shard.
+// session uses a temporary one. Lives on the shard of its connection.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@
 #include "base/ids.h"
 #include "base/prng.h"
 #include "base/time.h"
+#include "io/mailbox.h"
 #include "runtime/partitions/partition.h"
 
 namespace pabal::io {
@@ -26,15 +27,8 @@ namespace pabal::broker {
 
 class FetchSession;
 
-// One partition of a session. It is pending, a member of the session's list, while the next
-// response may have to include it.
-class FetchedPartition final : public runtime::PartitionObserver {
-public:
-    // Empty if the session uses topic ids (Fetch from version 13 on).
-    std::string topic_name;
-    TopicId topic_id;
-    PartitionIndex index;
-
+// What a session remembers about one partition's requests and responses.
+struct FetchPosition {
     // From the latest request that named the partition.
     Offset fetch_offset{0};
     std::int32_t max_bytes = 0;
@@ -46,9 +40,26 @@ public:
     // The values in the latest response; -1 if the next response must include the partition.
     Offset sent_high_watermark{-1};
     Offset sent_log_start_offset{-1};
+};
 
-    // Null while this broker does not hold the partition.
+// One partition of a session. It is pending, a member of the session's list, while the next
+// response may have to include it.
+class FetchedPartition final : public FetchPosition,
+                               public runtime::PartitionObserver,
+                               public std::enable_shared_from_this<FetchedPartition> {
+public:
+    // Empty if the session uses topic ids (Fetch from version 13 on).
+    std::string topic_name;
+    TopicId topic_id;
+    PartitionIndex index;
+
+    // The shard that reads the partition. Only that shard uses `partition` and `watch`.
+    // It changes only while `observes` is false.
+    io::ShardId shard = io::first_shard;
+    bool observes = false;
     std::shared_ptr<runtime::Partition> partition;
+    // Reports the next change of `found`, which may be null, to the session. Called for each read.
+    void watch(runtime::Partition* found, Interest interest);
 
     // Bytes that the waiting fetch found at its last read of this partition.
     std::int64_t available_bytes = 0;
@@ -57,8 +68,13 @@ private:
     friend class FetchSession;
     void partition_changed(bool wake) override;
 
-    FetchSession* session_ = nullptr;
-    std::size_t place_ = 0;  // In the session's order.
+    // What the reading shard has sent to the session since its last read.
+    enum class Reported : std::uint8_t { nothing, change, wake };
+    Reported reported_ = Reported::nothing;
+    io::Mailbox* home_ = nullptr;  // Of the session's shard.
+
+    FetchSession* session_ = nullptr;  // Null once the partition is removed.
+    std::size_t place_ = 0;            // In the session's order.
     // Neighbours in the list of pending partitions.
     FetchedPartition* previous_ = nullptr;
     FetchedPartition* next_ = nullptr;
@@ -68,7 +84,9 @@ private:
 
 class FetchSession {
 public:
-    explicit FetchSession(bool uses_topic_ids) : uses_topic_ids_(uses_topic_ids) {}
+    // `mailbox` is that of the session's shard; null if there is no other shard.
+    explicit FetchSession(bool uses_topic_ids, io::Mailbox* mailbox = nullptr)
+        : mailbox_(mailbox), uses_topic_ids_(uses_topic_ids) {}
     ~FetchSession();
     FetchSession(const FetchSession&) = delete;
     FetchSession& operator=(const FetchSession&) = delete;
@@ -95,15 +113,19 @@ public:
     }
     // Takes a partition off the list until it changes again.
     void remove_pending(FetchedPartition* partition);
+    // Whether it has changed since the last call of take_changed.
+    static bool has_changed(const FetchedPartition* partition) { return partition->changed_; }
     // Moves a partition that was served behind the others, so that all get their turn.
     void move_to_end(FetchedPartition* partition);
 
     // Returns the partitions that changed since the last call.
     std::vector<FetchedPartition*> take_changed();
-    // Sets the gate that opens when a partition changes. Opens the previous gate, if there is one,
-    // because a newer request has replaced its fetch.
+    // Sets the gate that opens when a partition changes, or has changed since take_changed. Opens
+    // the previous gate, if there is one, because a newer request has replaced its fetch.
     void set_waiting(io::Gate* gate);
     void stop_waiting(io::Gate* gate);
+    // While other shards read its partitions, no other request may use the session.
+    void set_reading(bool reading) { reading_ = reading; }
 
 private:
     friend class FetchSessions;
@@ -120,23 +142,27 @@ private:
     Key key_of(std::string_view topic_name, const TopicId& topic_id, PartitionIndex index) const;
     void add_pending(FetchedPartition* partition, bool wake = true);
     void unlink(FetchedPartition* partition);
+    void let_go(std::shared_ptr<FetchedPartition> partition);
 
+    io::Mailbox* mailbox_;
     std::int32_t id_ = 0;
     std::int32_t epoch_ = 1;
     bool uses_topic_ids_;
     Instant created_;
     Instant last_used_;
     bool evictable_ = false;  // Used after its first two minutes.
-    std::unordered_map<Key, std::unique_ptr<FetchedPartition>, KeyHash> partitions_;
+    std::unordered_map<Key, std::shared_ptr<FetchedPartition>, KeyHash> partitions_;
     std::vector<FetchedPartition*> order_;  // Null for removed partitions.
     std::size_t order_holes_ = 0;
     FetchedPartition* pending_first_ = nullptr;
     FetchedPartition* pending_last_ = nullptr;
     std::vector<FetchedPartition*> changed_;  // Null for removed partitions.
     io::Gate* waiting_ = nullptr;
+    bool woken_ = false;
+    bool reading_ = false;
 };
 
-// The fetch sessions of one broker. Their number is limited by
+// The fetch sessions of one shard. Their number is limited by its share of
 // max.incremental.fetch.session.cache.slots.
 class FetchSessions {
 public:
@@ -155,6 +181,14 @@ public:
     // one that is older than two minutes.
     std::int32_t keep(std::shared_ptr<FetchSession> session, Instant now);
     void close(std::int32_t id);
+    void close_all() { sessions_.clear(); }
+
+    // A session follows its connection to another shard. `hand_over` closes the session and returns
+    // a copy for the shard of `mailbox`; null if there is no such session, or a request is using
+    // it.
+    bool contains(std::int32_t id) const { return sessions_.contains(id); }
+    std::shared_ptr<FetchSession> hand_over(std::int32_t id, io::Mailbox* mailbox);
+    void take_over(std::shared_ptr<FetchSession> session, Instant now);
 
     std::size_t size() const { return sessions_.size(); }
     std::size_t partition_count() const;

@@ -1,5 +1,5 @@
 // The brokers that were fenced in the last seconds. Updated with every new image of the metadata;
-// lives on the broker's shard.
+// lives on the first shard.
 //
 // When a Metadata response does not list a broker, librdkafka forgets it, with two consequences. It
 // ignores the new leaders of that broker's partitions, although the same response names them, until

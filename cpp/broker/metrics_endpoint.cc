@@ -20,7 +20,7 @@ std::string response(std::string_view status, std::string_view type, std::string
 
 }  // namespace
 
-std::string answer_http(std::string_view head, const std::function<std::string()>& render) {
+std::string answer_http(std::string_view head, std::string_view metrics) {
     constexpr std::string_view plain = "text/plain; charset=utf-8";
     std::string_view line = head.substr(0, head.find("\r\n"));
     std::size_t first = line.find(' ');
@@ -34,12 +34,11 @@ std::string answer_http(std::string_view head, const std::function<std::string()
         return response("405 Method Not Allowed", plain, "method not allowed: use GET or HEAD\n");
     if (target != "/metrics")
         return response("404 Not Found", plain, "not found: the metrics are at /metrics\n");
-    return response("200 OK", "text/plain; version=0.0.4; charset=utf-8", render(),
-                    method == "GET");
+    return response("200 OK", "text/plain; version=0.0.4; charset=utf-8", metrics, method == "GET");
 }
 
 MetricsEndpoint::MetricsEndpoint(io::Clock* clock, const Logger* log,
-                                 std::function<std::string()> render)
+                                 std::function<io::Task<std::string>()> render)
     : clock_(clock), log_(log), render_(std::move(render)) {}
 
 MetricsEndpoint::~MetricsEndpoint() {
@@ -90,7 +89,8 @@ io::Task<void> MetricsEndpoint::answer(std::shared_ptr<io::Stream> stream) {
         if (read->end_of_stream) break;
     }
     if (!head.empty() && !stopping_) {
-        std::string text = complete ? answer_http(head, render_) : answer_http("", render_);
+        const std::string metrics = co_await render_();
+        const std::string text = answer_http(complete ? head : "", metrics);
         Rope rope(Bytes::copy_of(text));
         auto written = co_await stream->write(std::move(rope), deadline);
         static_cast<void>(written);  // If the client has disconnected, nothing is lost.

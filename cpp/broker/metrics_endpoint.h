@@ -1,6 +1,6 @@
 // The HTTP endpoint from which Prometheus scrapes a node's metrics: GET /metrics on a separate
 // listener. Implements only the necessary part of HTTP, limits the size and duration of requests,
-// and answers one request per connection. Lives on the broker's shard.
+// and answers one request per connection. Lives on the first shard.
 #pragma once
 
 #include <functional>
@@ -20,7 +20,8 @@ class MetricsEndpoint {
 public:
     // `render` returns the metrics as text; it is called for each request. `clock` and `log` must
     // outlive this object.
-    MetricsEndpoint(io::Clock* clock, const Logger* log, std::function<std::string()> render);
+    MetricsEndpoint(io::Clock* clock, const Logger* log,
+                    std::function<io::Task<std::string>()> render);
     ~MetricsEndpoint();
 
     void serve(std::unique_ptr<io::Listener> listener);
@@ -33,7 +34,7 @@ private:
 
     io::Clock* clock_;
     const Logger* log_;
-    std::function<std::string()> render_;
+    std::function<io::Task<std::string>()> render_;
     std::unique_ptr<io::Listener> listener_;
     std::vector<io::Stream*> streams_;
     std::size_t running_ = 0;
@@ -42,6 +43,6 @@ private:
 };
 
 // Returns the complete response to a request. `head` ends with the request's empty line.
-std::string answer_http(std::string_view head, const std::function<std::string()>& render);
+std::string answer_http(std::string_view head, std::string_view metrics);
 
 }  // namespace pabal::broker

@@ -1,5 +1,5 @@
 // Allocates producer ids that are unique in the cluster. They come from blocks that the controller
-// assigns to this broker (KIP-730). Lives on the broker's shard.
+// assigns to this broker (KIP-730). Lives on the first shard.
 #pragma once
 
 #include <cstdint>

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,11 +11,10 @@
 #include "base/error_code.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "broker/affinity.h"
 #include "group/consumer/last_heartbeat.h"
-
-namespace pabal::io {
-class Gate;
-}
+#include "io/gate.h"
+#include "io/turnstile.h"
 
 namespace pabal::broker {
 
@@ -33,6 +33,9 @@ struct Peer {
     BrokerId heartbeat_of = no_broker;
     BrokerEpoch heartbeat_epoch{-1};
     std::optional<group::LastHeartbeat> group_heartbeat;
+    // Produce requests pass through this one after the other while they append.
+    io::Turnstile appends;
+    Affinity affinity;
 
     // Returns whether the response to a group heartbeat may be held back without delaying the
     // client's other requests. Some clients wait for it: sarama sends a broker nothing while a
@@ -64,15 +67,21 @@ struct RequestContext {
     // The first error in the response, for metrics and the log.
     ErrorCode first_error = ErrorCode::none;
 
-    // Makes the connection's next request wait for the end of this one, even if both are Produce
-    // requests, which are otherwise pipelined. Must be set before the handler first suspends.
-    bool blocks_next = false;
-
-    // The gate of a delayed response, which waits until something changes. The connection sets
-    // `released` and opens the gate when the client sends another request or disconnects.
+    // The gate of a delayed response, which waits until something changes. The connection calls
+    // `release` when the client sends another request or disconnects.
     io::Gate* delayed = nullptr;
     bool released = false;
+    // Set while the handler runs on another shard; calls `release` there.
+    std::function<void()> release_elsewhere;
 
+    void release() {
+        released = true;
+        if (delayed) delayed->open();
+    }
+    void delay(io::Gate* gate) {
+        delayed = gate;
+        if (released) gate->open();
+    }
     void failed(ErrorCode code) {
         if (first_error == ErrorCode::none) first_error = code;
     }

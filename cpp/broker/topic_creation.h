@@ -1,6 +1,6 @@
 // Creates missing topics: those that clients request (auto.create.topics.enable), and the internal
 // topics of the coordinators, which have their own settings. Concurrent requests for a topic share
-// one creation. Lives on the broker's shard.
+// one creation. Lives on the first shard.
 #pragma once
 
 #include <map>

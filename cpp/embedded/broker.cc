@@ -7,6 +7,7 @@
 #include "embedded/world.h"
 #include "kv/rocks_store.h"
 #include "metadata/broker_config.h"
+#include "os/cores.h"
 #include "os/descriptor_limit.h"
 #include "os/host_name.h"
 #include "os/node_ports.h"
@@ -14,7 +15,7 @@
 
 namespace pabal::embedded {
 
-// Blocks a shard's thread.
+// Blocks the threads of shards.
 class Pause {
 public:
     void hold() {
@@ -45,28 +46,43 @@ struct Broker::Parts {
         : ports("pabal-" + std::to_string(config.node_id().value()),
                 options.world ? options.world->policy_time : std::make_shared<os::PolicyTime>(),
                 options.temporary ? kv::open_temporary_store : kv::open_store) {
-        ports.shard().run([&] {
-            io::Ports& all = ports.ports();
-            if (options.world) {
+        auto count = static_cast<std::size_t>(config.integer("pabal.shards"));
+        if (count == 0 && options.is_server) count = os::core_count();
+        while (config.is_broker() && ports.shard_count() < count) ports.add_shard();
+        std::vector<io::Ports> all;
+        networks.resize(ports.shard_count());
+        on_each_shard([&](std::size_t shard) {
+            if (config.boolean("pabal.shards.pin")) os::pin_thread(shard);
+            io::Ports& own = ports.ports(shard);
+            auto& network = networks[shard];
+            if (options.world)
                 network =
-                    options.world->wires->network_of(config.node_id(), all.network, all.clock);
-            }
-            io::Network& reached = network ? static_cast<io::Network&>(*network) : all.network;
-            node = std::make_unique<node::Node>(
-                io::Ports{all.clock, reached, all.disk, all.random, all.open_store},
-                std::move(config), std::move(node_options), std::move(log));
+                    options.world->wires->network_of(config.node_id(), own.network, own.clock);
+            io::Network& reached = network ? static_cast<io::Network&>(*network) : own.network;
+            all.push_back({own.clock, reached, own.disk, own.random, own.open_store, own.compute});
         });
+        node = std::make_unique<node::Node>(std::move(all), std::move(config),
+                                            std::move(node_options), std::move(log));
     }
     ~Parts() {
-        ports.shard().run([this] {
-            node.reset();
-            network.reset();
+        ports.shard().run([this] { node.reset(); });
+        on_each_shard([this](std::size_t shard) { networks[shard].reset(); });
+    }
+
+    void on_each_shard(const std::function<void(std::size_t)>& action) {
+        for (std::size_t shard = 0; shard < ports.shard_count(); ++shard)
+            ports.shard(shard).run([&] { action(shard); });
+    }
+    void kill_ports() {
+        ports.kill();
+        on_each_shard([this](std::size_t shard) {
+            if (networks[shard]) networks[shard]->die();
         });
     }
 
     os::NodePorts ports;
-    // Used on the shard only.
-    std::unique_ptr<WiredNetwork> network;
+    // Each is used on its shard only, the node on the first.
+    std::vector<std::unique_ptr<WiredNetwork>> networks;
     std::unique_ptr<node::Node> node;
     bool running = false;       // True from start until stop or kill.
     std::future<void> stopped;  // Valid once stop was called.
@@ -88,6 +104,11 @@ io::Task<void> stop_node(node::Node* node, Promise result, Promise ended) {
     co_await node->stop();
     result->set_value();
     ended->set_value();
+}
+
+io::Task<void> render_metrics(node::Node* node, std::shared_ptr<std::promise<std::string>> result) {
+    std::string text = co_await node->metrics();
+    result->set_value(std::move(text));
 }
 
 io::Task<void> kill_node(node::Node* node, Promise result) {
@@ -159,10 +180,7 @@ void Broker::kill() {
     parts_->running = false;
     parts_->ports.cut();
     resume();
-    parts_->ports.kill();
-    parts_->ports.shard().run([this] {
-        if (parts_->network) parts_->network->die();
-    });
+    parts_->kill_ports();
     auto result = std::make_shared<std::promise<void>>();
     auto future = result->get_future();
     parts_->ports.shard().post(
@@ -173,10 +191,7 @@ void Broker::kill() {
 // Ends a running stop, without further effects.
 void Broker::end_stop() {
     if (parts_->stopped.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-        parts_->ports.kill();
-        parts_->ports.shard().run([this] {
-            if (parts_->network) parts_->network->die();
-        });
+        parts_->kill_ports();
         parts_->stopped.wait();
     }
     parts_->stopped = {};
@@ -185,7 +200,8 @@ void Broker::end_stop() {
 void Broker::pause() {
     if (parts_->pause) return;
     parts_->pause = std::make_shared<Pause>();
-    parts_->ports.shard().post([pause = parts_->pause] { pause->hold(); });
+    for (std::size_t shard = 0; shard < parts_->ports.shard_count(); ++shard)
+        parts_->ports.shard(shard).post([pause = parts_->pause] { pause->hold(); });
 }
 
 void Broker::resume() {
@@ -195,9 +211,11 @@ void Broker::resume() {
 }
 
 std::string Broker::metrics() {
-    std::string text;
-    parts_->ports.shard().run([&] { text = parts_->node->metrics().render(); });
-    return text;
+    auto result = std::make_shared<std::promise<std::string>>();
+    auto future = result->get_future();
+    parts_->ports.shard().post(
+        [this, result] { io::detach(render_metrics(parts_->node.get(), result)); });
+    return future.get();
 }
 
 }  // namespace pabal::embedded

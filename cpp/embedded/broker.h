@@ -30,6 +30,8 @@ struct BrokerOptions {
     // The directory is deleted with the broker, so its store does not sync: a loss of power
     // destroys all of it anyway.
     bool temporary = false;
+    // The process is there for this broker, so by default it has a shard for each core.
+    bool is_server = false;
     // The world of the broker's cluster. Without it, the broker has its own time and network.
     std::shared_ptr<World> world;
     // Formatted directories must have this cluster id, and empty ones get it.

@@ -22,6 +22,11 @@ using ShardId = std::size_t;
 // The shard that also runs what a node has only once: listeners, metadata quorum and controller.
 inline constexpr ShardId first_shard = 0;
 
+// Returns one shard's part of a limit for the node, rounded up. Values below 1 stay as they are.
+constexpr std::int64_t share_of(std::int64_t limit, std::size_t shard_count) {
+    return limit < 1 ? limit : (limit - 1) / static_cast<std::int64_t>(shard_count) + 1;
+}
+
 class Mailbox {
 public:
     static constexpr std::size_t most_in_batch = 64;

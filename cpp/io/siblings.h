@@ -81,11 +81,17 @@ public:
     // Calls a function without a result on all shards at the same time.
     template <class Function, class... Arguments>
     Task<void> call_each(Function function, Arguments... arguments) const {
-        if (count() == 1) return detail::deferred(function, all_.front(), arguments...);
         std::vector<Mailbox::Job> jobs;
         for (ShardId shard = 0; shard < count(); ++shard)
             jobs.push_back({shard, detail::deferred(function, all_[shard], arguments...)});
-        return mailbox_->run_all(std::move(jobs));
+        return run_all(std::move(jobs));
+    }
+    // Runs at least one job.
+    Task<void> run_all(std::vector<Mailbox::Job> jobs) const {
+        if (jobs.size() > 1) return mailbox_->run_all(std::move(jobs));
+        Mailbox::Job& only = jobs.front();
+        if (only.shard == here()) return std::move(only.task);
+        return detail::between(hop_to(only.shard), std::move(only.task), back_from(only.shard));
     }
 
     // Calls `function` without waiting for it; on this shard, at once.

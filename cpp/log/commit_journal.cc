@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cstring>
 #include <vector>
 
@@ -49,6 +50,16 @@ private:
 
 }  // namespace
 
+std::string journal_file_of(std::size_t shard) {
+    return std::string(journal_file) + (shard == 0 ? "" : '-' + std::to_string(shard));
+}
+
+bool is_journal_file(std::string_view name) {
+    std::size_t shard = 0;
+    std::from_chars(name.data() + (name.rfind('-') + 1), name.data() + name.size(), shard);
+    return name == journal_file_of(shard);
+}
+
 Bytes encode_journal_header(const JournalHeader& header) {
     Buffer block(journal_block_bytes);
     std::memset(block.data(), 0, block.size());
@@ -87,7 +98,7 @@ CommitJournal::CommitJournal(io::Disk* disk, Options options)
       step_bytes_(std::min(largest_step, in_blocks(capacity_ / 8))) {}
 
 IoStatus CommitJournal::create() {
-    const std::string path = options_.directory + '/' + std::string(journal_file);
+    const std::string path = options_.directory + '/' + options_.name;
     PABAL_TRY_ASSIGN(auto file, disk_->open(path, io::OpenMode::create));
     PABAL_TRY(file->truncate(0));
     const Bytes header = encode_journal_header({options_.directory_id, options_.id});

@@ -1,10 +1,11 @@
-// The commit journal of one log directory. It holds a second copy of the batches of all partitions
-// whose acknowledgements promise a synced disk, so that one sync of one file serves all of them. It
-// is a ring of frames in the file `pabal-journal`; each frame holds the batches that waited for the
-// same sync. Blocks are written before they are needed and reused forever, because syncing existing
-// blocks is the cheapest kind of sync. Owned by the runtime's JournalWriter. `create`, `append` and
-// `sync` block and run on the disk pool, one call at a time; everything else runs on the shard in
-// between. After a crash, journal_replay reads the file.
+// The commit journal of one shard in one log directory. It holds a second copy of the batches of
+// all partitions whose acknowledgements promise a synced disk, so that one sync of one file serves
+// all of them. It is a ring of frames in the file `pabal-journal`, or `pabal-journal-N` for shard
+// N; each frame holds the batches that waited for the same sync. Blocks are written before they are
+// needed and reused forever, because syncing existing blocks is the cheapest kind of sync. Owned by
+// the runtime's JournalWriter. `create`, `append` and `sync` block and run on the disk pool, one
+// call at a time; everything else runs on the shard in between. After a crash, journal_replay reads
+// the file.
 //
 // The file begins with a block that names the log directory. Frames follow, each at a multiple of
 // 4096 bytes, so that no write touches blocks that an earlier write made durable:
@@ -49,6 +50,9 @@ inline constexpr std::uint64_t frame_magic = 0x7061'6261'6C20'6631;    // "pabal
 inline constexpr std::size_t frame_header_bytes = 52;
 inline constexpr std::size_t entry_header_bytes = 59;
 
+std::string journal_file_of(std::size_t shard);
+bool is_journal_file(std::string_view name);
+
 struct JournalEntry {
     enum class Kind : std::uint8_t {
         batches = 1,
@@ -80,6 +84,7 @@ public:
         // Identifies this journal. It is random and secret, so that no record can imitate a frame.
         Uuid id;
         std::uint64_t capacity_bytes = 64 << 20;
+        std::string name{journal_file};
     };
     // Does not touch the disk. `disk` must outlive this object.
     CommitJournal(io::Disk* disk, Options options);

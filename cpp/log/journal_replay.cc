@@ -17,10 +17,6 @@ namespace {
 
 constexpr std::uint64_t largest_segment_bytes = INT32_MAX;
 
-std::string path_in(const std::string& log_directory) {
-    return log_directory + '/' + std::string(journal_file);
-}
-
 struct FrameHeader {
     std::uint32_t checksum = 0;
     std::uint32_t bytes = 0;
@@ -87,8 +83,12 @@ struct Order {
 
 class Replay {
 public:
-    Replay(io::Disk& disk, const std::string& log_directory, const SyncedUpTo& synced)
-        : disk_(disk), log_directory_(log_directory), synced_(synced) {}
+    Replay(io::Disk& disk, const std::string& log_directory, const std::string& name,
+           const SyncedUpTo& synced)
+        : disk_(disk),
+          log_directory_(log_directory),
+          path_(log_directory + '/' + name),
+          synced_(synced) {}
 
     IoStatus run(DirectoryId id);
     const JournalReplay& result() const { return result_; }
@@ -123,6 +123,7 @@ private:
 
     io::Disk& disk_;
     const std::string& log_directory_;
+    std::string path_;
     const SyncedUpTo& synced_;
     std::shared_ptr<io::File> file_;
     std::uint64_t size_ = 0;
@@ -133,13 +134,13 @@ private:
 };
 
 IoError Replay::damaged(const std::string& what) const {
-    return IoError{0, path_in(log_directory_) + " is damaged: " + what +
+    return IoError{0, path_ + " is damaged: " + what +
                           ". It may hold the only copy of acknowledged records: restore the file, "
                           "or remove it and lose them"};
 }
 
 IoStatus Replay::run(DirectoryId id) {
-    PABAL_TRY_ASSIGN(file_, disk_.open(path_in(log_directory_), io::OpenMode::read_only));
+    PABAL_TRY_ASSIGN(file_, disk_.open(path_, io::OpenMode::read_only));
     PABAL_TRY_ASSIGN(size_, file_->size());
     std::vector<std::uint8_t> block(journal_block_bytes);
     PABAL_TRY_ASSIGN(const std::size_t read, file_->read(0, {block.data(), block.size()}));
@@ -147,8 +148,8 @@ IoStatus Replay::run(DirectoryId id) {
     // The header is made durable before the first frame. Without a header there are no frames.
     if (!header) return {};
     if (header->directory != id) {
-        return IoError{0, path_in(log_directory_) + " belongs to log directory " +
-                              header->directory.value().text() + ", not to " + id.value().text() +
+        return IoError{0, path_ + " belongs to log directory " + header->directory.value().text() +
+                              ", not to " + id.value().text() +
                               "; if this directory is a copy of that one, remove the file"};
     }
     journal_id_ = header->id;
@@ -311,16 +312,17 @@ IoStatus Replay::sync_all() {
 }  // namespace
 
 IoResult<JournalReplay> replay_journal(io::Disk& disk, const std::string& log_directory,
-                                       DirectoryId id, const SyncedUpTo& synced) {
+                                       const std::string& name, DirectoryId id,
+                                       const SyncedUpTo& synced) {
     REACHED("journal-is-replayed");
-    Replay replay(disk, log_directory, synced);
+    Replay replay(disk, log_directory, name, synced);
     if (!SABOTAGED("journal-is-not-replayed")) PABAL_TRY(replay.run(id));
-    PABAL_TRY(remove_journal(disk, log_directory));
+    PABAL_TRY(remove_journal(disk, log_directory, name));
     return replay.result();
 }
 
-IoStatus remove_journal(io::Disk& disk, const std::string& log_directory) {
-    PABAL_TRY(disk.remove(path_in(log_directory)));
+IoStatus remove_journal(io::Disk& disk, const std::string& log_directory, const std::string& name) {
+    PABAL_TRY(disk.remove(log_directory + '/' + name));
     return disk.sync_directory(log_directory);
 }
 

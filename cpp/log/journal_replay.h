@@ -34,9 +34,10 @@ using SyncedUpTo =
 // Replays and removes the journal. On an error the journal stays. If the error says that the
 // journal is damaged, the disk has lost synced data, and acknowledged records with it.
 IoResult<JournalReplay> replay_journal(io::Disk& disk, const std::string& log_directory,
-                                       DirectoryId id, const SyncedUpTo& synced);
+                                       const std::string& name, DirectoryId id,
+                                       const SyncedUpTo& synced);
 
 // Removes the journal durably.
-IoStatus remove_journal(io::Disk& disk, const std::string& log_directory);
+IoStatus remove_journal(io::Disk& disk, const std::string& log_directory, const std::string& name);
 
 }  // namespace pabal::log

@@ -1,6 +1,6 @@
 // One node. This is the only place where the components of a broker and a controller are assembled.
 // It gets its ports from outside, those of an operating system (pabal-server, the Python package)
-// or of a simulator, and does not distinguish them. Lives on one shard, which makes all calls.
+// or of a simulator, and does not distinguish them. All calls are made on its first shard.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/metrics.h"
 #include "base/result.h"
 #include "io/ports.h"
 #include "io/task.h"
@@ -39,8 +38,8 @@ struct NodeOptions {
     // The host name for clients of listeners that are bound to all interfaces and have no
     // advertised address.
     std::string host_name = "localhost";
-    // Called once, on the shard, when the node can no longer serve because its metadata log or its
-    // last log directory failed. The owner must then stop the node.
+    // Called once, on the first shard, when the node can no longer serve because its metadata log
+    // or its last log directory failed. The owner must then stop the node.
     std::function<void(const std::string& why)> on_failure;
 };
 
@@ -53,7 +52,9 @@ struct Endpoint {
 
 class Node {
 public:
-    Node(io::Ports ports, metadata::BrokerConfig config, NodeOptions options, Logger log);
+    // `ports` has one entry for each shard.
+    Node(std::vector<io::Ports> ports, metadata::BrokerConfig config, NodeOptions options,
+         Logger log);
     // Must be called after stop() or kill() has ended, or if start() failed or was never called.
     ~Node();
     Node(const Node&) = delete;
@@ -74,8 +75,8 @@ public:
     // Available from start() on.
     const std::vector<Endpoint>& listeners() const;
     const std::string& cluster_id() const;
-    // Returns the metrics, after updating those that the components do not count themselves.
-    Metrics& metrics();
+    // Returns the metrics of all shards in Prometheus' text format.
+    io::Task<std::string> metrics();
     std::shared_ptr<const metadata::ClusterImage> image() const;
 
 private:

@@ -175,6 +175,7 @@ public:
     std::optional<IsrChange> expand();
     std::optional<IsrChange> shrink(LogBounds log, Instant now);
     std::optional<IsrChange> recovered();
+    bool awaits_controller() const { return pending_.has_value(); }
     bool awaits(const IsrChange& change) const { return pending_ == change; }
     // Handles the controller's response to `change`. Returns true if the high watermark moved.
     // After some errors the change stays pending until a metadata update resolves it.

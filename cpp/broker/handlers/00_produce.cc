@@ -5,12 +5,11 @@
 // 10    current leader (KIP-951) · 11 TRANSACTION_ABORTABLE, 12 implicit AddPartitionsToTxn
 //       (KIP-890) · 13 topic ids (KIP-516)
 //
-// The handler appends all batches before it first suspends, and then waits for acknowledgements.
-// The exception is the first batch of a transaction in a partition: before it is appended, the
-// transaction's coordinator verifies that the partition is part of the transaction or, from version
-// 12 on, adds it. The connection's next request then waits for the end of this one. If a
-// transaction of this producer ends in the partition in the meantime, the handler asks the
-// coordinator once more.
+// The handler appends all batches, each on the shard of its partition. Then the connection's next
+// Produce begins, while this one waits for its acknowledgements. Before the first batch of a
+// transaction in a partition, the transaction's coordinator verifies that the partition is part of
+// the transaction or, from version 12 on, adds it. If a transaction of this producer ends in the
+// partition in the meantime, the handler asks the coordinator once more.
 //
 // Differences from Kafka: if a request names a partition twice, both batches are appended and
 // answered; Kafka keeps only the second. A gap in the sequence numbers is reported only after the
@@ -23,29 +22,35 @@
 #include "broker/dispatch.h"
 #include "record/record_batch.h"
 #include "runtime/coordinators/participation.h"
-#include "runtime/partitions/partitions.h"
+#include "runtime/partitions/split.h"
 #include "wire/produce.h"
 
 namespace pabal::broker {
 namespace {
 
-using TopicResponse = wire::ProduceResponse::TopicProduceResponse;
 using PartitionResponse = wire::ProduceResponse::PartitionProduceResponse;
 using replication::RequiredAcks;
 
 // As in Kafka, clients with this id may write to internal topics.
 constexpr std::string_view admin_client_id = "__admin_client";
 
-// A partition whose response has to wait.
-struct Awaited {
-    std::shared_ptr<runtime::Partition> partition;
-    Offset end;
-    bool awaits_flush;
-    std::uint32_t reign;
-    std::uint32_t topic;
-    std::uint32_t index;
-    bool rejected = false;  // A sequence gap, to be reported if this broker is still the leader.
+// The batch for one partition.
+struct Produced {
+    std::optional<Bytes> records;
+    PartitionResponse* response;
+
+    // The remaining fields are for a response that has to wait.
+    bool waits = false;
+    std::weak_ptr<runtime::Partition> appended_to{};
+    Offset end{};
+    bool awaits_flush = false;
+    std::uint32_t reign = 0;
+    // The result of the wait. The default stands if the partition was deleted before it.
+    ErrorCode waited = ErrorCode::not_leader_or_follower;
+
+    bool has_gap() const { return response->error_code == ErrorCode::out_of_order_sequence_number; }
 };
+using Batches = runtime::Split<Produced>;
 
 // Returns the batch's header if the batch is transactional and well-formed.
 std::optional<record::RecordBatchView> transactional(const std::optional<Bytes>& records) {
@@ -105,155 +110,219 @@ void set_outcome(const runtime::AppendOutcome& outcome, PartitionResponse* respo
         response->record_errors.push_back({record.batch_index, record.message});
 }
 
-const runtime::Topic* topic_of(const Context& context, bool by_id,
-                               const wire::ProduceRequest::TopicProduceData& data) {
-    return by_id ? context.partitions.topic(data.topic_id) : context.partitions.topic(data.name);
+void end_wait(const Produced& batch) {
+    // A sequence gap is the producer's error only if this broker is still the leader. Otherwise the
+    // missing batches may be with the new leader.
+    if (batch.has_gap() && batch.waited == ErrorCode::not_enough_replicas_after_append) return;
+    if (batch.waited == ErrorCode::none) return;
+    batch.response->error_message.reset();
+    refuse(batch.response, batch.waited);
 }
 
-runtime::Participation participation_of(const Context& context, const wire::ProduceRequest& message,
-                                        int version) {
-    constexpr int first_version_that_adds = 12;
-    runtime::Participation participation(context.transactions, message.transactional_id,
-                                         version >= first_version_that_adds);
-    if (!message.transactional_id) return participation;
-    for (const auto& data : message.topic_data) {
-        const auto* topic = topic_of(context, version >= 13, data);
-        if (!topic) continue;
-        for (const auto& each : data.partition_data) {
-            auto* partition = topic->partition(each.index);
-            const auto batch = transactional(one_piece(each.records));
-            if (partition && batch) participation.include(*partition, *batch);
+// The steps of one request. The other shards only read it, and write to their own batches.
+class Produce {
+public:
+    Produce(Context* context, RequestContext* request, wire::ProduceRequest* message)
+        : context_(context),
+          request_(request),
+          message_(message),
+          acks_(static_cast<RequiredAcks>(message->acks)) {}
+
+    // Gives each partition its place in the response, and adds those of this broker to `batches`.
+    void split(wire::ProduceResponse* response, Batches* batches) {
+        response->responses.reserve(message_->topic_data.size());
+        for (auto& data : message_->topic_data) {
+            const runtime::Topic* topic = find_topic(data.name, data.topic_id);
+            const Error refusal = refusal_of(topic);
+            auto& topic_response = response->responses.emplace_back();
+            topic_response.name = std::move(data.name);
+            topic_response.topic_id = data.topic_id;
+            topic_response.partition_responses.reserve(data.partition_data.size());
+            for (const auto& each : data.partition_data) {
+                auto* result = &topic_response.partition_responses.emplace_back();
+                result->index = each.index;
+                if (refusal.code != ErrorCode::none) {
+                    refuse(result, refusal.code, refusal.message);
+                } else {
+                    refuse(result,
+                           batches->add(topic, each.index, {one_piece(each.records), result}));
+                }
+            }
         }
     }
-    return participation;
-}
+
+    io::Task<void> append(io::ShardId shard, std::span<Batches::Part> parts) const {
+        Context* context = context_->siblings[shard];
+        auto participation = participation_of(*context, parts);
+        if (participation.must_ask()) {
+            const bool holds = co_await participation.ask();
+            if (!holds) participation = participation_of(*context, parts);
+            if (!holds && participation.must_ask()) co_await participation.ask();
+        }
+        const bool zstd_allowed = request_->version >= 7;
+        std::size_t since_turn_bytes = 0;
+        for (Batches::Part& part : parts) {
+            if (since_turn_bytes >= context->partitions.turn_bytes()) {
+                since_turn_bytes = 0;
+                io::Turn turn(context->clock);
+                co_await turn;
+            }
+            runtime::Partition* partition = part.partition.get();
+            runtime::AppendOutcome outcome;
+            bool accepted = accept(participation, part);
+            if (accepted && partition->appends_at_once(*part.item.records)) {
+                outcome = partition->append(*part.item.records, acks_, zstd_allowed);
+            } else if (accepted) {
+                const std::function<bool()> again = [&] {
+                    return accepted = accept(participation, part);
+                };
+                outcome = co_await partition->append_in_turns(*part.item.records, acks_,
+                                                              zstd_allowed, again);
+            }
+            if (accepted) {
+                set_outcome(outcome, part.item.response);
+                since_turn_bytes += part.item.records->size() + runtime::batch_overhead_bytes;
+            }
+            note_wait(outcome, &part);
+        }
+    }
+
+    io::Task<void> acknowledge(std::span<Batches::Part> parts, Instant deadline) const {
+        for (Batches::Part& part : parts) {
+            Produced& batch = part.item;
+            const RequiredAcks needed = batch.has_gap() ? RequiredAcks::all : acks_;
+            // The replica may have been removed and created again.
+            if (batch.appended_to.lock() == part.partition)
+                batch.waited = co_await part.partition->acknowledged(batch.end, batch.awaits_flush,
+                                                                     batch.reign, needed, deadline);
+        }
+    }
+
+    // Notes the first error, and names the leaders of partitions that this broker does not lead.
+    void finish(wire::ProduceResponse* response) {
+        for (auto& topic_response : response->responses) {
+            for (auto& result : topic_response.partition_responses) {
+                request_->failed(result.error_code);
+                if (result.error_code != ErrorCode::not_leader_or_follower ||
+                    request_->version < 10)
+                    continue;
+                const auto* topic = find_topic(topic_response.name, topic_response.topic_id);
+                if (!topic) continue;
+                add_current_leader(response, &result, topic->image->partition(result.index),
+                                   *context_->image(), request_->peer->listener_name);
+            }
+        }
+        if (acks_ != RequiredAcks::none) return;
+        // Without a response, closing the connection is the only way to report an error.
+        request_->close_connection = request_->first_error != ErrorCode::none;
+        request_->suppress_reply = true;
+    }
+
+private:
+    bool by_id() const { return request_->version >= 13; }
+    const runtime::Topic* find_topic(std::string_view name, const TopicId& id) const {
+        return by_id() ? context_->partitions.topic(id) : context_->partitions.topic(name);
+    }
+
+    Error refusal_of(const runtime::Topic* topic) const {
+        if (!is_required_acks(message_->acks)) return {ErrorCode::invalid_required_acks, {}};
+        if (!topic)
+            return {by_id() ? ErrorCode::unknown_topic_id : ErrorCode::unknown_topic_or_partition,
+                    {}};
+        if (is_internal_topic(topic->name()) && request_->client_id != admin_client_id) {
+            return {ErrorCode::invalid_topic_exception,
+                    "clients cannot write to the internal topic " + topic->name()};
+        }
+        return {ErrorCode::none, {}};
+    }
+
+    runtime::Participation participation_of(const Context& context,
+                                            std::span<Batches::Part> parts) const {
+        constexpr int first_version_that_adds = 12;
+        runtime::Participation participation(context.transactions, message_->transactional_id,
+                                             request_->version >= first_version_that_adds);
+        if (!message_->transactional_id) return participation;
+        for (const Batches::Part& part : parts) {
+            if (const auto batch = transactional(part.item.records))
+                participation.include(*part.partition, *batch);
+        }
+        return participation;
+    }
+
+    // Returns whether the batch may be appended now. If not, its response says why.
+    bool accept(const runtime::Participation& participation, const Batches::Part& part) const {
+        PartitionResponse* response = part.item.response;
+        const auto batch = transactional(part.item.records);
+        const auto verdict = batch ? participation.check(*part.partition, *batch) : ErrorCode::none;
+        if (!part.item.records) {
+            refuse(response, ErrorCode::invalid_record,
+                   "the request has no record batch for the partition");
+        } else if (batch && !message_->transactional_id) {
+            refuse(response, ErrorCode::transactional_id_authorization_failed,
+                   "the batch is transactional, but the request has no transactional id");
+        } else if (verdict == ErrorCode::out_of_order_sequence_number) {
+            refuse(response, verdict,
+                   "the first batch of the transaction must have sequence number 0");
+        } else if (verdict != ErrorCode::none) {
+            refuse_participation(response, verdict, request_->version);
+        } else {
+            return true;
+        }
+        return false;
+    }
+
+    void note_wait(const runtime::AppendOutcome& outcome, Batches::Part* part) const {
+        const runtime::Partition& partition = *part->partition;
+        Produced& batch = part->item;
+        if (batch.has_gap()) {
+            batch.end = partition.log()->log_end_offset();
+            batch.waits = acks_ != RequiredAcks::none && partition.high_watermark() < batch.end;
+        } else if (batch.response->error_code == ErrorCode::none) {
+            batch.end = outcome.end_offset;
+            batch.waits = partition.must_wait(outcome, acks_);
+        }
+        if (!batch.waits) return;
+        batch.appended_to = part->partition;
+        batch.awaits_flush = outcome.awaits_flush;
+        batch.reign = partition.reign();
+    }
+
+    Context* context_;
+    RequestContext* request_;
+    wire::ProduceRequest* message_;
+    RequiredAcks acks_;
+};
 
 }  // namespace
 
 io::Task<wire::ProduceResponse> handle_produce(Context* context, RequestContext* request,
                                                wire::ProduceRequest message) {
     wire::ProduceResponse response;
-    response.responses.reserve(message.topic_data.size());
-    const auto acks = static_cast<RequiredAcks>(message.acks);
-    const bool by_id = request->version >= 13;
-    const bool zstd_allowed = request->version >= 7;
-    std::vector<Awaited> awaited;
-    auto participation = participation_of(*context, message, request->version);
-    if (participation.must_ask()) {
-        request->blocks_next = true;
-        const bool holds = co_await participation.ask();
-        if (!holds) {
-            participation = participation_of(*context, message, request->version);
-            if (participation.must_ask()) co_await participation.ask();
-        }
-    }
+    Produce produce(context, request, &message);
+    Batches batches(&context->partitions);
 
-    for (auto& topic_data : message.topic_data) {
-        auto& topic_response = response.responses.emplace_back();
-        const runtime::Topic* topic = topic_of(*context, by_id, topic_data);
-        auto topic_error = ErrorCode::none;
-        std::string topic_message;
-        if (!topic)
-            topic_error =
-                by_id ? ErrorCode::unknown_topic_id : ErrorCode::unknown_topic_or_partition;
-        if (!is_required_acks(message.acks)) {
-            topic_error = ErrorCode::invalid_required_acks;
-        } else if (topic && is_internal_topic(topic->name()) &&
-                   request->client_id != admin_client_id) {
-            topic_error = ErrorCode::invalid_topic_exception;
-            topic_message = "clients cannot write to the internal topic " + topic->name();
-        }
+    // Invariant: requests-in-order.
+    io::Turnstile::Pass pass(&request->peer->appends, &context->clock);
+    co_await pass.admitted();
+    produce.split(&response, &batches);
+    Batches::Work work = [&produce](io::ShardId shard, auto parts) {
+        return produce.append(shard, parts);
+    };
+    co_await batches.run(work);
+    pass.leave();
 
-        topic_response.partition_responses.reserve(topic_data.partition_data.size());
-        for (auto& data : topic_data.partition_data) {
-            auto& partition_response = topic_response.partition_responses.emplace_back();
-            partition_response.index = data.index;
-            if (topic_error != ErrorCode::none) {
-                refuse(&partition_response, topic_error, topic_message);
-                request->failed(topic_error);
-                continue;
-            }
-            auto* partition = topic->partition(data.index);
-            const auto records = partition ? one_piece(data.records) : std::nullopt;
-            const auto batch = transactional(records);
-            const auto verdict = batch ? participation.check(*partition, *batch) : ErrorCode::none;
-            if (!partition) {
-                const bool exists = topic->image->partition(data.index) != nullptr;
-                refuse(&partition_response, exists ? ErrorCode::not_leader_or_follower
-                                                   : ErrorCode::unknown_topic_or_partition);
-            } else if (batch && !message.transactional_id) {
-                refuse(&partition_response, ErrorCode::transactional_id_authorization_failed,
-                       "the batch is transactional, but the request has no transactional id");
-            } else if (verdict == ErrorCode::out_of_order_sequence_number) {
-                refuse(&partition_response, verdict,
-                       "the first batch of the transaction must have sequence number 0");
-            } else if (verdict != ErrorCode::none) {
-                refuse_participation(&partition_response, verdict, request->version);
-            } else if (records) {
-                const auto outcome = partition->append(*records, acks, zstd_allowed);
-                set_outcome(outcome, &partition_response);
-                if (partition->must_wait(outcome, acks)) {
-                    awaited.push_back({partition->shared_from_this(), outcome.end_offset,
-                                       outcome.awaits_flush, outcome.reign,
-                                       static_cast<std::uint32_t>(response.responses.size() - 1),
-                                       static_cast<std::uint32_t>(
-                                           topic_response.partition_responses.size() - 1)});
-                }
-            } else {
-                refuse(&partition_response, ErrorCode::invalid_record,
-                       "the request has no record batch for the partition");
-            }
-            const auto error = partition_response.error_code;
-            if (error == ErrorCode::none) continue;
-            if (error == ErrorCode::out_of_order_sequence_number &&
-                partition->high_watermark() < partition->log()->log_end_offset()) {
-                awaited.push_back(
-                    {partition->shared_from_this(), partition->log()->log_end_offset(), false,
-                     partition->reign(), static_cast<std::uint32_t>(response.responses.size() - 1),
-                     static_cast<std::uint32_t>(topic_response.partition_responses.size() - 1),
-                     true});
-                if (message.acks != 0) continue;
-            }
-            request->failed(error);
-            if (error == ErrorCode::not_leader_or_follower && request->version >= 10) {
-                const auto image = context->image();
-                add_current_leader(&response, &partition_response,
-                                   topic->image->partition(data.index), *image,
-                                   request->peer->listener_name);
-            }
-        }
-        topic_response.name = std::move(topic_data.name);
-        topic_response.topic_id = topic_data.topic_id;
-    }
-    if (message.acks == 0) {
-        // Without a response, closing the connection is the only way to report an error.
-        if (request->first_error != ErrorCode::none) request->close_connection = true;
-        request->suppress_reply = true;
-        co_return response;
-    }
-
-    if (!awaited.empty()) {
-        const auto deadline =
+    for (const auto& part : batches.parts()) request->peer->affinity.used(part.route->shard);
+    std::erase_if(batches.parts(), [](const auto& part) { return !part.item.waits; });
+    if (!batches.parts().empty()) {
+        const Instant deadline =
             context->clock.now() + Duration::milliseconds(std::max(message.timeout_ms, 0));
-        for (const auto& each : awaited) {
-            const auto needed = each.rejected ? RequiredAcks::all : acks;
-            const auto error = co_await each.partition->acknowledged(each.end, each.awaits_flush,
-                                                                     each.reign, needed, deadline);
-            auto& result = response.responses[each.topic].partition_responses[each.index];
-            // A sequence gap is the producer's error only if this broker is still the leader.
-            // Otherwise the missing batches may be with the new leader.
-            const bool proven =
-                error == ErrorCode::none || error == ErrorCode::not_enough_replicas_after_append;
-            if (each.rejected && !proven) {
-                result.error_message.reset();
-                refuse(&result, error);
-            } else if (!each.rejected && error != ErrorCode::none) {
-                result.error_code = error;
-                result.base_offset = Offset(-1);
-            }
-            request->failed(result.error_code);
-        }
+        work = [&produce, deadline](io::ShardId, auto parts) {
+            return produce.acknowledge(parts, deadline);
+        };
+        co_await batches.run(work);
+        for (const auto& part : batches.parts()) end_wait(part.item);
     }
+    produce.finish(&response);
     co_return response;
 }
 

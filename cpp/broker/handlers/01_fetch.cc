@@ -7,7 +7,7 @@
 //
 // A fetch waits in its session until min_bytes can be read, an error occurs, or max_wait_ms has
 // passed. A partition that changes becomes pending in the session, and only pending partitions are
-// read.
+// read, each on its own shard.
 //
 // A follower's fetch tells the leader which records the follower holds, reads up to the log end
 // offset, and waits for appends. Its wait also ends when the follower sends another request. If the
@@ -15,6 +15,7 @@
 // it; Kafka's leader rejects such a fetch at once.
 #include <algorithm>
 
+#include "base/probe.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
 #include "broker/fetch_sessions.h"
@@ -35,7 +36,9 @@ constexpr std::int32_t initial_epoch = 0;
 // A partition that was read for the response.
 struct Found {
     FetchedPartition* partition;
-    runtime::ReadOutcome outcome;
+    runtime::ReadOutcome outcome{};
+    bool urgent = false;    // The response must not wait.
+    bool elsewhere = true;  // Not read yet, or asked of a shard that does not own it.
 };
 
 class Fetch {
@@ -64,49 +67,48 @@ public:
     bool is_follower() const { return follower_.follower != no_broker; }
 
     // Reads the records for the response, within the limits of the request.
-    void read_all() {
+    io::Task<void> read_all() {
         found_.clear();
-        bytes_ = 0;
-        respond_now_ = false;
-        std::int64_t unknown = 0;
-        std::int32_t left = max_bytes_;
-        bool empty = true;
-        const auto take = [&](FetchedPartition* partition) {
-            Found found{partition, read(*partition, left, empty)};
-            const auto size = static_cast<std::int64_t>(found.outcome.records.size());
-            partition->available_bytes = size;
-            bytes_ += size;
-            if (size > 0) {
-                empty = false;
-                left = static_cast<std::int32_t>(std::max<std::int64_t>(left - size, 0));
-            }
-            if (!partition->partition) ++unknown;
-            if (is_urgent(*partition, found.outcome)) respond_now_ = true;
-            found_.push_back(std::move(found));
-        };
         for (auto* partition : session_->take_changed()) partition->available_bytes = 0;
         if (full_) {
             found_.reserve(session_->size());
-            for (auto* partition : session_->in_order()) take(partition);
+            for (auto* partition : session_->in_order()) found_.push_back({partition});
         } else {
             for (auto* partition = session_->first_pending(); partition;
                  partition = FetchSession::next_pending(partition))
-                take(partition);
+                found_.push_back({partition});
         }
-        if (unknown == static_cast<std::int64_t>(session_->size())) respond_now_ = true;
+        co_await read_found();
+        bytes_ = 0;
+        respond_now_ = false;
+        std::size_t unknown = 0;
+        for (Found& found : found_) {
+            // Each shard has read as if it had the whole response to itself.
+            const std::int64_t room =
+                std::min<std::int64_t>(found.partition->max_bytes, max_bytes_ - bytes_);
+            if (bytes_ > 0 && std::cmp_greater(found.outcome.records.size(), room)) {
+                found.outcome.records = Rope();
+                found.outcome.aborted_transactions.clear();
+            }
+            found.partition->available_bytes = 0;
+            count(found);
+            if (!found.partition->observes) ++unknown;
+        }
+        if (unknown == session_->size()) respond_now_ = true;
     }
 
     // Updates the number of available bytes after partitions have changed.
-    void read_changed() {
-        for (auto* partition : session_->take_changed()) {
-            const auto outcome = read(*partition, max_bytes_, true);
-            const auto size = static_cast<std::int64_t>(outcome.records.size());
-            bytes_ += size - partition->available_bytes;
-            partition->available_bytes = size;
-            if (is_urgent(*partition, outcome)) respond_now_ = true;
-        }
+    io::Task<void> read_changed() {
+        found_.clear();
+        for (auto* partition : session_->take_changed()) found_.push_back({partition});
+        co_await read_found();
+        for (const Found& found : found_) count(found);
     }
 
+    // Whether nearly every change ends the wait, so that counting bytes first would be in vain.
+    bool takes_any_record() const {
+        return min_bytes_ <= 1 && isolation_ == Isolation::read_uncommitted;
+    }
     bool may_respond() const { return respond_now_ || bytes_ >= min_bytes_; }
     void drop_found() { found_.clear(); }
 
@@ -114,7 +116,9 @@ public:
     void answer(wire::FetchResponse* response) {
         if (full_ && !session_->uses_topic_ids()) response->responses.reserve(4);
         std::uint64_t bytes_out = 0;
-        for (auto& [partition, outcome] : found_) {
+        for (Found& found : found_) {
+            FetchedPartition* partition = found.partition;
+            runtime::ReadOutcome& outcome = found.outcome;
             bytes_out += outcome.records.size();
             if (outcome.throttled) {
                 context_->partitions.leader_quota().record(outcome.records.size(),
@@ -134,7 +138,8 @@ public:
             partition->sent_log_start_offset = outcome.log_start_offset;
             if (has_records) {
                 session_->move_to_end(partition);
-            } else if (!failed && !more) {
+                request_->peer->affinity.used(partition->shard);
+            } else if (!failed && !more && !FetchSession::has_changed(partition)) {
                 session_->remove_pending(partition);
             }
             if (include) write(partition, &outcome, response);
@@ -143,6 +148,61 @@ public:
     }
 
 private:
+    void count(const Found& found) {
+        const auto size = static_cast<std::int64_t>(found.outcome.records.size());
+        bytes_ += size - std::exchange(found.partition->available_bytes, size);
+        respond_now_ |= found.urgent;
+    }
+
+    // Reads the partitions in found_. One that has moved is read again on its new shard.
+    io::Task<void> read_found() {
+        constexpr int most_attempts = 4;
+        const auto& shards = context_->siblings;
+        std::vector<std::vector<Found*>> by_shard;
+        const auto unread = [](const Found& found) { return found.elsewhere; };
+        session_->set_reading(true);
+        for (int attempt = 0; attempt < most_attempts && std::ranges::any_of(found_, unread);
+             ++attempt) {
+            by_shard.assign(shards.count(), {});
+            for (Found& found : found_) {
+                if (!found.elsewhere) continue;
+                FetchedPartition* fetched = found.partition;
+                if (attempt > 0 && is_moving(*fetched)) co_await context_->partitions.move_ended();
+                if (!fetched->observes && shards.count() > 1)
+                    fetched->shard = context_->partitions.shard_of(topic_of(*context_, *fetched),
+                                                                   fetched->index);
+                by_shard[fetched->shard].push_back(&found);
+            }
+            std::vector<io::Mailbox::Job> jobs;
+            for (io::ShardId shard = 0; shard < shards.count(); ++shard) {
+                if (!by_shard[shard].empty())
+                    jobs.push_back({shard, read_on(shards[shard], by_shard[shard])});
+            }
+            co_await shards.run_all(std::move(jobs));
+        }
+        session_->set_reading(false);
+    }
+
+    bool is_moving(const FetchedPartition& fetched) const {
+        const auto* topic = topic_of(*context_, fetched);
+        return topic && topic->route(fetched.index) && topic->route(fetched.index)->moving;
+    }
+
+    // Runs on the shard of `owner`, as do `is_urgent`, `resolve` and `read`.
+    io::Task<void> read_on(const Context* owner, std::span<Found*> partitions) const {
+        std::int64_t bytes = 0;
+        for (Found* found : partitions) {
+            const auto left =
+                static_cast<std::int32_t>(std::max<std::int64_t>(max_bytes_ - bytes, 0));
+            found->outcome.error = resolve(*owner, found);
+            if (found->outcome.error == ErrorCode::none)
+                found->outcome = read(*owner, *found->partition, left, bytes == 0);
+            found->urgent = is_urgent(*found->partition, found->outcome);
+            bytes += static_cast<std::int64_t>(found->outcome.records.size());
+        }
+        co_return;
+    }
+
     bool is_urgent(const FetchedPartition& fetched, const runtime::ReadOutcome& outcome) const {
         if (!fetched.partition) return is_follower();
         if (is_follower()) {
@@ -165,48 +225,46 @@ private:
                outcome.preferred_read_replica != no_broker;
     }
 
-    const runtime::Topic* topic_of(const FetchedPartition& partition) const {
-        return session_->uses_topic_ids() ? context_->partitions.topic(partition.topic_id)
-                                          : context_->partitions.topic(partition.topic_name);
+    const runtime::Topic* topic_of(const Context& context,
+                                   const FetchedPartition& partition) const {
+        return session_->uses_topic_ids() ? context.partitions.topic(partition.topic_id)
+                                          : context.partitions.topic(partition.topic_name);
     }
 
-    // Looks the partition up, unless that was done before and it was not deleted since.
-    ErrorCode resolve(FetchedPartition* fetched) const {
-        if (fetched->partition && !fetched->partition->deleted()) return ErrorCode::none;
-        fetched->unobserve();
-        fetched->partition = nullptr;
-        const auto* topic = topic_of(*fetched);
-        if (!topic) {
-            return session_->uses_topic_ids() ? ErrorCode::unknown_topic_id
-                                              : ErrorCode::unknown_topic_or_partition;
+    // Looks the partition up, unless that was done before and it is still there.
+    ErrorCode resolve(const Context& owner, Found* found) const {
+        FetchedPartition* fetched = found->partition;
+        runtime::Partition* partition = fetched->partition.get();
+        const runtime::Topic* topic = nullptr;
+        if (!partition || partition->deleted()) {
+            topic = topic_of(owner, *fetched);
+            partition = topic ? topic->partition(fetched->index) : nullptr;
         }
-        auto* partition = topic->partition(fetched->index);
-        if (!partition) {
-            return topic->image->partition(fetched->index) ? ErrorCode::not_leader_or_follower
-                                                           : ErrorCode::unknown_topic_or_partition;
-        }
-        fetched->partition = partition->shared_from_this();
         using Interest = runtime::PartitionObserver::Interest;
-        fetched->observe(partition->observers(),
-                         is_follower() ? Interest::appended_records : Interest::committed_records);
-        return ErrorCode::none;
+        fetched->watch(partition,
+                       is_follower() ? Interest::appended_records : Interest::committed_records);
+        found->elsewhere = !partition && topic && topic->route(fetched->index);
+        if (partition) return ErrorCode::none;
+        if (!topic && session_->uses_topic_ids()) return ErrorCode::unknown_topic_id;
+        return topic && topic->image->partition(fetched->index)
+                   ? ErrorCode::not_leader_or_follower
+                   : ErrorCode::unknown_topic_or_partition;
     }
 
-    runtime::ReadOutcome read(FetchedPartition& fetched, std::int32_t limit_bytes,
-                              bool at_least_one) {
+    runtime::ReadOutcome read(const Context& owner, FetchedPartition& fetched,
+                              std::int32_t limit_bytes, bool at_least_one) const {
         runtime::ReadOutcome outcome;
-        outcome.error = resolve(&fetched);
-        if (outcome.error != ErrorCode::none) return outcome;
         const replication::ReadPlace place{fetched.fetch_offset, fetched.current_leader_epoch,
                                            fetched.last_fetched_epoch};
         limit_bytes = std::min(fetched.max_bytes, limit_bytes);
         auto* partition = fetched.partition.get();
         if (is_follower()) {
-            follower_.offset = fetched.fetch_offset;
-            follower_.log_start = fetched.log_start_offset;
-            follower_.eligible =
-                context_->partitions.is_eligible(follower_.follower, follower_.broker_epoch);
-            outcome = partition->read_as_follower(place, follower_, fetched.position_is_new,
+            replication::FollowerFetch follower = follower_;
+            follower.offset = fetched.fetch_offset;
+            follower.log_start = fetched.log_start_offset;
+            follower.eligible =
+                owner.partitions.is_eligible(follower.follower, follower.broker_epoch);
+            outcome = partition->read_as_follower(place, follower, fetched.position_is_new,
                                                   limit_bytes, at_least_one);
             if (outcome.error == ErrorCode::none && !outcome.diverging)
                 fetched.position_is_new = false;
@@ -258,7 +316,7 @@ private:
         if (request_->version >= 16 && (outcome->error == ErrorCode::not_leader_or_follower ||
                                         outcome->error == ErrorCode::fenced_leader_epoch)) {
             const auto image = context_->image();
-            if (const auto* topic = topic_of(*fetched)) {
+            if (const auto* topic = topic_of(*context_, *fetched)) {
                 add_current_leader(response, &data, topic->image->partition(fetched->index), *image,
                                    request_->peer->listener_name);
             }
@@ -300,6 +358,22 @@ void add_requested(const wire::FetchRequest& message, FetchSession* session) {
     }
 }
 
+// Brings a session here that another shard has, because the client's connection was there.
+io::Task<void> claim_session(Context* context, std::int32_t id) {
+    const auto& shards = context->siblings;
+    const auto hand_over = [id, here = shards.mailbox()](Context* there) {
+        return there->fetch_sessions.hand_over(id, here);
+    };
+    for (io::ShardId shard = 0; shard < shards.count(); ++shard) {
+        if (shard == shards.here()) continue;
+        auto session = co_await shards.call(shard, hand_over);
+        if (!session) continue;
+        REACHED("fetch-session-changes-its-shard");
+        context->fetch_sessions.take_over(std::move(session), context->clock.now());
+        break;
+    }
+}
+
 }  // namespace
 
 io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* request,
@@ -314,11 +388,13 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     const bool by_id = request->version >= 13;
     const auto now = context->clock.now();
     auto& sessions = context->fetch_sessions;
+    if (message.session_id != 0 && !sessions.contains(message.session_id))
+        co_await claim_session(context, message.session_id);
     std::shared_ptr<FetchSession> session;
     bool full = true;
     if (message.session_epoch == initial_epoch || message.session_epoch == final_epoch) {
         if (message.session_id != 0) sessions.close(message.session_id);
-        session = std::make_shared<FetchSession>(by_id);
+        session = std::make_shared<FetchSession>(by_id, context->siblings.mailbox());
         add_requested(message, session.get());
     } else {
         auto continued = sessions.resume(message.session_id, message.session_epoch, by_id, now);
@@ -340,27 +416,29 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     const auto epoch = session->epoch();
 
     Fetch fetch(context, request, session.get(), message, full);
-    fetch.read_all();
-    if (!fetch.may_respond() && message.max_wait_ms > 0) {
+    co_await fetch.read_all();
+    const auto deadline = now + Duration::milliseconds(message.max_wait_ms);
+    bool waiting = message.max_wait_ms > 0;
+    while (waiting && !fetch.may_respond()) {
         fetch.drop_found();
-        const auto deadline = now + Duration::milliseconds(message.max_wait_ms);
-        bool waiting = true;
-        while (waiting) {
-            io::Gate gate(context->clock);
-            session->set_waiting(&gate);
-            if (fetch.is_follower()) request->delayed = &gate;
-            waiting = co_await gate.opened(deadline);
-            request->delayed = nullptr;
-            session->stop_waiting(&gate);
-            if (session->epoch() != epoch) {
-                request->failed(ErrorCode::invalid_fetch_session_epoch);
-                response.error_code = ErrorCode::invalid_fetch_session_epoch;
-                co_return response;
-            }
-            fetch.read_changed();
-            if (fetch.may_respond() || request->released) waiting = false;
+        io::Gate gate(context->clock);
+        session->set_waiting(&gate);
+        if (fetch.is_follower()) request->delay(&gate);
+        co_await gate.opened(deadline);
+        request->delayed = nullptr;
+        session->stop_waiting(&gate);
+        if (session->epoch() != epoch) {
+            request->failed(ErrorCode::invalid_fetch_session_epoch);
+            response.error_code = ErrorCode::invalid_fetch_session_epoch;
+            co_return response;
         }
-        fetch.read_all();
+        waiting = context->clock.now() < deadline && !(fetch.is_follower() && request->released);
+        if (waiting && !fetch.takes_any_record()) {
+            co_await fetch.read_changed();
+            if (!fetch.may_respond()) continue;
+            waiting = false;
+        }
+        co_await fetch.read_all();
     }
     fetch.answer(&response);
     if (continues) {

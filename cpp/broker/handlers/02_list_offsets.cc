@@ -11,7 +11,7 @@
 #include <set>
 
 #include "broker/dispatch.h"
-#include "runtime/partitions/partitions.h"
+#include "runtime/partitions/split.h"
 #include "wire/list_offsets.h"
 
 namespace pabal::broker {
@@ -26,6 +26,11 @@ constexpr std::int64_t max_timestamp = -3;
 constexpr std::int64_t earliest_local = -4;
 constexpr std::int64_t latest_tiered = -5;
 constexpr std::int64_t earliest_pending_upload = -6;
+
+struct LookUp {
+    const wire::ListOffsetsRequest::ListOffsetsPartition* requested;
+    OffsetResponse* response;
+};
 
 // Returns the first version that supports this special timestamp.
 int first_version_of(std::int64_t timestamp) {
@@ -98,6 +103,7 @@ io::Task<wire::ListOffsetsResponse> handle_list_offsets(Context* context, Reques
             if (!seen.insert(key).second) duplicates.insert(key);
         }
     }
+    runtime::Split<LookUp> split(&context->partitions);
     response.topics.reserve(message.topics.size());
     for (const auto& requested_topic : message.topics) {
         auto& topic_response = response.topics.emplace_back();
@@ -107,22 +113,25 @@ io::Task<wire::ListOffsetsResponse> handle_list_offsets(Context* context, Reques
         for (const auto& requested : requested_topic.partitions) {
             auto& partition_response = topic_response.partitions.emplace_back();
             partition_response.partition_index = requested.partition_index;
-            const auto* partition = topic ? topic->partition(requested.partition_index) : nullptr;
             if (duplicates.count({requested_topic.name, requested.partition_index}) > 0) {
                 partition_response.error_code = ErrorCode::invalid_request;
             } else if (request->version < first_version_of(requested.timestamp)) {
                 partition_response.error_code = ErrorCode::unsupported_version;
-            } else if (!partition) {
-                const bool exists = topic && topic->image->partition(requested.partition_index);
-                partition_response.error_code = exists ? ErrorCode::not_leader_or_follower
-                                                       : ErrorCode::unknown_topic_or_partition;
             } else {
                 partition_response.error_code =
-                    partition->check_leads(requested.current_leader_epoch);
+                    split.add(topic, requested.partition_index, {&requested, &partition_response});
             }
-            if (partition_response.error_code == ErrorCode::none)
-                look_up(*partition, requested.timestamp, isolation,
-                        message.replica_id >= BrokerId(0), &partition_response);
+        }
+    }
+    const runtime::Split<LookUp>::Visit visit = [&](runtime::Partition& partition, LookUp& each) {
+        each.response->error_code = partition.check_leads(each.requested->current_leader_epoch);
+        if (each.response->error_code != ErrorCode::none) return;
+        look_up(partition, each.requested->timestamp, isolation, message.replica_id >= BrokerId(0),
+                each.response);
+    };
+    co_await split.each(visit);
+    for (auto& topic_response : response.topics) {
+        for (auto& partition_response : topic_response.partitions) {
             // Older clients do not know OFFSET_NOT_AVAILABLE.
             if (partition_response.error_code == ErrorCode::offset_not_available &&
                 request->version < 5)

@@ -99,8 +99,12 @@ io::Task<void> await_new_leaders(Context* context, const std::vector<std::string
     co_await pause;
     const Instant deadline = context->clock.now() + max_election_wait;
     while (context->clock.now() < deadline) {
-        const std::set<BrokerId> lost =
-            context->fetchers->lost_leaders(deadline + Duration::milliseconds(-500));
+        std::set<BrokerId> lost;
+        const auto add_lost = [&lost, deadline](Context* there) {
+            lost.merge(there->fetchers->lost_leaders(deadline + Duration::milliseconds(-500)));
+        };
+        for (io::ShardId shard = 0; shard < context->siblings.count(); ++shard)
+            co_await context->siblings.call(shard, add_lost);
         if (lost.empty()) break;
         auto image = context->image();
         const bool some = std::any_of(names->begin(), names->end(),
@@ -166,7 +170,7 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         image.reset();
         if (!missing.empty()) {
             Instant deadline = context->clock.now() + Duration::seconds(1);
-            refused = co_await context->topic_creation.create(std::move(missing), deadline);
+            refused = co_await context->topic_creation->create(std::move(missing), deadline);
         }
     }
 

@@ -4,6 +4,7 @@
 // 5     leader epochs (KIP-320) · 7 only offsets that no open transaction may change (KIP-447)
 // 8     several groups (KIP-709) · 9 member ids and epochs (KIP-848) · 10 topic ids (KIP-848)
 #include "broker/dispatch.h"
+#include "broker/routing.h"
 #include "metadata/cluster_image.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/offset_fetch.h"
@@ -100,7 +101,9 @@ io::Task<wire::OffsetFetchResponse> handle_offset_fetch(Context* context, Reques
         FetchedTopics unknown;
         if (version >= first_version_with_ids) unknown = resolve_ids(&group, *image);
         image.reset();
-        FetchedGroup fetched = co_await context->groups.fetch(std::move(group), require_stable);
+        const io::ShardId shard = shard_of_group(*context, group.group_id);
+        FetchedGroup fetched = co_await ask_groups(
+            context, shard, &runtime::GroupCoordinator::fetch, std::move(group), require_stable);
         if (version >= first_version_with_ids) {
             image = context->image();
             add_ids(&fetched, *image);

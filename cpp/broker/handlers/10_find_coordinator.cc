@@ -70,7 +70,7 @@ io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
     if (!topic.empty() && !image->topic(topic)) {
         std::vector<std::string> missing{topic};
         Instant deadline = context->clock.now() + Duration::seconds(1);
-        co_await context->topic_creation.create(std::move(missing), deadline);
+        co_await context->topic_creation->create(std::move(missing), deadline);
         image = context->image();
     }
     const ClusterView view(*image, request->peer->listener_name);

@@ -4,6 +4,7 @@
 // 6     an error for unknown groups (KIP-1043); earlier versions describe them as Dead
 #include "broker/dispatch.h"
 #include "broker/operations.h"
+#include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/describe_groups.h"
 
@@ -14,8 +15,9 @@ io::Task<wire::DescribeGroupsResponse> handle_describe_groups(Context* context,
                                                               wire::DescribeGroupsRequest message) {
     wire::DescribeGroupsResponse response;
     for (std::string& group : message.groups) {
-        wire::DescribeGroupsResponse::DescribedGroup described =
-            co_await context->groups.describe(std::move(group));
+        const io::ShardId shard = shard_of_group(*context, group);
+        auto described = co_await ask_groups(context, shard, &runtime::GroupCoordinator::describe,
+                                             std::move(group));
         const bool unknown = described.error_code == ErrorCode::group_id_not_found;
         if (request->version < 6) {
             described.error_message.reset();

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "broker/dispatch.h"
+#include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/list_groups.h"
 
@@ -26,7 +27,12 @@ bool passes(const std::vector<std::string>& filter, std::string_view word) {
 
 io::Task<wire::ListGroupsResponse> handle_list_groups(Context* context, RequestContext*,
                                                       wire::ListGroupsRequest message) {
-    wire::ListGroupsResponse response = co_await context->groups.list();
+    wire::ListGroupsResponse response;
+    for (io::ShardId shard = 0; shard < context->siblings.count(); ++shard) {
+        auto part = co_await ask_groups(context, shard, &runtime::GroupCoordinator::list);
+        if (part.error_code != ErrorCode::none) co_return part;
+        for (auto& group : part.groups) response.groups.push_back(std::move(group));
+    }
     std::erase_if(response.groups, [&](const auto& group) {
         return !passes(message.states_filter, group.group_state) ||
                !passes(message.types_filter, group.group_type);

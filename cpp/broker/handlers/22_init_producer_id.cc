@@ -35,7 +35,7 @@ io::Task<wire::InitProducerIdResponse> handle_init_producer_id(
         co_return response;
     }
     Instant deadline = context->clock.now() + Duration::seconds(30);
-    Result<ProducerId> id = co_await context->producer_ids.next(deadline);
+    Result<ProducerId> id = co_await context->producer_ids->next(deadline);
     if (id.ok()) {
         response.producer_id = *id;
         response.producer_epoch = ProducerEpoch(0);

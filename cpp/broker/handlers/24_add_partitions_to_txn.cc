@@ -7,6 +7,7 @@
 // The response waits up to a second while the producer's previous transaction is still ending.
 #include "broker/dispatch.h"
 #include "broker/fenced_producer.h"
+#include "broker/routing.h"
 #include "metadata/cluster_image.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "wire/add_partitions_to_txn.h"
@@ -78,8 +79,10 @@ io::Task<wire::AddPartitionsToTxnResponse> handle_add_partitions_to_txn(
             transaction::Producer producer{requested.transactional_id, requested.producer_id,
                                            requested.producer_epoch};
             const std::int16_t version = from_client ? version_of_clients : version_of_brokers;
-            errors = co_await context->transactions->add_partitions(
-                std::move(producer), std::move(partitions), requested.verify_only, version);
+            const io::ShardId shard = shard_of_transaction(*context, requested.transactional_id);
+            errors = co_await context->transactions->siblings.call(
+                shard, &runtime::TransactionCoordinator::add_partitions, std::move(producer),
+                std::move(partitions), requested.verify_only, version);
         }
         for (auto& [partition, error] : errors) {
             error = fenced_error(*request, error);

@@ -14,8 +14,6 @@
 namespace pabal::broker {
 namespace {
 
-using DirectoryResult = wire::DescribeLogDirsResponse::DescribeLogDirsResult;
-
 // The partitions to describe: all of them if the request's topics are null.
 class RequestedPartitions {
 public:
@@ -36,18 +34,20 @@ private:
     std::map<std::string, std::set<PartitionIndex>> topics_;
 };
 
-void add_partitions(const std::vector<const runtime::Topic*>& topics,
-                    const RequestedPartitions& requested, const runtime::LogDirectory* directory,
-                    DirectoryResult* result) {
-    for (const auto* topic : topics) {
-        bool named = false;
+// The partitions of one log directory, by topic and index.
+using DescribedPartitions =
+    std::map<std::string,
+             std::map<PartitionIndex, wire::DescribeLogDirsResponse::DescribeLogDirsPartition>>;
+
+// Adds the partitions of one shard.
+void add_partitions(Context* context, const RequestedPartitions* requested,
+                    std::vector<DescribedPartitions>* by_directory) {
+    for (const auto* topic : context->partitions.topics()) {
         for (const auto& partition : topic->partitions) {
-            if (!partition || partition->directory() != directory || !partition->log()) continue;
+            if (!partition || !partition->log()) continue;
             const auto index = partition->id().partition;
-            if (!requested.includes(topic->name(), index)) continue;
-            if (!named) result->topics.emplace_back().name = topic->name();
-            named = true;
-            auto& described = result->topics.back().partitions.emplace_back();
+            if (!requested->includes(topic->name(), index)) continue;
+            auto& described = (*by_directory)[partition->directory()->index][topic->name()][index];
             described.partition_index = index;
             described.partition_size = partition->log()->size_bytes();
             // The distance from the log end offset to the high watermark; 0 on a leader.
@@ -82,10 +82,13 @@ io::Task<wire::DescribeLogDirsResponse> handle_describe_log_dirs(
 
     wire::DescribeLogDirsResponse response;
     const RequestedPartitions requested(message);
-    const auto topics = context->partitions.topics();
-    std::size_t place = 0;
+    std::vector<DescribedPartitions> described(spaces.size());
+    io::Turnstile::Pass no_moves(context->partitions.changes(), &context->clock);
+    co_await no_moves.admitted();
+    for (io::ShardId shard = 0; shard < context->siblings.count(); ++shard)
+        co_await context->siblings.call(shard, &add_partitions, &requested, &described);
     for (const auto& directory : context->partitions.log_directories()) {
-        const auto& space = spaces[place++];
+        const auto& space = spaces[directory->index];
         auto& result = response.results.emplace_back();
         result.log_dir = directory->path;
         if (!directory->online()) {
@@ -95,7 +98,11 @@ io::Task<wire::DescribeLogDirsResponse> handle_describe_log_dirs(
         }
         result.total_bytes = space.total;
         result.usable_bytes = space.usable;
-        add_partitions(topics, requested, directory.get(), &result);
+        for (const auto& [name, partitions] : described[directory->index]) {
+            auto& topic = result.topics.emplace_back();
+            topic.name = name;
+            for (const auto& [index, partition] : partitions) topic.partitions.push_back(partition);
+        }
     }
     co_return response;
 }

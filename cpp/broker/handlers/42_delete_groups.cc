@@ -2,6 +2,7 @@
 //
 // 3     an error message for each group
 #include "broker/dispatch.h"
+#include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/delete_groups.h"
 
@@ -22,7 +23,9 @@ io::Task<wire::DeleteGroupsResponse> handle_delete_groups(Context* context, Requ
                                                           wire::DeleteGroupsRequest message) {
     wire::DeleteGroupsResponse response;
     for (std::string& group : message.groups_names) {
-        ErrorCode error = co_await context->groups.delete_group(group);
+        const io::ShardId shard = shard_of_group(*context, group);
+        ErrorCode error =
+            co_await ask_groups(context, shard, &runtime::GroupCoordinator::delete_group, group);
         auto& result = response.results.emplace_back();
         result.group_id = std::move(group);
         result.error_code = error;

@@ -68,7 +68,7 @@ io::Task<wire::DescribeClusterResponse> handle_describe_cluster(
             if (endpoint)
                 response.brokers.push_back({id, endpoint->host, endpoint->port, {}, false});
         }
-        BrokerId leader = context->controller.quorum().leader();
+        BrokerId leader = context->controller->quorum().leader();
         for (const auto& node : response.brokers) {
             if (node.broker_id == leader) response.controller_id = leader;
         }

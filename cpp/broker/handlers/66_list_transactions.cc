@@ -9,7 +9,17 @@ namespace pabal::broker {
 
 io::Task<wire::ListTransactionsResponse> handle_list_transactions(
     Context* context, RequestContext*, wire::ListTransactionsRequest message) {
-    return context->transactions->list(std::move(message));
+    wire::ListTransactionsResponse response;
+    const auto& coordinators = context->transactions->siblings;
+    for (io::ShardId shard = 0; shard < coordinators.count(); ++shard) {
+        auto part =
+            co_await coordinators.call(shard, &runtime::TransactionCoordinator::list, message);
+        if (part.error_code != ErrorCode::none) co_return part;
+        response.unknown_state_filters = std::move(part.unknown_state_filters);
+        for (auto& state : part.transaction_states)
+            response.transaction_states.push_back(std::move(state));
+    }
+    co_return response;
 }
 
 }  // namespace pabal::broker

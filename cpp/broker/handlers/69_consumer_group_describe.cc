@@ -4,6 +4,7 @@
 // 1     the type of each member (KIP-1099)
 #include "broker/dispatch.h"
 #include "broker/operations.h"
+#include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/consumer_group_describe.h"
 
@@ -13,8 +14,9 @@ io::Task<wire::ConsumerGroupDescribeResponse> handle_consumer_group_describe(
     Context* context, RequestContext* request, wire::ConsumerGroupDescribeRequest message) {
     wire::ConsumerGroupDescribeResponse response;
     for (std::string& group : message.group_ids) {
-        wire::ConsumerGroupDescribeResponse::DescribedGroup described =
-            co_await context->groups.describe_consumer(std::move(group));
+        const io::ShardId shard = shard_of_group(*context, group);
+        auto described = co_await ask_groups(
+            context, shard, &runtime::GroupCoordinator::describe_consumer, std::move(group));
         if (message.include_authorized_operations && described.error_code == ErrorCode::none)
             described.authorized_operations = all_group_operations;
         request->failed(described.error_code);

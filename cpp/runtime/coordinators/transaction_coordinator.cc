@@ -92,6 +92,7 @@ TransactionCoordinator::TransactionCoordinator(io::Ports* ports,
                                                const Logger* log)
     : ports_(ports),
       config_(config),
+      partitions_(partitions),
       peers_(peers),
       next_producer_id_(std::move(next_producer_id)),
       log_(log),
@@ -381,9 +382,11 @@ io::Task<TransactionCoordinator::PartitionErrors> TransactionCoordinator::take_p
     const BrokerId leader = topic->partition(index)->leader;
     PartitionErrors errors;
     if (leader == config_->node_id()) {
+        const io::ShardId shard = partitions_->shard_of(partitions_->topic(topic->id), index);
         // Producers that use this also bump their epoch with each transaction.
-        errors = co_await add_partitions(producer, partitions, verify_only,
-                                         transaction::version_with_epoch_bump);
+        errors =
+            co_await siblings.call(shard, &TransactionCoordinator::add_partitions, producer,
+                                   partitions, verify_only, transaction::version_with_epoch_bump);
     } else {
         const auto* broker = image_->broker(leader);
         const auto* endpoint =

@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "io/ports.h"
+#include "io/siblings.h"
 #include "io/task.h"
 #include "runtime/coordinators/coordinated_topic.h"
 #include "runtime/coordinators/transaction_markers.h"
@@ -76,6 +77,8 @@ public:
 
     std::size_t transactional_id_count() const { return topic_.id_count(); }
 
+    io::Siblings<TransactionCoordinator> siblings{this};
+
 private:
     struct Active;
     using ActivePointer = std::shared_ptr<Active>;
@@ -97,6 +100,7 @@ private:
 
     io::Ports* ports_;
     const metadata::BrokerConfig* config_;
+    Partitions* partitions_;
     Peers* peers_;
     NextProducerId next_producer_id_;
     const Logger* log_;

@@ -61,18 +61,6 @@ struct TransactionMarkers::Destination {
     bool sending = false;
 };
 
-// A marker that is not committed yet, and its place in the response.
-struct TransactionMarkers::Awaited {
-    std::size_t marker = 0;
-    std::size_t topic = 0;
-    std::size_t place = 0;
-    // Null for __consumer_offsets, written by the group coordinator.
-    std::shared_ptr<Partition> partition;
-    Offset end;
-    bool awaits_flush = false;
-    std::uint32_t reign = 0;
-};
-
 TransactionMarkers::TransactionMarkers(io::Ports* ports, const metadata::BrokerConfig* config,
                                        Partitions* partitions, GroupCoordinator* groups,
                                        Peers* peers, const Logger* log)
@@ -261,81 +249,78 @@ io::Task<void> TransactionMarkers::ended() {
 
 // --- as the leader of partitions
 
-ErrorCode TransactionMarkers::append(const wire::WriteTxnMarkersRequest::WritableTxnMarker& marker,
-                                     const std::string& topic, PartitionIndex index,
-                                     Awaited* awaited) {
-    const Topic* known = partitions_->topic(topic);
-    Partition* partition = known ? known->partition(index) : nullptr;
-    if (!partition) {
-        return known && known->image->partition(index) ? ErrorCode::not_leader_or_follower
-                                                       : ErrorCode::unknown_topic_or_partition;
-    }
+AppendOutcome TransactionMarkers::append(
+    const wire::WriteTxnMarkersRequest::WritableTxnMarker& marker, Partition* partition) {
     const ErrorCode error = partition->check_leads(no_leader_epoch);
-    if (error != ErrorCode::none) return error;
+    if (error != ErrorCode::none) return {error};
     // A late marker must not end the producer's next transaction.
     if (marker.transaction_version >= transaction::version_with_epoch_bump &&
         partition->has_open_transaction(marker.producer_id, marker.producer_epoch))
-        return ErrorCode::invalid_producer_epoch;
+        return {ErrorCode::invalid_producer_epoch};
     const auto type = marker.transaction_result ? record::ControlRecordType::commit
                                                 : record::ControlRecordType::abort;
     const Bytes batch =
         record::end_transaction_marker(type, marker.producer_id, marker.producer_epoch,
                                        marker.coordinator_epoch, ports_->clock.wall_now());
-    const AppendOutcome appended =
-        partition->append_trusted(batch, RequiredAcks::all, log::AppendOrigin::coordinator);
-    if (partition->must_wait(appended, RequiredAcks::all)) {
-        awaited->partition = partition->shared_from_this();
-        awaited->end = appended.end_offset;
-        awaited->awaits_flush = appended.awaits_flush;
-        awaited->reign = appended.reign;
-    }
-    return appended.error;
+    return partition->append_trusted(batch, RequiredAcks::all, log::AppendOrigin::coordinator);
 }
 
 io::Task<wire::WriteTxnMarkersResponse> TransactionMarkers::write(
     wire::WriteTxnMarkersRequest request) {
-    using PartitionResult = wire::WriteTxnMarkersResponse::WritableTxnMarkerPartitionResult;
     wire::WriteTxnMarkersResponse response;
-    const Instant deadline = ports_->clock.now() + write_timeout;
-    std::vector<Awaited> awaited;
+    Split<Marking> split(partitions_);
+    response.markers.reserve(request.markers.size());
     for (const auto& marker : request.markers) {
         auto& result = response.markers.emplace_back();
         result.producer_id = marker.producer_id;
+        result.topics.reserve(marker.topics.size());
         for (const auto& topic : marker.topics) {
             auto& topic_result = result.topics.emplace_back();
             topic_result.name = topic.name;
+            topic_result.partitions.reserve(topic.partition_indexes.size());
             for (const PartitionIndex index : topic.partition_indexes) {
-                PartitionResult& answered = topic_result.partitions.emplace_back();
+                auto& answered = topic_result.partitions.emplace_back();
                 answered.partition_index = index;
-                Awaited wait;
-                wait.marker = response.markers.size() - 1;
-                wait.topic = result.topics.size() - 1;
-                wait.place = topic_result.partitions.size() - 1;
-                const bool of_groups = topic.name == group_topic;
-                if (!of_groups) answered.error_code = append(marker, topic.name, index, &wait);
-                if (of_groups || wait.partition) awaited.push_back(std::move(wait));
+                answered.error_code = split.add(partitions_->topic(topic.name), index,
+                                                {&marker, &answered.error_code});
             }
         }
     }
-    for (const Awaited& wait : awaited) {
-        ErrorCode error = ErrorCode::none;
-        if (wait.partition) {
-            error = co_await wait.partition->acknowledged(wait.end, wait.awaits_flush, wait.reign,
-                                                          RequiredAcks::all, deadline);
-        } else {
-            const auto& marker = request.markers[wait.marker];
-            const PartitionIndex index = marker.topics[wait.topic].partition_indexes[wait.place];
+    Split<Marking>::Work work = [this](io::ShardId shard, auto parts) {
+        return siblings[shard]->write_here(parts);
+    };
+    co_await split.run(work);
+    co_return response;
+}
+
+io::Task<void> TransactionMarkers::write_here(std::span<Split<Marking>::Part> parts) {
+    const Instant deadline = ports_->clock.now() + write_timeout;
+    std::vector<AppendOutcome> outcomes(parts.size());
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+        Partition* partition = parts[i].partition.get();
+        if (partition->topic_name() == group_topic) continue;
+        io::Turnstile::Pass pass(partition->writers(), &ports_->clock);
+        co_await pass.admitted();
+        outcomes[i] = append(*parts[i].item.marker, partition);
+    }
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+        Partition* partition = parts[i].partition.get();
+        const AppendOutcome& appended = outcomes[i];
+        ErrorCode error = appended.error;
+        if (partition->topic_name() == group_topic) {
+            const auto& marker = *parts[i].item.marker;
             CoordinatorLog::Marker end;
             end.producer = {marker.producer_id, marker.producer_epoch};
             end.coordinator_epoch = marker.coordinator_epoch;
             end.commit = marker.transaction_result;
             end.bumps_epoch = marker.transaction_version >= transaction::version_with_epoch_bump;
-            error = co_await groups_->end_transaction(index, end);
+            error = co_await groups_->end_transaction(parts[i].id.partition, end);
+        } else if (error == ErrorCode::none) {
+            error = co_await partition->acknowledged(appended.end_offset, appended.awaits_flush,
+                                                     appended.reign, RequiredAcks::all, deadline);
         }
-        auto& topic = response.markers[wait.marker].topics[wait.topic];
-        topic.partitions[wait.place].error_code = error;
+        *parts[i].item.error = error;
     }
-    co_return response;
 }
 
 }  // namespace pabal::runtime

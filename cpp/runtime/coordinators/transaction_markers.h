@@ -17,6 +17,7 @@
 #include "io/ports.h"
 #include "io/task.h"
 #include "runtime/coordinators/coordinator_log.h"
+#include "runtime/partitions/split.h"
 #include "transaction/effects.h"
 #include "wire/write_txn_markers.h"
 
@@ -56,11 +57,17 @@ public:
     void stop();
     io::Task<void> ended();
 
+    io::Siblings<TransactionMarkers> siblings{this};
+
 private:
     struct Ending;
     struct PendingMarkers;
     struct Destination;
-    struct Awaited;
+    // The marker for one partition, and its place in the response.
+    struct Marking {
+        const wire::WriteTxnMarkersRequest::WritableTxnMarker* marker;
+        ErrorCode* error;
+    };
 
     void distribute(const std::shared_ptr<Ending>& ending, const transaction::Partitions& to);
     void queue(BrokerId broker, PendingMarkers pending);
@@ -70,8 +77,9 @@ private:
     void take(PendingMarkers* pending, const wire::WriteTxnMarkersResponse& response);
     void try_later(std::shared_ptr<Ending> ending, transaction::Partitions partitions);
     void try_again();
-    ErrorCode append(const wire::WriteTxnMarkersRequest::WritableTxnMarker& marker,
-                     const std::string& topic, PartitionIndex index, Awaited* awaited);
+    io::Task<void> write_here(std::span<Split<Marking>::Part> parts);
+    AppendOutcome append(const wire::WriteTxnMarkersRequest::WritableTxnMarker& marker,
+                         Partition* partition);
 
     io::Ports* ports_;
     const metadata::BrokerConfig* config_;

@@ -26,14 +26,11 @@ struct Closing {
     IoStatus status;
 };
 
-// Why a directory gets no marker.
-using Unclean = std::map<const LogDirectory*, std::string>;
-
-std::vector<Closing> shut_all(const Topics& topics, Unclean* unclean) {
+std::vector<Closing> shut_all(const Topics& topics, ClosedLogs* closed) {
     std::vector<Closing> closings;
     topics.each_partition([&](Partition& partition) {
         if (!partition.log()) {
-            (*unclean)[partition.directory()] =
+            (*closed)[partition.directory()->index].failure =
                 "partition " +
                 partition_directory_name(partition.topic_name(), partition.id().partition) +
                 " could not be opened";
@@ -91,55 +88,59 @@ io::Task<void> flush_all(io::Ports* ports, std::vector<Closing>* closings) {
 
 }  // namespace
 
-io::Task<void> close_logs(Storage* storage, const Topics* topics,
-                          const std::vector<std::unique_ptr<JournalWriter>>* journals,
-                          BrokerEpoch broker_epoch) {
-    Unclean unclean;
-    for (const auto& directory : storage->directories.all()) {
-        if (!directory->online()) unclean[directory.get()] = directory->failure;
-    }
-    auto closings = shut_all(*topics, &unclean);
+io::Task<ClosedLogs> close_logs(Storage* storage, const Topics* topics,
+                                const std::vector<std::unique_ptr<JournalWriter>>* journals) {
+    ClosedLogs closed;
+    for (const auto& directory : storage->directories.all())
+        closed.emplace_back().failure = directory->failure;
+    auto closings = shut_all(*topics, &closed);
     co_await flush_all(storage->ports, &closings);
 
-    std::map<const LogDirectory*, CheckpointsByName> checkpoints;
     for (const auto& closing : closings) {
-        const auto* directory = closing.partition->directory();
+        ClosedDirectory& directory = closed[closing.partition->directory()->index];
         if (!closing.status.ok()) {
-            unclean[directory] = closing.status.error().message;
+            directory.failure = closing.status.error().message;
             continue;
         }
         auto checkpoint = closing.log->checkpoint();
         checkpoint.high_watermark = closing.high_watermark;
         const auto& id = closing.partition->id();
-        checkpoints[directory][{closing.partition->topic_name(), id.partition.value()}] =
-            checkpoint;
+        directory.checkpoints[{closing.partition->topic_name(), id.partition.value()}] = checkpoint;
         // Without the marker, the next start reads the store.
-        if (unclean.count(directory) > 0) storage->checkpoints.save(id, checkpoint);
+        if (!directory.failure.empty()) storage->checkpoints.save(id, checkpoint);
     }
     co_await storage->checkpoints.drained();
-    io::Disk* disk = &storage->ports->disk;
-    std::function<void()> write = [&] {
+    std::function<void()> release = [&] {
         for (const auto& journal : *journals) {
-            const auto* directory = journal->directory();
-            if (unclean.count(directory) > 0) continue;
+            std::string& failure = closed[journal->directory()->index].failure;
+            if (!failure.empty()) continue;
             const auto removed = journal->remove_file();
-            if (!removed.ok()) unclean[directory] = removed.error().message;
-        }
-        for (const auto& each : storage->directories.all()) {
-            const auto* directory = each.get();
-            if (unclean.count(directory) > 0) continue;
-            const auto written =
-                write_clean_shutdown(*disk, directory->path, checkpoints[directory], broker_epoch);
-            if (!written.ok()) unclean[directory] = written.error().message;
+            if (!removed.ok()) failure = removed.error().message;
         }
         closings.clear();
     };
-    co_await disk->run(write);
+    co_await storage->ports->disk.run(release);
+    co_return closed;
+}
+
+io::Task<void> mark_clean_shutdown(Storage* storage, std::vector<ClosedLogs> by_shard,
+                                   BrokerEpoch broker_epoch) {
+    io::Disk* disk = &storage->ports->disk;
     for (const auto& directory : storage->directories.all()) {
-        const auto found = unclean.find(directory.get());
-        if (found == unclean.end()) continue;
+        ClosedDirectory all;
+        for (ClosedLogs& closed : by_shard) {
+            all.checkpoints.merge(closed[directory->index].checkpoints);
+            if (all.failure.empty()) all.failure = closed[directory->index].failure;
+        }
+        std::function<void()> write = [&] {
+            const auto written =
+                write_clean_shutdown(*disk, directory->path, all.checkpoints, broker_epoch);
+            if (!written.ok()) all.failure = written.error().message;
+        };
+        if (all.failure.empty()) co_await disk->run(write);
+        if (all.failure.empty()) continue;
         storage->log->warning("a log directory is not marked as cleanly shut down",
-                              {{"directory", directory->path}, {"why", found->second}});
+                              {{"directory", directory->path}, {"why", all.failure}});
     }
 }
 

@@ -3,10 +3,12 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "base/ids.h"
 #include "io/task.h"
+#include "runtime/storage/checkpoint_files.h"
 
 namespace pabal::runtime {
 
@@ -14,9 +16,19 @@ class JournalWriter;
 class Topics;
 struct Storage;
 
-// After all background work has ended. All arguments outlive the task.
-io::Task<void> close_logs(Storage* storage, const Topics* topics,
-                          const std::vector<std::unique_ptr<JournalWriter>>* journals,
-                          BrokerEpoch broker_epoch);
+// The logs of one shard in one log directory, after they were closed.
+struct ClosedDirectory {
+    CheckpointsByName checkpoints;
+    std::string failure;  // Why the directory gets no marker.
+};
+using ClosedLogs = std::vector<ClosedDirectory>;
+
+// Closes the logs of one shard, after all background work has ended. All arguments outlive the
+// task.
+io::Task<ClosedLogs> close_logs(Storage* storage, const Topics* topics,
+                                const std::vector<std::unique_ptr<JournalWriter>>* journals);
+// Writes the checkpoint files and markers, once all shards have closed their logs.
+io::Task<void> mark_clean_shutdown(Storage* storage, std::vector<ClosedLogs> by_shard,
+                                   BrokerEpoch broker_epoch);
 
 }  // namespace pabal::runtime

@@ -41,93 +41,68 @@ Cleaner::~Cleaner() = default;
 
 // --- what is clean
 
-void Cleaner::load(const LogDirectory* directory) {
-    auto& state = directories_[directory];
-    const auto read = read_cleaner_checkpoint(storage_->ports->disk, directory->path);
-    if (!read.ok()) {
-        load_failure_ = read.error().message;
-        return;
+void Cleaner::load() {
+    for (const auto& directory : storage_->directories.all()) {
+        OffsetsByName& checkpoint = written_.emplace_back();
+        if (!directory->online()) continue;
+        auto read = read_cleaner_checkpoint(storage_->ports->disk, directory->path);
+        if (read.ok()) {
+            checkpoint = std::move(*read);
+        } else {
+            load_failure_ = read.error().message;
+        }
     }
-    for (const auto& [name, offset] : *read) state.clean[name] = {offset, std::nullopt};
 }
 
-bool Cleaner::has_cleaned(const LogDirectory* directory, const NamedPartition& name) const {
-    const auto found = directories_.find(directory);
-    return found != directories_.end() && found->second.clean.count(name) > 0;
-}
-
-std::optional<Offset> Cleaner::clean_up_to(const Partition& partition) const {
-    const auto found = directories_.find(partition.directory());
-    if (found == directories_.end()) return std::nullopt;
-    const auto clean =
-        found->second.clean.find({partition.topic_name(), partition.id().partition.value()});
-    if (clean == found->second.clean.end()) return std::nullopt;
-    return clean->second.up_to;
-}
-
-void Cleaner::note_clean(const Partition& partition, Offset up_to) {
-    auto& state = directories_[partition.directory()];
-    const NamedPartition name(partition.topic_name(), partition.id().partition.value());
-    state.clean[name] = {up_to, partition.id().topic};
-    state.unwritten = true;
+std::optional<Offset> Cleaner::loaded(const LogDirectory& directory,
+                                      const NamedPartition& name) const {
+    const OffsetsByName& checkpoint = written_[directory.index];
+    const auto found = checkpoint.find(name);
+    return found == checkpoint.end() ? std::nullopt : std::optional(found->second);
 }
 
 void Cleaner::truncated(Partition& partition) {
     truncated_.insert(partition.id());
-    const auto clean = clean_up_to(partition);
+    const auto clean = partition.compacted_end();
     if (!clean || !partition.log() || *clean <= partition.log()->log_end_offset()) return;
-    note_clean(partition, partition.log()->log_end_offset());
-    if (!writing_) io::detach(write_checkpoints());
+    partition.set_compacted_end(partition.log()->log_end_offset());
+    siblings.notify(io::first_shard,
+                    [](Cleaner* first) { io::detach(first->write_checkpoints()); });
 }
 
-// Also forgets partitions whose name belongs to a new topic.
-void Cleaner::forget_deleted() {
-    for (auto& [directory, state] : directories_) {
-        for (auto entry = state.clean.begin(); entry != state.clean.end();) {
-            auto& clean = entry->second;
-            const auto* topic = topics_->find(entry->first.first);
-            const PartitionIndex index(entry->first.second);
-            const bool known =
-                topic && topic->partition(index) && (!clean.topic || *clean.topic == topic->id());
-            if (known) {
-                clean.topic = topic->id();
-                ++entry;
-            } else {
-                state.unwritten = true;
-                entry = state.clean.erase(entry);
-            }
-        }
-    }
+void Cleaner::add_compacted_ends(std::vector<OffsetsByName>* by_directory) const {
+    topics_->each_partition([&](const Partition& partition) {
+        if (!partition.compacted_end()) return;
+        const NamedPartition name(partition.topic_name(), partition.id().partition.value());
+        (*by_directory)[partition.directory()->index][name] = *partition.compacted_end();
+    });
 }
 
 io::Task<void> Cleaner::write_checkpoints() {
+    outdated_ = true;
     if (writing_) co_return;
     const BackgroundWork::Running task(&storage_->background);
     writing_ = true;
     io::Disk* disk = &storage_->ports->disk;
-    while (true) {
-        struct File {
-            const LogDirectory* directory;
-            OffsetsByName cleaned;
+    while (std::exchange(outdated_, false)) {
+        std::vector<OffsetsByName> current(written_.size());
+        for (io::ShardId shard = 0; shard < siblings.count(); ++shard)
+            co_await siblings.call(shard, &Cleaner::add_compacted_ends, &current);
+        for (const auto& directory : storage_->directories.all()) {
+            const OffsetsByName& checkpoint = current[directory->index];
+            if (!directory->online() || checkpoint == written_[directory->index]) continue;
             IoStatus status;
-        };
-        std::vector<File> files;
-        for (auto& [directory, state] : directories_) {
-            if (!std::exchange(state.unwritten, false) || !directory->online()) continue;
-            auto& file = files.emplace_back(File{directory, {}, {}});
-            for (const auto& [name, clean] : state.clean) file.cleaned[name] = clean.up_to;
-        }
-        if (files.empty()) break;
-        std::function<void()> work = [disk, &files] {
-            for (auto& file : files)
-                file.status = write_cleaner_checkpoint(*disk, file.directory->path, file.cleaned);
-        };
-        co_await disk->run(work);
-        for (const auto& file : files) {
-            if (file.status.ok() || storage_->background.stopping()) continue;
-            storage_->log->warning(
-                "cannot write the cleaner checkpoint",
-                {{"directory", file.directory->path}, {"why", file.status.error().message}});
+            std::function<void()> work = [&] {
+                status = write_cleaner_checkpoint(*disk, directory->path, checkpoint);
+            };
+            co_await disk->run(work);
+            if (status.ok()) {
+                written_[directory->index] = checkpoint;
+            } else if (!storage_->background.stopping()) {
+                storage_->log->warning(
+                    "cannot write the cleaner checkpoint",
+                    {{"directory", directory->path}, {"why", status.error().message}});
+            }
         }
     }
     writing_ = false;
@@ -146,17 +121,30 @@ io::Task<void> Cleaner::run() {
         const auto pause = backoff();
         const bool slept = co_await storage_->background.policy_sleep(pause);
         if (!slept) break;
-        forget_deleted();
-        passed_over_.clear();
-        while (!storage_->background.stopping()) {
-            auto choice = co_await choose();
-            if (!choice) break;
-            const auto id = choice->partition->id();
-            const bool cleaned = co_await clean(std::move(*choice));
-            if (!cleaned) passed_over_.insert(id);
+        std::vector<bool> finished(siblings.count());
+        while (std::find(finished.begin(), finished.end(), false) != finished.end()) {
+            for (io::ShardId shard = 0; shard < siblings.count(); ++shard) {
+                if (finished[shard]) continue;
+                const bool tried = co_await siblings.call(shard, &Cleaner::clean_next);
+                finished[shard] = !tried;
+            }
+            co_await write_checkpoints();
         }
-        co_await write_checkpoints();
     }
+}
+
+io::Task<bool> Cleaner::clean_next() {
+    const BackgroundWork::Running task(&storage_->background);
+    const auto choice = co_await choose();
+    if (!choice || storage_->background.stopping()) {
+        passed_over_.clear();
+        co_return false;
+    }
+    cleaning_ = choice->partition.get();
+    const bool cleaned = co_await clean(*choice);
+    cleaning_ = nullptr;
+    if (!cleaned) passed_over_.insert(choice->partition->id());
+    co_return true;
 }
 
 Duration Cleaner::backoff() const {
@@ -198,7 +186,7 @@ io::Task<std::optional<Cleaner::Choice>> Cleaner::choose() {
         if (!partition->log() || !partition->log()->usable()) continue;
         const auto& id = partition->id();
         if (uncleanable_.count(id) > 0 || passed_over_.count(id) > 0) continue;
-        const auto range = partition->log()->cleanable(clean_up_to(*partition),
+        const auto range = partition->log()->cleanable(partition->compacted_end(),
                                                        partition->last_stable_offset(), now);
         if (!range.ok()) {
             refused(*partition, range.error());
@@ -250,8 +238,8 @@ io::Task<bool> Cleaner::clean(Choice choice) {
     if (!partition->log() || partition->log_generation() != work.generation) co_return false;
     // Records may have been truncated meanwhile; those in their place are not clean.
     const auto now = storage_->ports->clock.wall_now();
-    const auto fresh =
-        partition->log()->cleanable(clean_up_to(*partition), partition->last_stable_offset(), now);
+    const auto fresh = partition->log()->cleanable(partition->compacted_end(),
+                                                   partition->last_stable_offset(), now);
     if (!fresh.ok() || fresh->end < end || partition->log()->recovery_point() < end)
         co_return false;
     choice.range.first_dirty = fresh->first_dirty;
@@ -274,13 +262,12 @@ io::Task<bool> Cleaner::clean(Choice choice) {
     if (truncated_.count(partition->id()) > 0 || clean_end <= choice.range.first_dirty)
         co_return false;
     REACHED("log-is-compacted");
-    note_clean(*partition, clean_end);
+    partition->set_compacted_end(clean_end);
     storage_->log->info("compacted a log", {{"topic", partition->topic_name()},
                                             {"partition", partition->id().partition.value()},
                                             {"up_to", clean_end.value()},
                                             {"bytes_before", work.compaction->bytes_before()},
                                             {"bytes_after", work.compaction->bytes_after()}});
-    co_await write_checkpoints();
     co_return true;
 }
 

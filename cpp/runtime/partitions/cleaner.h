@@ -1,7 +1,8 @@
 // Compacts the logs of a broker (KIP-58), one at a time and step by step on the disk pool: first
 // those past max.compaction.lag.ms, then the one with the highest dirty ratio. Keeps Kafka's
 // `cleaner-offset-checkpoint` of each log directory, which says up to where each log is clean.
-// Owned by Housekeeping; lives on the shard.
+// Each shard's Housekeeping has one. The first lets them clean in turns, so that the limits of
+// memory and bandwidth hold for the whole broker, and writes the checkpoints.
 #pragma once
 
 #include <map>
@@ -14,6 +15,7 @@
 #include "base/prng.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "io/siblings.h"
 #include "io/task.h"
 #include "log/partition_log.h"
 #include "runtime/storage/checkpoint_files.h"
@@ -41,25 +43,20 @@ public:
             const Topics* topics);
     ~Cleaner();
 
-    // Reads the checkpoint of a directory, before `run`; a damaged one counts as empty. Blocks.
-    void load(const LogDirectory* directory);
-    // Whether the log was ever compacted, so that it may have gaps.
-    bool has_cleaned(const LogDirectory* directory, const NamedPartition& name) const;
+    // On the first shard. Reads the checkpoints, before `run`; a damaged one counts as empty.
+    // Blocks.
+    void load();
+    // Returns the offset below which the last run left the log compacted, if it ever was.
+    std::optional<Offset> loaded(const LogDirectory& directory, const NamedPartition& name) const;
     // Ends when the broker stops.
     io::Task<void> run();
     // The log was truncated: what is appended from there on is not clean.
     void truncated(Partition& partition);
+    bool is_cleaning(const Partition* partition) const { return cleaning_ == partition; }
+
+    io::Siblings<Cleaner> siblings{this};
 
 private:
-    struct Clean {
-        Offset up_to;
-        // Known once seen in this run. Distinguishes topics with the same name.
-        std::optional<TopicId> topic;
-    };
-    struct DirectoryState {
-        std::map<NamedPartition, Clean> clean;
-        bool unwritten = false;
-    };
     struct Choice {
         std::shared_ptr<Partition> partition;
         log::Cleanable range;
@@ -69,11 +66,11 @@ private:
     Duration backoff() const;
     double bytes_per_second() const;
     log::CompactionMeans means();
-    std::optional<Offset> clean_up_to(const Partition& partition) const;
-    void note_clean(const Partition& partition, Offset up_to);
-    void forget_deleted();
+    void add_compacted_ends(std::vector<OffsetsByName>* by_directory) const;
     io::Task<void> write_checkpoints();
 
+    // Tries to clean one log of this shard. False if none is left in this round.
+    io::Task<bool> clean_next();
     io::Task<std::optional<Choice>> choose();
     // True if the log was cleaned.
     io::Task<bool> clean(Choice choice);
@@ -86,13 +83,15 @@ private:
     const metadata::BrokerConfig* config_;
     const Topics* topics_;
     Prng random_;
-    std::map<const LogDirectory*, DirectoryState> directories_;
+    std::vector<OffsetsByName> written_;  // The checkpoint of each log directory.
+    const Partition* cleaning_ = nullptr;
     std::set<TopicPartition> uncleanable_;  // Damaged logs, until the next start.
     // Truncated since the cleaning in progress began, or earlier.
     std::set<TopicPartition> truncated_;
     std::set<TopicPartition> passed_over_;  // Could not be cleaned in this round.
     std::string load_failure_;
     bool writing_ = false;
+    bool outdated_ = false;  // The checkpoints may have to be written again.
     Instant next_io_;
 };
 

@@ -25,7 +25,8 @@ Housekeeping::Housekeeping(const PartitionContext* context, const metadata::Brok
 
 void Housekeeping::start() {
     io::detach(apply_retention());
-    if (config_->boolean("log.cleaner.enable")) io::detach(cleaner_.run());
+    if (cleaner_.siblings.on_first() && config_->boolean("log.cleaner.enable"))
+        io::detach(cleaner_.run());
     io::detach(check_followers());
     io::detach(save_high_watermarks());
 }
@@ -46,6 +47,9 @@ io::Task<void> Housekeeping::apply_retention() {
                 io::Turn turn(storage_->ports->clock);
                 co_await turn;
             }
+            // Retention may roll the active segment.
+            io::Turnstile::Pass pass(partition->writers(), &storage_->ports->clock);
+            co_await pass.admitted();
             if (storage_->background.stopping()) break;
             partition->apply_retention();
         }

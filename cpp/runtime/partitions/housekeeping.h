@@ -1,4 +1,4 @@
-// Keeps the partitions of a broker in order while clients use them: retention, compaction,
+// Keeps the partitions of a shard in order while clients use them: retention, compaction,
 // followers that fell behind, and high watermarks on disk. Owned by Partitions; lives on the shard.
 #pragma once
 

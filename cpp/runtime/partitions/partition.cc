@@ -6,7 +6,6 @@
 #include "base/probe.h"
 #include "io/gate.h"
 #include "io/ports.h"
-#include "record/record_batch.h"
 #include "runtime/partitions/partition_context.h"
 #include "runtime/storage/partition_directory.h"
 
@@ -84,95 +83,10 @@ ErrorCode Partition::may_append(RequiredAcks acks) const {
     return error == ErrorCode::none ? leader_->prepare(acks) : error;
 }
 
-AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zstd_allowed) {
-    AppendOutcome outcome;
-    outcome.error = may_append(acks);
-    if (outcome.error != ErrorCode::none) return outcome;
-
-    const WallTime now = storage_->ports->clock.wall_now();
-    const auto validate = [&](const record::ValidationRules& rules) {
-        return record::validate(records, rules, now, context_->codecs);
-    };
-    auto validated = [&] {
-        if (zstd_allowed) return validate(config_->rules);
-        auto rules = config_->rules;
-        rules.zstd_allowed = false;
-        return validate(rules);
-    }();
-    if (!validated.ok()) {
-        ++storage_->traffic.batches_rejected;
-        outcome.error = validated.error().error.code;
-        outcome.message = validated.error().error.message;
-        outcome.record_errors = validated.error().record_errors;
-        // As in Kafka, errors of single records come with the log start offset.
-        if (!outcome.record_errors.empty()) outcome.log_start_offset = log_->log_start_offset();
-        return outcome;
-    }
-    return append_validated(*validated, log::AppendOrigin::client, now);
-}
-
-AppendOutcome Partition::append_trusted(const Bytes& batch, RequiredAcks acks,
-                                        log::AppendOrigin origin) {
-    AppendOutcome outcome;
-    outcome.error = may_append(acks);
-    if (outcome.error != ErrorCode::none) return outcome;
-    return append_validated(record::trusted(batch), origin, storage_->ports->clock.wall_now());
-}
-
 bool Partition::has_open_transaction(ProducerId producer, ProducerEpoch epoch) const {
     if (!log_) return false;
     const auto known = log_->active_producer(producer);
     return known && known->epoch == epoch && known->transaction_start.has_value();
-}
-
-AppendOutcome Partition::append_validated(const record::ValidatedBatch& batch,
-                                          log::AppendOrigin origin, WallTime now) {
-    AppendOutcome outcome;
-    std::vector<log::WrittenBatches> written;
-    auto appended =
-        log_->append(batch, leader_->epoch(), now, origin, usable_journal() ? &written : nullptr);
-    if (!appended.ok()) {
-        outcome.error = appended.error().code;
-        outcome.message = appended.error().message;
-        outcome.log_start_offset = log_->log_start_offset();
-        // After a failed write, later batches of the producer are out of order. With that error,
-        // librdkafka would start a new epoch and send records again that other partitions have.
-        if (outcome.error == ErrorCode::out_of_order_sequence_number &&
-            refused_producers_.contains(batch.producer_id)) {
-            outcome.error = ErrorCode::kafka_storage_error;
-            outcome.message = "an earlier batch of this producer could not be written";
-            return outcome;
-        }
-        if (outcome.error == ErrorCode::kafka_storage_error) {
-            if (batch.producer_id != no_producer_id) refused_producers_.insert(batch.producer_id);
-            ++storage_->traffic.storage_errors;
-            context_->write_failed(*this, IoError{0, outcome.message});
-            REACHED("write-is-refused");
-            if (SABOTAGED("refused-write-is-acknowledged")) outcome.error = ErrorCode::none;
-        }
-        return outcome;
-    }
-    if (!refused_producers_.empty()) refused_producers_.erase(batch.producer_id);
-    outcome.base_offset = appended->base_offset;
-    outcome.end_offset = appended->last_offset + 1;
-    outcome.append_time = appended->append_time;
-    outcome.log_start_offset = appended->log_start_offset;
-    outcome.reign = reign_;
-
-    if (batch.control) markers_.add(batch.producer_id);
-    auto& traffic = storage_->traffic;
-    if (appended->duplicate) {
-        ++traffic.duplicate_batches;
-    } else {
-        ++traffic.batches_in;
-        traffic.bytes_in += batch.bytes.size();
-        traffic.records_in += static_cast<std::uint64_t>(batch.record_count);
-        count_unflushed();
-    }
-    make_durable(written);
-    outcome.awaits_flush = outcome.end_offset <= flush_target_ && outcome.end_offset > durable_end_;
-    advance();
-    return outcome;
 }
 
 replication::LogBounds Partition::bounds() const {
@@ -290,7 +204,7 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
         readable.error = note_follower(fetch);
     const bool throttled = config_->throttled_leaders.holds(id_.partition, context_->broker_id) &&
                            !leader_->is_in_sync(fetch.follower);
-    if (throttled && context_->leader_quota.exceeded(storage_->ports->clock.now()))
+    if (throttled && context_->quotas->leader.exceeded(storage_->ports->clock.now()))
         readable.bound = std::min(readable.bound, place.offset);
     outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
     outcome.throttled = throttled;
@@ -318,6 +232,7 @@ ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset 
         return failed;
     }
     outcome.records = std::move(found->records);
+    load_bytes_ += batch_overhead_bytes;
     if (isolation == replication::Isolation::read_committed && !outcome.records.empty() &&
         !SABOTAGED("aborted-transactions-are-not-told")) {
         auto aborted = log_->aborted_transactions(from, readable.bound);
@@ -393,6 +308,7 @@ BrokerId Partition::preferred_read_replica(std::string_view rack, Offset offset)
 
 void Partition::opened(std::unique_ptr<log::PartitionLog> log, Offset high_watermark) {
     ASSERT(!log_, "a partition has one log");
+    WITNESS(log_taken(context_->broker_id, id_, context_->shard));
     log_ = std::move(log);
     ++log_generation_;
     flush_target_ = durable_end_ = log_->recovery_point();
@@ -439,6 +355,7 @@ void Partition::resign() {
 }
 
 std::unique_ptr<log::PartitionLog> Partition::shut() {
+    if (log_) WITNESS(log_released(context_->broker_id, id_));
     auto log = std::move(log_);
     resign();
     count_unflushed();

@@ -1,8 +1,9 @@
 // One partition that this broker holds: its log, its leader or follower state, and everything that
 // waits for it. It leads or follows as the metadata says; a fetcher copies the leader's records to
-// a follower. Lives on one shard. Appends are synchronous writes and never suspend; syncs run on
-// the disk pool. Held by shared_ptr: a task that suspends keeps the partition alive, and finds it
-// without a log if the topic was deleted or the disk failed meanwhile.
+// a follower. Lives on one shard. Small appends are synchronous writes, others let the shard do
+// other work; syncs run on the disk pool. Held by shared_ptr: a task that suspends keeps the
+// partition alive, and finds it without a log if the topic was deleted, the disk failed or the log
+// moved to another shard meanwhile.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,9 @@
 #include "base/result.h"
 #include "base/rope.h"
 #include "base/time.h"
+#include "io/condition.h"
 #include "io/task.h"
+#include "io/turnstile.h"
 #include "log/partition_log.h"
 #include "record/validation.h"
 #include "replication/follower.h"
@@ -75,6 +78,21 @@ struct ReplicateOutcome {
     bool awaits_flush = false;  // With flush.messages=1, synced before the next fetch.
 };
 
+// The work of handling a batch, apart from its size, expressed in bytes.
+inline constexpr std::size_t batch_overhead_bytes = 4096;
+
+// The state of a partition on its way to another shard.
+struct MovingPartition {
+    std::unique_ptr<log::PartitionLog> log;
+    replication::PartitionLeader leader;
+    replication::Leadership leadership;
+    Offset flush_target;
+    Offset durable_end;
+    std::optional<Offset> compacted_end;
+    std::set<ProducerId> refused_producers;
+    bool names_synced;
+};
+
 class Partition : public std::enable_shared_from_this<Partition>, public JournaledLog {
 public:
     // `context`, `directory` and `journal` outlive this object. `journal` may be null.
@@ -94,7 +112,7 @@ public:
     const log::PartitionLog* log() const { return log_.get(); }
     bool deleted() const { return deleted_; }
     // Why log() is null: KAFKA_STORAGE_ERROR; UNKNOWN_TOPIC_OR_PARTITION if the topic was deleted;
-    // NOT_LEADER_OR_FOLLOWER if the partition moved to other brokers.
+    // NOT_LEADER_OR_FOLLOWER if the partition moved to other brokers or another shard.
     ErrorCode unavailable() const;
 
     bool leads() const { return leader_ && leader_->leads(); }
@@ -118,6 +136,15 @@ public:
     // The same without validation, for batches of this broker: coordinators' records and markers.
     AppendOutcome append_trusted(const Bytes& batch, replication::RequiredAcks acks,
                                  log::AppendOrigin origin);
+    // Whether `append` may be called for this batch: it is little work, and no append is under way.
+    bool appends_at_once(const Bytes& records) const;
+    // Like `append`, for any batch: long work is done in slices or on other threads. Fails with
+    // CONCURRENT_TRANSACTIONS if `allowed` returns false right before the write.
+    io::Task<AppendOutcome> append_in_turns(Bytes records, replication::RequiredAcks acks,
+                                            bool zstd_allowed, std::function<bool()> allowed);
+    // Held by such an append during its write. Whatever else changes the end of a leader's log
+    // passes through it, except in the coordinators' topics, where writes never suspend.
+    io::Turnstile* writers() { return &writers_; }
     // Whether a transaction of this producer and epoch is open in this partition.
     bool has_open_transaction(ProducerId producer, ProducerEpoch epoch) const;
     // The transaction markers that were written while this broker led. After a producer's marker,
@@ -216,10 +243,22 @@ public:
     // the journal is returned, it has to be written before the directory may be removed.
     JournalWriter* leave(bool moved_away);
 
+    // --- moving to another shard (partition_move.cc)
+    // Returns the work of appends and reads since the last call, in bytes.
+    std::uint64_t take_load() { return std::exchange(load_bytes_, 0); }
+    // Waits until no flush is running and the shard's journal has forgotten the partition.
+    io::Task<void> detach_from_disk(Instant deadline);
+    // Gives up the log. Returns null if something is still using it.
+    std::unique_ptr<MovingPartition> hand_over();
+    void take_over(MovingPartition moving);
+
     // --- for what keeps the log in order
     // Changes when the log is opened again. Tasks that work on the old log must end then.
     std::uint32_t log_generation() const { return log_generation_; }
     log::PartitionLog* writable_log() { return log_.get(); }
+    // The offset below which the log is compacted; nothing if it never was.
+    std::optional<Offset> compacted_end() const { return compacted_end_; }
+    void set_compacted_end(std::optional<Offset> end) { compacted_end_ = end; }
     void save_checkpoint();
     // The same if the high watermark has moved and other replicas depend on it.
     void save_high_watermark();
@@ -245,6 +284,12 @@ private:
     bool satisfied(const Waiter& waiter) const;
     AppendOutcome append_validated(const record::ValidatedBatch& batch, log::AppendOrigin origin,
                                    WallTime now);
+    record::ValidationRules rules(bool zstd_allowed) const;
+    AppendOutcome rejected(const record::RejectedBatch& batch);
+    io::Task<IoStatus> write_in_turns(const log::PlannedAppend* plan);
+    AppendOutcome conclude(const record::ValidatedBatch& batch,
+                           const Result<log::AppendedBatch>& appended,
+                           const std::vector<log::WrittenBatches>& written);
     bool is_eligible(const replication::Follower& follower) const;
     ReadOutcome read_up_to(const replication::Readable& readable, Offset from,
                            replication::Isolation isolation, std::int32_t max_bytes,
@@ -290,6 +335,10 @@ private:
     replication::Leadership leadership_;
     std::vector<Waiter> waiters_;
     PartitionObservers observers_;
+    io::Turnstile writers_;
+    io::Condition flush_ended_;
+    mutable std::uint64_t load_bytes_ = 0;
+    std::optional<Offset> compacted_end_;
     Offset flush_target_{0};  // flush.messages demands that everything below is synced.
     // Everything below is durable. Decreases only when the log is truncated.
     Offset durable_end_{0};
@@ -307,7 +356,7 @@ private:
     bool flushing_ = false;
     bool flush_wanted_ = false;
     bool deleted_ = false;
-    bool moved_away_ = false;    // Deleted here because it moved to other brokers.
+    bool moved_away_ = false;    // Deleted here because it moved to other brokers or another shard.
     bool names_synced_ = false;  // The directory's name and partition.metadata are durable.
 };
 

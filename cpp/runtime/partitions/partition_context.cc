@@ -14,8 +14,15 @@ constexpr std::string_view rack_aware_selector =
 PartitionContext::PartitionContext(Storage* shared_storage, const metadata::BrokerConfig* config)
     : storage(shared_storage),
       broker_id(config->node_id()),
+      turn_bytes(static_cast<std::size_t>(config->integer("pabal.shards.turn.bytes"))),
       replica_lag_max(Duration::milliseconds(config->integer("replica.lag.time.max.ms"))),
       rack_aware(config->text("replica.selector.class") == rack_aware_selector) {}
+
+io::Task<void> PartitionContext::between_writes() {
+    writes_awaited = true;
+    while (open_write_count > 0) co_await writes_ended.wait(&storage->ports->clock);
+    writes_awaited = false;
+}
 
 bool PartitionContext::is_eligible(BrokerId broker, BrokerEpoch epoch) const {
     const auto* registration = image ? image->broker(broker) : nullptr;

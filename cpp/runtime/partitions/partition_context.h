@@ -1,4 +1,4 @@
-// What every partition of a broker needs beside its log: the shared storage, the metadata of other
+// What every partition of a shard needs beside its log: the shared storage, the metadata of other
 // brokers, quotas, and callbacks for events that concern more than one partition. Owned by
 // Partitions, which outlives all partitions; lives on the shard.
 #pragma once
@@ -10,6 +10,8 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "io/condition.h"
+#include "io/mailbox.h"
 #include "metadata/cluster_image.h"
 #include "record/compression.h"
 #include "runtime/partitions/replication_quota.h"
@@ -33,16 +35,25 @@ struct PartitionContext {
     // Whether the log directory that holds the broker's replica is online.
     bool has_its_directory(const TopicPartition& id, BrokerId broker) const;
     std::string_view rack_of(BrokerId broker) const;
+    // Ends at a moment when no append is in the midst of its write.
+    io::Task<void> between_writes();
 
     Storage* storage;
     BrokerId broker_id;
+    io::ShardId shard = io::first_shard;
+    std::size_t turn_bytes;  // pabal.shards.turn.bytes
     Duration replica_lag_max;
     bool rack_aware;  // Consumers may fetch from a replica in their own rack (KIP-392).
     std::shared_ptr<const metadata::ClusterImage> image;  // The newest that was applied, or null.
     // Of the bytes that replicas out of sync may move (KIP-73).
-    ReplicationQuota leader_quota;
-    ReplicationQuota follower_quota;
+    std::shared_ptr<ReplicationQuotas> quotas = std::make_shared<ReplicationQuotas>();
     record::Codecs codecs;
+
+    // Appends that have suspended in the midst of their write. No more begin while `writes_awaited`
+    // is set.
+    std::size_t open_write_count = 0;
+    bool writes_awaited = false;
+    io::Condition writes_ended;
 
     // Set before the first partition is made.
     // The partition may have a change of its in-sync replicas for the controller.

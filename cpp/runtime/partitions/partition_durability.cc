@@ -174,6 +174,7 @@ io::Task<void> Partition::flush_while_wanted() {
         made_durable();
     }
     flushing_ = false;
+    flush_ended_.notify_all();
     // The log may have been opened again meanwhile.
     if (flush_wanted_ && log_) want_flush();
 }

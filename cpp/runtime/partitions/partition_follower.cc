@@ -76,6 +76,7 @@ ReplicateOutcome Partition::replicate(const Bytes& batches,
             outcome.start_moved = true;
         }
         storage_->traffic.bytes_replicated += batches.size();
+        load_bytes_ += batches.size() + batch_overhead_bytes;
         count_unflushed();
         make_durable(written);
         outcome.awaits_flush = config_->log.flush_messages == 1;

@@ -131,6 +131,8 @@ io::Task<void> PartitionOpener::reopen(std::shared_ptr<Partition> partition,
     // The failed append has to return first.
     io::Turn turn(storage_->ports->clock);
     co_await turn;
+    io::Turnstile::Pass pass(partition->writers(), &storage_->ports->clock);
+    co_await pass.admitted();
     PartitionOpening opening;
     opening.partition = partition;
     if (partition->log()) {
@@ -143,6 +145,7 @@ io::Task<void> PartitionOpener::reopen(std::shared_ptr<Partition> partition,
                        partition_directory_name(partition->topic_name(), partition->id().partition);
         opening.checkpoint = checkpoint;
     }
+    pass.leave();
     const auto wanted = [&] {
         return !storage_->background.stopping() && !partition->deleted() &&
                partition->directory()->online();

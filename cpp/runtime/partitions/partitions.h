@@ -1,6 +1,7 @@
-// The partitions that this broker holds: created, changed and deleted as the metadata says. Puts
+// The partitions that one shard owns: created, changed and deleted as the metadata says. Puts
 // together the register (topics.h), the log directories (storage/) and the housekeeping, and starts
-// and stops them. Owned by the node; lives on the shard.
+// and stops them. `start`, `apply`, `move`, `stop` and `kill` are called on the first shard and act
+// on all shards; the callbacks of the options are called there too.
 #pragma once
 
 #include <cstdint>
@@ -15,12 +16,16 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/uuid.h"
+#include "io/siblings.h"
 #include "io/task.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/cluster_image.h"
+#include "runtime/partitions/balance.h"
+#include "runtime/partitions/clean_shutdown.h"
 #include "runtime/partitions/housekeeping.h"
 #include "runtime/partitions/partition_context.h"
 #include "runtime/partitions/partition_opener.h"
+#include "runtime/partitions/placer.h"
 #include "runtime/partitions/topics.h"
 #include "runtime/storage/last_run.h"
 #include "runtime/storage/storage.h"
@@ -53,6 +58,10 @@ public:
     Partitions(const Partitions&) = delete;
     Partitions& operator=(const Partitions&) = delete;
 
+    // Before `start`, if there are several shards.
+    void connect(io::Mailbox* mailbox, std::vector<Partitions*> all);
+    const io::Siblings<Partitions>& siblings() const { return siblings_; }
+
     // Reads what the last run left in the log directories. Before the first `apply`.
     io::Task<Status> start();
     // Opens, creates, deletes and reconfigures partitions as the metadata says. Deltas come in
@@ -60,16 +69,32 @@ public:
     // is renamed to `-stray`. Ends when all partitions can be used.
     io::Task<void> apply(std::shared_ptr<const metadata::ClusterDelta> delta,
                          std::shared_ptr<const metadata::ClusterImage> image);
+    // Moves a partition to another shard. Ends with false if it did not come to rest in time.
+    io::Task<bool> move(TopicPartition id, io::ShardId to);
     // Clean shutdown: all waits end with NOT_LEADER_OR_FOLLOWER, everything is flushed, Kafka's
     // checkpoint files and the marker are written.
     io::Task<void> stop(BrokerEpoch broker_epoch);
     // Ends all waits; flushes and writes nothing.
     io::Task<void> kill();
 
-    // Null if this broker has no partition of the topic. Valid until the next `apply`.
+    // Null if there is no such topic. Valid until the next `apply`.
     const Topic* topic(std::string_view name) const { return topics_.find(name); }
     const Topic* topic(const TopicId& id) const { return topics_.find(id); }
+    // Null unless this shard owns the partition.
     std::shared_ptr<Partition> find(const TopicPartition& partition) const;
+    // Returns the partition's owner; this shard if the broker does not have it, or `topic` is null.
+    io::ShardId shard_of(const Topic* topic, PartitionIndex index) const;
+    // Between these calls, the route's partition does not move.
+    void use(Route* route) { ++route->request_count; }
+    void end_use(Route* route) {
+        if (--route->request_count == 0 && route->moving) route_unused_.notify_all();
+    }
+    // On the first shard: no partition comes, goes or moves while a pass of this is held.
+    io::Turnstile* changes() { return &changes_; }
+    // Waits for the end of the move under way.
+    io::Task<bool> move_ended() { return move_ended_.wait(&clock()); }
+    // Returns the work of this shard's partitions since the last call.
+    std::vector<PartitionLoad> take_loads();
     // Ordered by name.
     std::vector<const Topic*> topics() const;
     std::size_t partition_count() const { return partition_count_; }
@@ -86,8 +111,14 @@ public:
     void on_isr_change(std::function<void(std::shared_ptr<Partition>)> action) {
         context_.isr_change_due = std::move(action);
     }
-    ReplicationQuota& leader_quota() { return context_.leader_quota; }
-    ReplicationQuota& follower_quota() { return context_.follower_quota; }
+    // Called when a partition is about to leave this shard, and at the end of each move, with
+    // whether this shard owns it.
+    void on_move(std::function<void(const TopicPartition&, bool owned)> action) {
+        moved_ = std::move(action);
+    }
+    std::size_t turn_bytes() const { return context_.turn_bytes; }
+    ReplicationQuota& leader_quota() { return context_.quotas->leader; }
+    ReplicationQuota& follower_quota() { return context_.quotas->follower; }
     // The newest that was applied; null before the first.
     const std::shared_ptr<const metadata::ClusterImage>& image() const { return context_.image; }
     bool rack_aware() const { return context_.rack_aware; }
@@ -107,36 +138,63 @@ private:
         bool moved_away;  // To other brokers; otherwise deleted.
     };
 
+    struct Update;
+
+    Route* route(const TopicPartition& partition) const;
+    std::shared_ptr<Partition> make_partition(Topic* topic, PartitionIndex index);
+    void directory_failed(std::size_t index, const std::string& why);
+    void prepare_directories(const std::vector<std::string>& failures);
+    io::Task<void> finish_first_delta();
+    // Returns for each log directory whether this shard could open all its logs there.
+    std::vector<bool> begin_work(bool imports_checkpoints);
+    io::Task<void> import_checkpoint_files();
+    void enable_journals();
+    io::Task<void> end_work(bool killed);
+    io::Task<void> close(std::vector<ClosedLogs>* by_shard);
+
+    // --- partitions_metadata.cc
+    void place(Update* update);
+    io::Task<void> follow(const Update* update);
+    io::Task<void> open_added(const Update* update);
     std::shared_ptr<const TopicConfig> config_of(const metadata::ClusterImage& image,
                                                  std::string_view topic);
     void reconfigure(const metadata::ClusterDelta& delta, const metadata::ClusterImage& image);
     replication::Leadership leadership_in(const metadata::PartitionImage& image) const;
     void check_registration(const metadata::ClusterImage& image);
-    // Follows the changed partitions of one topic. Those to be opened, and those that leave this
-    // broker, are added to the lists.
-    void update_topic(Topic* topic, const std::set<PartitionIndex>& changed,
-                      std::vector<PartitionOpening>* openings, std::vector<Leaving>* leaving);
-    PartitionOpening add_partition(Topic* topic, PartitionIndex index,
-                                   const metadata::PartitionImage& image);
-    LogDirectory* choose_directory(const metadata::PartitionImage& image) const;
-    JournalWriter* journal_of(const LogDirectory* directory) const;
+    void update_topic(Topic* topic, const std::set<PartitionIndex>& changed, const Update& update,
+                      std::vector<Leaving>* leaving);
+    void add(Topic* topic, PartitionIndex index, const Placement& placement);
+    void drop(Topic* topic, std::size_t index, bool moved_away, std::vector<Leaving>* leaving);
     io::Task<void> remove(std::vector<Leaving> partitions);
-    io::Task<void> finish_first_delta();
-    io::Task<void> import_checkpoint_files();
-    void directory_failed(LogDirectory* directory, const std::string& why);
-    void end_background_work();
 
+    // --- partitions_moves.cc
+    io::Task<void> prepare_move(TopicPartition id);
+    io::Task<void> hold(TopicPartition id, Instant deadline);
+    io::Task<std::unique_ptr<MovingPartition>> hand_over(TopicPartition id, Instant deadline);
+    void take_over(TopicPartition id, MovingPartition* moving);
+    void release(TopicPartition id, io::ShardId owner);
+
+    io::Siblings<Partitions> siblings_{this};
     const metadata::BrokerConfig* config_;
     Options options_;
     std::int32_t fetch_max_bytes_;
     Storage storage_;
     PartitionContext context_;
-    std::vector<std::unique_ptr<JournalWriter>> journals_;
+    std::vector<std::unique_ptr<JournalWriter>> journals_;  // By log directory, or none.
     LastRun last_run_;
+    Placer placer_;
     PartitionOpener opener_;
     Topics topics_;
     Housekeeping housekeeping_;
 
+    io::Turnstile changes_;  // Metadata, moves and the shutdown come one at a time.
+    // Between `follow` and `open_added`.
+    std::vector<std::unique_ptr<Topic>> added_topics_;
+    std::vector<PartitionOpening> openings_;
+    io::Condition route_unused_;
+    io::Condition move_ended_;
+    std::function<void(const TopicPartition&, bool)> moved_;
+    std::set<std::size_t> failed_directories_;
     std::size_t partition_count_ = 0;
     std::shared_ptr<const TopicConfig> default_config_;  // Of topics that override nothing.
     bool registered_ = false;                            // The metadata knows this incarnation.

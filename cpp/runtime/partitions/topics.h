@@ -1,6 +1,6 @@
 // The register of the topics of which this broker holds partitions: found by name or by id with one
-// look-up, and what a handler needs of a topic hangs on that. Owned by Partitions; lives on the
-// shard.
+// look-up, and what a handler needs of a topic hangs on that. Each shard has its own, with its
+// partitions and the routes to all of the broker's. Owned by Partitions.
 #pragma once
 
 #include <functional>
@@ -11,21 +11,36 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "io/mailbox.h"
 #include "metadata/cluster_image.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/topic_config.h"
 
 namespace pabal::runtime {
 
+// One shard's way to a partition of the broker.
+struct Route {
+    io::ShardId shard = io::first_shard;  // The partition's owner.
+    std::size_t directory = 0;            // The index of its log directory.
+    std::size_t request_count = 0;        // Requests of this shard that are using the route.
+    bool moving = false;                  // Further requests wait until the partition has moved.
+};
+
 struct Topic {
     std::shared_ptr<const std::string> shared_name;
     std::shared_ptr<const metadata::TopicImage> image;
     std::shared_ptr<const TopicConfig> config;
     // By index; null for a partition that only other brokers hold.
+    std::vector<std::shared_ptr<Route>> routes;
+    // By index; null unless this shard owns the partition.
     std::vector<std::shared_ptr<Partition>> partitions;
 
     const std::string& name() const { return *shared_name; }
     const TopicId& id() const { return image->id; }
+    Route* route(PartitionIndex index) const {
+        const auto place = static_cast<std::size_t>(index.value());
+        return place < routes.size() ? routes[place].get() : nullptr;
+    }
     Partition* partition(PartitionIndex index) const {
         if (index.value() < 0 || static_cast<std::size_t>(index.value()) >= partitions.size())
             return nullptr;

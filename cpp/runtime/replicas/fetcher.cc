@@ -413,8 +413,16 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
     };
     std::vector<Flushing> flushing;
     bool sync_checkpoints = false;
+    std::size_t since_turn_bytes = 0;
     for (auto& topic : response.responses) {
         for (auto& data : topic.partitions) {
+            if (since_turn_bytes > partitions_->turn_bytes()) {
+                since_turn_bytes = 0;
+                io::Turn turn(ports_->clock);
+                co_await turn;
+                if (stopping_) co_return;
+            }
+            if (data.records) since_turn_bytes += data.records->size();
             auto* followed = find({topic.topic_id, data.partition_index});
             // A newer request replaces this one.
             if (!followed || followed->asked_in > number) continue;

@@ -15,7 +15,16 @@ Fetchers::Fetchers(io::Ports* ports, const metadata::BrokerConfig* config, Parti
       config_(config),
       partitions_(partitions),
       log_(log),
-      per_leader_(static_cast<std::int32_t>(config->integer("num.replica.fetchers"))) {}
+      per_leader_(static_cast<std::int32_t>(config->integer("num.replica.fetchers"))) {
+    partitions->on_move([this](const TopicPartition& id, bool owned) {
+        if (stopping_) return;
+        if (owned) {
+            assign(id);
+        } else {
+            withdraw(id);
+        }
+    });
+}
 
 Fetchers::~Fetchers() = default;
 

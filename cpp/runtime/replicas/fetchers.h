@@ -1,4 +1,4 @@
-// The fetchers of this broker: num.replica.fetchers of them for each leader that it follows.
+// The fetchers of one shard: num.replica.fetchers of them for each leader that it follows.
 // Applies metadata after Partitions. Owned by the node; lives on the shard.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The tasks that keep the partitions of a broker in order while no client waits for them: they are
+// The tasks that keep the partitions of a shard in order while no client waits for them: they are
 // counted, sleep between two rounds, and end together at shutdown. Owned by PartitionContext; lives
 // on the shard.
 #pragma once

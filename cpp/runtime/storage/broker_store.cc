@@ -11,6 +11,11 @@ BrokerStore::BrokerStore(io::Ports* ports, std::string directory)
 BrokerStore::~BrokerStore() = default;
 
 io::Task<IoResult<io::Store*>> BrokerStore::opened() {
+    if (!store_ && !siblings.on_first()) {
+        auto shared = co_await siblings.call(io::first_shard, &BrokerStore::opened);
+        if (shared.ok()) store_ = *shared;
+        co_return shared;
+    }
     if (opening_) {
         co_await opened_.wait(&ports_->clock);
     } else if (!store_ && !error_) {
@@ -25,22 +30,28 @@ io::Task<IoResult<io::Store*>> BrokerStore::opened() {
         if (!answer) {
             error_ = IoError{0, "the store in " + directory_ + " was not opened"};
         } else if (answer->ok()) {
-            store_ = std::move(*answer).value();
+            owned_ = std::move(*answer).value();
+            store_ = owned_.get();
         } else {
             error_ = answer->error();
         }
         opened_.notify_all();
     }
     if (!store_) co_return IoResult<io::Store*>(*error_);
-    co_return IoResult<io::Store*>(store_.get());
+    co_return IoResult<io::Store*>(store_);
 }
 
 io::Task<void> BrokerStore::close() {
     if (opening_) {
         co_await opened_.wait(&ports_->clock);
     }
-    std::function<void()> work = [this] { store_.reset(); };
+    std::function<void()> work = [this] {
+        // If this fails, the next start replays more of the logs.
+        if (owned_) static_cast<void>(owned_->flush());
+        owned_.reset();
+    };
     co_await ports_->disk.run(work);
+    store_ = nullptr;
     error_ = IoError{0, "the store in " + directory_ + " is closed"};
 }
 

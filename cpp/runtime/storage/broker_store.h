@@ -1,6 +1,6 @@
 // The broker's key-value store, opened on the disk pool at its first use, so that the start of the
-// broker does not wait for it. Owned by the node; shared by everything that keeps keys in it. If it
-// cannot be opened, every call returns that error.
+// broker does not wait for it. Each shard has one of these objects; the first one owns the store.
+// If it cannot be opened, every call returns that error.
 #pragma once
 
 #include <memory>
@@ -9,6 +9,7 @@
 
 #include "base/result.h"
 #include "io/condition.h"
+#include "io/siblings.h"
 #include "io/task.h"
 
 namespace pabal::io {
@@ -28,16 +29,19 @@ public:
     // The open store. The first call opens it; others wait for that.
     io::Task<IoResult<io::Store*>> opened();
     // Null unless the store is open.
-    io::Store* if_open() const { return store_.get(); }
+    io::Store* if_open() const { return store_; }
     const std::string& directory() const { return directory_; }
 
-    // Closes the store on the disk pool. It must not be in use.
+    // Flushes and closes the store on the disk pool. No shard may use it any more.
     io::Task<void> close();
+
+    io::Siblings<BrokerStore> siblings{this};
 
 private:
     io::Ports* ports_;
     std::string directory_;
-    std::unique_ptr<io::Store> store_;
+    std::unique_ptr<io::Store> owned_;
+    io::Store* store_ = nullptr;
     std::optional<IoError> error_;
     bool opening_ = false;
     io::Condition opened_;

@@ -154,8 +154,13 @@ io::Task<IoStatus> Checkpoints::synced() {
     co_return std::move(waiter.status);
 }
 
+io::Task<void> Checkpoints::written() {
+    const auto version = saved_version_;
+    while (writing_ && written_version_ < version) co_await batch_ended_.wait(&ports_->clock);
+}
+
 io::Task<void> Checkpoints::drained() {
-    if (writing_) co_await drained_.wait(&ports_->clock);
+    while (writing_) co_await batch_ended_.wait(&ports_->clock);
 }
 
 void Checkpoints::halt() {
@@ -209,6 +214,8 @@ io::Task<void> Checkpoints::write_while_needed() {
         };
         co_await ports_->disk.run(work);
         if (!status.ok()) break;
+        written_version_ = version;
+        batch_ended_.notify_all();
         if (sync) synced_version_ = version;
         std::vector<Waiter*> later;
         for (auto* waiter : sync_waiters_) {
@@ -229,7 +236,7 @@ io::Task<void> Checkpoints::write_while_needed() {
                         {{"store", store_->directory()}, {"why", status.error().message}});
         }
     }
-    drained_.notify_all();
+    batch_ended_.notify_all();
 }
 
 void Checkpoints::end_waits(const IoStatus& status) {

@@ -51,6 +51,8 @@ public:
     // Ends when everything saved so far is durable.
     io::Task<IoStatus> synced();
     // Ends when everything saved so far is written.
+    io::Task<void> written();
+    // Ends when nothing is being written.
     io::Task<void> drained();
     // Drops everything that is not written yet, because the node is being killed.
     void halt();
@@ -70,9 +72,10 @@ private:
     const Logger* log_;
     std::map<TopicPartition, std::optional<log::LogCheckpoint>> changes_;
     std::uint64_t saved_version_ = 0;
+    std::uint64_t written_version_ = 0;
     std::uint64_t synced_version_ = 0;
     std::vector<Waiter*> sync_waiters_;
-    io::Condition drained_;
+    io::Condition batch_ended_;
     bool writing_ = false;
     bool halted_ = false;
 };

@@ -21,9 +21,12 @@ constexpr Duration longest_wait_for_room = Duration::seconds(1);
 
 }  // namespace
 
-JournalWriter::JournalWriter(Storage* storage, LogDirectory* directory,
+JournalWriter::JournalWriter(Storage* storage, LogDirectory* directory, std::string name,
                              std::uint64_t capacity_bytes)
-    : storage_(storage), directory_(directory), capacity_bytes_(capacity_bytes) {}
+    : storage_(storage),
+      directory_(directory),
+      name_(std::move(name)),
+      capacity_bytes_(capacity_bytes) {}
 
 JournalWriter::~JournalWriter() {
     ASSERT(!committing_, "a commit ends before the journal goes");
@@ -53,6 +56,7 @@ bool JournalWriter::add(const Source& source, const std::vector<log::WrittenBatc
         options.directory_id = directory_->id;
         options.id = Uuid::random(storage_->ports->random);
         options.capacity_bytes = capacity_bytes_;
+        options.name = name_;
         journal_ = std::make_unique<log::CommitJournal>(&storage_->ports->disk, options);
         next_frame_ = 1;
     }
@@ -300,7 +304,7 @@ io::Task<void> JournalWriter::give_up_file() {
 
 IoStatus JournalWriter::remove_file() {
     if (!journal_) return {};
-    return log::remove_journal(storage_->ports->disk, directory_->path);
+    return log::remove_journal(storage_->ports->disk, directory_->path, name_);
 }
 
 }  // namespace pabal::runtime

@@ -1,7 +1,7 @@
-// Writes the commit journal of one log directory: one write and one sync make durable what many
-// logs appended. Logs are flushed before the journal is full; a log that gets no room in it flushes
-// its own files. A journal that cannot be written is given up for a new one; one that cannot be
-// synced takes its directory offline. Owned by Partitions; lives on the shard.
+// Writes a shard's commit journal in one log directory: one write and one sync make durable what
+// many logs appended. Logs are flushed before the journal is full; a log that gets no room in it
+// flushes its own files. A journal that cannot be written is given up for a new one; one that
+// cannot be synced takes its directory offline. Owned by Partitions; lives on the shard.
 #pragma once
 
 #include <cstdint>
@@ -53,7 +53,8 @@ public:
     };
 
     // Both outlive this object.
-    JournalWriter(Storage* storage, LogDirectory* directory, std::uint64_t capacity_bytes);
+    JournalWriter(Storage* storage, LogDirectory* directory, std::string name,
+                  std::uint64_t capacity_bytes);
     ~JournalWriter();
     JournalWriter(const JournalWriter&) = delete;
     JournalWriter& operator=(const JournalWriter&) = delete;
@@ -113,6 +114,7 @@ private:
 
     Storage* storage_;
     LogDirectory* directory_;
+    std::string name_;  // Of the file.
     std::uint64_t capacity_bytes_;
     std::unique_ptr<log::CommitJournal> journal_;
     std::deque<Pending> pending_;

@@ -18,7 +18,7 @@ struct LastRun::Contents {
     CheckpointFiles files;
     IoStatus status;
 
-    bool has_journal = false;
+    std::vector<std::string> journals;  // One for each shard that needed one.
     // The directory was closed, or used by Kafka, since the journal was written.
     bool journal_is_void = false;
     log::JournalReplay replay;
@@ -91,7 +91,7 @@ void LastRun::read(LogDirectory* directory, Contents* contents) const {
 Status LastRun::collect(LogDirectory* directory, Contents* contents) {
     bool holds_partitions = false;
     for (const auto& entry : contents->entries) {
-        contents->has_journal = contents->has_journal || entry.name == log::journal_file;
+        if (log::is_journal_file(entry.name)) contents->journals.push_back(entry.name);
         if (!entry.is_directory) continue;
         if (is_deleted_directory_name(entry.name)) {
             deleted_.push_back(directory->path + '/' + entry.name);
@@ -120,7 +120,6 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
 IoStatus LastRun::replay_journal(Contents* contents) const {
     auto& disk = storage_->ports->disk;
     const auto& directory = *contents->directory;
-    if (contents->journal_is_void) return log::remove_journal(disk, directory.path);
     const auto synced = [&](const TopicPartition& id,
                             const std::string& directory_name) -> std::optional<Offset> {
         const auto name = parse_partition_directory_name(directory_name);
@@ -131,14 +130,25 @@ IoStatus LastRun::replay_journal(Contents* contents) const {
         const auto checkpoint = saved(id, *name);
         return checkpoint ? checkpoint->recovery_point : Offset(0);
     };
-    PABAL_TRY_ASSIGN(contents->replay,
-                     log::replay_journal(disk, directory.path, directory.id, synced));
+    // The order does not matter: a journal forgets a partition before it moves to another shard.
+    for (const std::string& name : contents->journals) {
+        if (contents->journal_is_void) {
+            PABAL_TRY(log::remove_journal(disk, directory.path, name));
+            continue;
+        }
+        PABAL_TRY_ASSIGN(const auto replay,
+                         log::replay_journal(disk, directory.path, name, directory.id, synced));
+        contents->replay.frames += replay.frames;
+        contents->replay.partitions += replay.partitions;
+        contents->replay.bytes += replay.bytes;
+    }
     return {};
 }
 
 io::Task<void> LastRun::replay_journals(std::vector<Contents>* all) {
-    std::erase_if(
-        *all, [](const Contents& each) { return !each.directory->online() || !each.has_journal; });
+    std::erase_if(*all, [](const Contents& each) {
+        return !each.directory->online() || each.journals.empty();
+    });
     if (all->empty()) co_return;
     std::function<void()> work = [this, all] {
         for (auto& each : *all) each.status = replay_journal(&each);
@@ -235,8 +245,6 @@ io::Task<void> LastRun::set_strays_aside(std::function<bool(const TopicPartition
 
 io::Task<bool> LastRun::drop_checkpoint_files() {
     in_files_.clear();
-    const auto synced = co_await storage_->checkpoints.synced();
-    if (!synced.ok()) co_return false;
     IoStatus status;
     std::function<void()> work = [this, &status] {
         for (const auto& directory : storage_->directories.all()) {

@@ -1,6 +1,6 @@
 // What the last run of this broker left in its log directories: the partitions, where their logs
 // stood, and the commit journals, which are replayed. Needed until the metadata was applied for the
-// first time. Owned by Partitions; lives on the shard.
+// first time. Owned by Partitions; used on the first shard.
 #pragma once
 
 #include <functional>
@@ -43,7 +43,8 @@ public:
     // Whether Kafka's checkpoint files still say something. They are to be cleared once the store
     // says the same: after a crash they would speak of topics that were deleted and made again.
     bool left_checkpoint_files() const { return !in_files_.empty(); }
-    // Ends with false if they could not be cleared.
+    // To be called once all shards have synced their checkpoints. Ends with false if the files
+    // could not be cleared.
     io::Task<bool> drop_checkpoint_files();
 
 private:

@@ -22,8 +22,10 @@ LogDirectories::LogDirectories(io::Ports* ports, const Logger* log, BackgroundWo
                                std::vector<LogDirectory> directories)
     : ports_(ports), log_(log), background_(background) {
     ASSERT(!directories.empty(), "a broker has a log directory");
-    for (auto& directory : directories)
+    for (auto& directory : directories) {
+        directory.index = directories_.size();
         directories_.push_back(std::make_unique<LogDirectory>(std::move(directory)));
+    }
 }
 
 bool LogDirectories::any_online() const {

@@ -1,6 +1,6 @@
 // The log directories of a broker (log.dirs): which are online, and what happens when a disk fails.
-// A directory that fails stays offline until the next start. Owned by PartitionContext; lives on
-// the shard.
+// A directory that fails stays offline until the next start. Each shard has its own copy, owned by
+// its Storage.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "io/task.h"
+#include "runtime/storage/write_pace.h"
 
 namespace pabal {
 class Logger;
@@ -27,7 +28,8 @@ class BackgroundWork;
 struct LogDirectory {
     std::string path;
     DirectoryId id;
-    std::size_t partition_count = 0;
+    std::size_t index = 0;  // In the list of all directories.
+    WritePace pace;
     std::string failure;             // Why the directory is offline; empty while it is online.
     bool machine_stayed_up = false;  // Since the last run opened its logs.
     bool all_opened = true;          // Every partition in it could be opened at the start.

@@ -1,4 +1,4 @@
-// What all partition logs of a broker share: its log directories, checkpoints and background work.
+// What all partition logs of a shard share: its log directories, checkpoints and background work.
 // Owned by Partitions; lives on the shard.
 #pragma once
 

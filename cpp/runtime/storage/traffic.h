@@ -1,4 +1,4 @@
-// Counters of what the partitions of a broker took in, gave out and synced. For metrics.
+// Counters of what the partitions of a shard took in, gave out and synced. For metrics.
 #pragma once
 
 #include <cstdint>

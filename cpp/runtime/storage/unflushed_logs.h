@@ -1,4 +1,4 @@
-// The bytes that were appended to the logs of a broker and not flushed yet. They bound what a
+// The bytes that were appended to the logs of a shard and not flushed yet. They bound what a
 // restart after a kill has to read, so the largest are flushed when they grow too many; logs with
 // flush.ms are flushed when their time has come. Owned by PartitionContext; lives on the shard.
 #pragma once

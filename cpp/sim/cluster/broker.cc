@@ -74,7 +74,8 @@ io::Task<Status> Broker::start(Duration limit) {
     ++lives_;
     gave_up_.clear();
     auto made = make_({process_->ports(), machine_.name(), Logger(log_sink_),
-                       [this](const std::string& why) { give_up(why); }});
+                       [this](const std::string& why) { give_up(why); },
+                       [this] { return process_->add_shard(); }});
     if (!made.ok()) {
         process_.reset();
         co_return made.error();

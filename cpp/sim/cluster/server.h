@@ -38,6 +38,7 @@ struct ServerSeat {
     Logger log;
     // Must be called on the shard when the server can no longer serve; it is then killed.
     std::function<void(const std::string& why)> on_failure;
+    std::function<io::Ports()> add_shard;
     std::int32_t id = 0;
     std::vector<std::string> hosts{host};  // The hosts of all brokers, ordered by id.
 };

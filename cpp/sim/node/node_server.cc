@@ -19,11 +19,16 @@ Error refused(const std::string& why) {
     return Error{ErrorCode::invalid_config, why};
 }
 
+std::vector<io::Ports> ports_of(const ServerSeat& seat, const metadata::BrokerConfig& config) {
+    std::vector<io::Ports> ports{seat.ports};
+    while (std::ssize(ports) < config.integer("pabal.shards")) ports.push_back(seat.add_shard());
+    return ports;
+}
+
 class NodeServer final : public Server {
 public:
-    NodeServer(ServerSeat seat, metadata::BrokerConfig config, node::NodeOptions options)
-        : node_(std::move(seat.ports), std::move(config), std::move(options), std::move(seat.log)) {
-    }
+    NodeServer(ServerSeat seat, const metadata::BrokerConfig& config, node::NodeOptions options)
+        : node_(ports_of(seat, config), config, std::move(options), std::move(seat.log)) {}
 
     io::Task<Status> start() override { return node_.start(); }
     io::Task<void> stop() override { return node_.stop(); }
@@ -80,6 +85,17 @@ Settings settings_of(std::size_t id, const std::vector<std::string>& hosts,
         settings["controller.quorum.bootstrap.servers"] = controllers_of(hosts);
     }
     return settings;
+}
+
+// Draws, for each start, the settings that clients must not notice, unless the scenario has them.
+void draw_settings(Prng random, Settings* settings) {
+    const auto draw = [&](const char* name, std::int64_t least, std::int64_t most) {
+        settings->emplace(name, std::to_string(random.between(least, most)));
+    };
+    draw("pabal.shards", 1, 3);
+    draw("pabal.shards.turn.bytes", 256, 16384);
+    draw("pabal.shards.balance.interval.ms", 50, 500);
+    draw("pabal.coordinator.cache.bytes", 0, 8192);
 }
 
 // The addresses of nodes, which only the simulator knows.
@@ -169,22 +185,22 @@ Status check_settings(const Scenario& scenario) {
 }
 
 MakeServer node_servers(std::map<std::string, std::string> properties) {
-    return
-        [properties = std::move(properties)](ServerSeat seat) -> Result<std::unique_ptr<Server>> {
-            node::NodeOptions options;
-            if (makes_voters(properties)) {
-                options.first_voters = seat.id == 0 ? node::NodeOptions::FirstVoters::this_node
-                                                    : node::NodeOptions::FirstVoters::nobody_yet;
-            }
-            PABAL_TRY_ASSIGN(auto config,
-                             metadata::BrokerConfig::parse(settings_of(
-                                 static_cast<std::size_t>(seat.id), seat.hosts, properties)));
-            if (seat.hosts.size() > 1) options.cluster_id = cluster_id;
-            options.host_name = seat.host;
-            options.on_failure = seat.on_failure;
-            return std::unique_ptr<Server>(std::make_unique<NodeServer>(
-                std::move(seat), std::move(config), std::move(options)));
-        };
+    return [properties =
+                std::move(properties)](ServerSeat seat) -> Result<std::unique_ptr<Server>> {
+        node::NodeOptions options;
+        if (makes_voters(properties)) {
+            options.first_voters = seat.id == 0 ? node::NodeOptions::FirstVoters::this_node
+                                                : node::NodeOptions::FirstVoters::nobody_yet;
+        }
+        Settings settings = settings_of(static_cast<std::size_t>(seat.id), seat.hosts, properties);
+        draw_settings(seat.ports.random.fork("settings"), &settings);
+        PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(settings));
+        if (seat.hosts.size() > 1) options.cluster_id = cluster_id;
+        options.host_name = seat.host;
+        options.on_failure = seat.on_failure;
+        return std::unique_ptr<Server>(
+            std::make_unique<NodeServer>(std::move(seat), std::move(config), std::move(options)));
+    };
 }
 
 }  // namespace pabal::sim

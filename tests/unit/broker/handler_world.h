@@ -34,8 +34,8 @@ public:
         producer_ids.emplace(&ports->clock, &*link, BrokerId(0), [] { return BrokerEpoch(-1); });
         topic_creation.emplace(&ports->clock, &*link, &config, &log);
         groups.emplace(&*ports, &config, &*partitions, &log);
-        context.reset(new Context{config, ports->clock, Prng(1), *controller, *partitions, sessions,
-                                  *producer_ids, *topic_creation, *groups, metrics, log,
+        context.reset(new Context{config, ports->clock, Prng(1), &*controller, *partitions,
+                                  sessions, &*producer_ids, &*topic_creation, *groups, metrics, log,
                                   BrokerId(0), "cluster"});
         peer.listener_name = "PLAINTEXT";
     }

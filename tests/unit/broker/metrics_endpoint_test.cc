@@ -24,17 +24,21 @@ std::string rendered() {
 
 TEST(MetricsEndpoint, the_response_depends_on_method_and_path) {
     const std::string head = " HTTP/1.1\r\nHost: here\r\n\r\n";
-    const auto found = answer_http("GET /metrics" + head, rendered);
+    const auto found = answer_http("GET /metrics" + head, rendered());
     EXPECT_THAT(found, StartsWith("HTTP/1.1 200 OK\r\n"));
     EXPECT_THAT(found, HasSubstr("Content-Type: text/plain; version=0.0.4"));
     EXPECT_THAT(found, HasSubstr("Content-Length: 20\r\n"));
     EXPECT_THAT(found, EndsWith("\r\n\r\npabal_connections 3\n"));
-    EXPECT_THAT(answer_http("GET /metrics?name=x" + head, rendered), HasSubstr("200 OK"));
-    EXPECT_THAT(answer_http("HEAD /metrics" + head, rendered), EndsWith("\r\n\r\n"));
-    EXPECT_THAT(answer_http("GET /" + head, rendered), HasSubstr("404 Not Found"));
-    EXPECT_THAT(answer_http("POST /metrics" + head, rendered), HasSubstr("405 Method"));
+    EXPECT_THAT(answer_http("GET /metrics?name=x" + head, rendered()), HasSubstr("200 OK"));
+    EXPECT_THAT(answer_http("HEAD /metrics" + head, rendered()), EndsWith("\r\n\r\n"));
+    EXPECT_THAT(answer_http("GET /" + head, rendered()), HasSubstr("404 Not Found"));
+    EXPECT_THAT(answer_http("POST /metrics" + head, rendered()), HasSubstr("405 Method"));
     for (const auto* wrong : {"", " ", "GET", "GET /metrics", "GET /metrics SPDY/3", "\r\n\r\n"})
-        EXPECT_THAT(answer_http(wrong, rendered), HasSubstr("400 Bad Request")) << wrong;
+        EXPECT_THAT(answer_http(wrong, rendered()), HasSubstr("400 Bad Request")) << wrong;
+}
+
+io::Task<std::string> render() {
+    co_return rendered();
 }
 
 class EndpointWorld {
@@ -46,7 +50,7 @@ public:
           client_machine(scheduler, network, "client", 1 << 20, sim::Skew()),
           server(server_machine.boot()),
           client(client_machine.boot()),
-          endpoint(&server->clock(), &log, rendered) {
+          endpoint(&server->clock(), &log, render) {
         auto listener = server->ports().network.listen({"", 9090});
         EXPECT_TRUE(listener.ok());
         endpoint.serve(std::move(*listener));

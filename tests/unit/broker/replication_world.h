@@ -131,9 +131,9 @@ public:
         n.producer_ids.emplace(&n.ports->clock, &*n.link, n.id, [] { return BrokerEpoch(-1); });
         n.topic_creation.emplace(&n.ports->clock, &*n.link, &n.config, &n.log);
         n.groups.emplace(&*n.ports, &n.config, &*n.partitions, &n.log);
-        n.context.reset(new Context{n.config, n.ports->clock, Prng(1), *n.controller, *n.partitions,
-                                    *n.sessions, *n.producer_ids, *n.topic_creation, *n.groups,
-                                    n.metrics, n.log, n.id, "cluster"});
+        n.context.reset(new Context{
+            n.config, n.ports->clock, Prng(1), &*n.controller, *n.partitions, *n.sessions,
+            &*n.producer_ids, &*n.topic_creation, *n.groups, n.metrics, n.log, n.id, "cluster"});
         n.dispatch = std::make_unique<Dispatch>(n.context.get());
         n.connections = std::make_unique<Connections>(n.context.get(), n.dispatch.get());
         n.peer.listener_name = "PLAINTEXT";

@@ -61,7 +61,7 @@ struct JournalWorld {
     }
     static IoResult<JournalReplay> replay(MemoryDisk& disk, Offset synced = Offset(0),
                                           DirectoryId id = directory_id) {
-        return replay_journal(disk, top, id,
+        return replay_journal(disk, top, journal_file_of(0), id,
                               [&](const TopicPartition& partition, const std::string& name) {
                                   const bool known = partition == orders && name == "orders-0";
                                   return known ? std::optional(synced) : std::nullopt;

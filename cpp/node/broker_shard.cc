@@ -1,0 +1,179 @@
+#include "node/broker_shard.h"
+
+#include "broker/producer_ids.h"
+#include "metadata/broker_config.h"
+#include "runtime/membership/controller_link.h"
+
+namespace pabal::node {
+namespace {
+
+// Kafka skips this directory when it looks for partitions, and looks only for files in it, so the
+// store does not disturb it.
+constexpr std::string_view store_directory = "/__cluster_metadata-0/pabal-store";
+
+// Returns a part of each shard.
+template <class Part>
+std::vector<Part*> of_all(const io::Siblings<BrokerShard>& shards,
+                          std::unique_ptr<Part> BrokerShard::* part) {
+    std::vector<Part*> parts;
+    for (io::ShardId shard = 0; shard < shards.count(); ++shard)
+        parts.push_back((shards[shard]->*part).get());
+    return parts;
+}
+
+auto alter_partition(BrokerShard* first, wire::AlterPartitionRequest request, Instant deadline) {
+    return first->context->link->call<wire::AlterPartitionResponse>(std::move(request), deadline);
+}
+
+auto next_producer_id(BrokerShard* first, Instant deadline) {
+    return first->context->producer_ids->next(deadline);
+}
+
+}  // namespace
+
+void BrokerShard::make_parts(runtime::Partitions::Options options, const std::string& cluster_id) {
+    store = std::make_unique<runtime::BrokerStore>(
+        &ports, config->metadata_log_directory() + std::string(store_directory));
+    partitions =
+        std::make_unique<runtime::Partitions>(&ports, config, store.get(), log, std::move(options));
+    fetchers = std::make_unique<runtime::Fetchers>(&ports, config, partitions.get(), log);
+    isr_changes = std::make_unique<runtime::IsrChanges>(
+        &ports, partitions.get(), config->node_id(), log,
+        [this](wire::AlterPartitionRequest request, Instant deadline) {
+            return siblings.call(io::first_shard, &alter_partition, std::move(request), deadline);
+        });
+    partitions->on_isr_change([this](std::shared_ptr<runtime::Partition> partition) {
+        isr_changes->want(std::move(partition));
+    });
+    peers = std::make_unique<runtime::Peers>(
+        &ports.clock, &ports.network, "pabal-node-" + std::to_string(config->node_id().value()));
+    groups = std::make_unique<runtime::GroupCoordinator>(&ports, config, partitions.get(), log);
+    transactions = std::make_unique<runtime::TransactionCoordinator>(
+        &ports, config, partitions.get(), groups.get(), peers.get(),
+        [this](Instant deadline) {
+            return siblings.call(io::first_shard, &next_producer_id, deadline);
+        },
+        log);
+    const std::int64_t slots = config->integer("max.incremental.fetch.session.cache.slots");
+    fetch_sessions = std::make_unique<broker::FetchSessions>(
+        static_cast<std::size_t>(io::share_of(slots, siblings.count())),
+        ports.random.fork("fetch sessions"));
+    context = std::unique_ptr<broker::Context>(new broker::Context{
+        *config, ports.clock, ports.random.fork("handlers"), nullptr, *partitions, *fetch_sessions,
+        nullptr, nullptr, *groups, metrics, *log, config->node_id(), cluster_id});
+    dispatch = std::make_unique<broker::Dispatch>(context.get());
+    context->dispatch = dispatch.get();
+    context->fetchers = fetchers.get();
+    context->transactions = transactions.get();
+}
+
+void BrokerShard::connect_parts() {
+    io::Mailbox* mailbox = siblings.mailbox();
+    store->siblings.connect(mailbox, of_all(siblings, &BrokerShard::store));
+    partitions->connect(mailbox, of_all(siblings, &BrokerShard::partitions));
+    const auto coordinators = of_all(siblings, &BrokerShard::transactions);
+    transactions->siblings.connect(mailbox, coordinators);
+    std::vector<runtime::TransactionMarkers*> markers;
+    for (auto* coordinator : coordinators) markers.push_back(&coordinator->markers());
+    transactions->markers().siblings.connect(mailbox, std::move(markers));
+    context->siblings.connect(mailbox, of_all(siblings, &BrokerShard::context));
+    connections = std::make_unique<broker::Connections>(context.get(), dispatch.get());
+}
+
+void BrokerShard::connect_connections() {
+    connections->siblings.connect(siblings.mailbox(), of_all(siblings, &BrokerShard::connections));
+}
+
+void BrokerShard::apply(const std::shared_ptr<const metadata::ClusterDelta>& delta,
+                        const std::shared_ptr<const metadata::ClusterImage>& image) {
+    fetchers->apply(*delta);
+    groups->apply(*delta, image);
+    transactions->apply(image);
+    context->applied_image = image;
+}
+
+void BrokerShard::add_metrics(Metrics* sum) {
+    sum->add(metrics);
+    const auto gauge = [sum](std::string_view name, std::string_view help, std::size_t value,
+                             Metrics::Labels labels = {}) {
+        sum->gauge(name, help, labels).add(static_cast<std::int64_t>(value));
+    };
+    const auto total = [sum](std::string_view name, std::string_view help, std::uint64_t value,
+                             Metrics::Labels labels = {}) {
+        sum->counter(name, help, labels).add(value);
+    };
+    const std::string shard = std::to_string(siblings.here());
+    gauge("pabal_shard_partitions", "Partitions that the shard owns.",
+          partitions->partition_count(), {{"shard", shard}});
+    total("pabal_shard_messages_total", "Messages that the shard sent to others.",
+          siblings.mailbox()->sent_count(), {{"shard", shard}});
+    total("pabal_shard_busy_milliseconds_total", "Processor time of the shard.",
+          static_cast<std::uint64_t>(ports.clock.busy_time().to_milliseconds()),
+          {{"shard", shard}});
+    gauge("pabal_partitions", "Partitions with a replica on this broker.",
+          partitions->partition_count());
+    gauge("pabal_fetch_sessions", "Cached fetch sessions.", fetch_sessions->size());
+    gauge("pabal_request_memory_bytes", "Bytes of requests that are in memory.",
+          connections->budget().reserved_bytes());
+    gauge("pabal_groups", "Groups that this broker coordinates.", groups->group_count());
+    gauge("pabal_transactional_ids", "Transactional ids that this broker coordinates.",
+          transactions->transactional_id_count());
+    const runtime::Traffic& traffic = partitions->traffic();
+    total("pabal_log_appended_bytes_total", "Bytes of record batches appended.", traffic.bytes_in);
+    total("pabal_log_appended_records_total", "Records appended.", traffic.records_in);
+    total("pabal_log_appended_batches_total", "Record batches appended.", traffic.batches_in);
+    total("pabal_log_rejected_batches_total", "Record batches rejected.", traffic.batches_rejected);
+    total("pabal_log_duplicate_batches_total",
+          "Record batches recognized as duplicates and not appended again.",
+          traffic.duplicate_batches);
+    total("pabal_log_read_bytes_total", "Bytes of record batches handed to readers.",
+          traffic.bytes_out);
+    total("pabal_log_flushes_total", "Flushes of partitions.", traffic.flushes);
+    total("pabal_log_file_syncs_total", "Syncs of files by flushes.", traffic.file_syncs);
+    total("pabal_journal_syncs_total", "Syncs of commit journals.", traffic.journal_syncs);
+    total("pabal_journal_bytes_total", "Bytes written to commit journals.", traffic.journal_bytes);
+    total("pabal_durable_acknowledgements_total", "Acknowledgements that waited for the disk.",
+          traffic.durable_acknowledgements);
+    total("pabal_log_storage_errors_total", "Failed disk operations.", traffic.storage_errors);
+}
+
+io::Task<void> BrokerShard::stop_coordinators() {
+    transactions->stop();
+    co_await groups->stop();
+}
+
+io::Task<void> BrokerShard::stop_replication(bool killed) {
+    if (killed) {
+        co_await peers->kill();
+        co_await fetchers->kill();
+    } else {
+        co_await fetchers->stop();
+    }
+    co_await isr_changes->stop();
+}
+
+io::Task<void> BrokerShard::stop_peers() {
+    co_await peers->stop();
+    co_await transactions->ended();
+}
+
+io::Task<void> BrokerShard::drain() {
+    fetch_sessions->close_all();
+    co_await siblings.mailbox()->drained();
+}
+
+void BrokerShard::release() {
+    connections.reset();
+    dispatch.reset();
+    context.reset();
+    fetch_sessions.reset();
+    transactions.reset();
+    groups.reset();
+    peers.reset();
+    isr_changes.reset();
+    fetchers.reset();
+    partitions.reset();
+    store.reset();
+}
+
+}  // namespace pabal::node

@@ -1,0 +1,215 @@
+// How the leader of a partition appends a batch: at once if that is little work, otherwise without
+// holding up the shard's other requests.
+
+#include <algorithm>
+
+#include "base/probe.h"
+#include "io/gate.h"
+#include "log/planned_append.h"
+#include "runtime/partitions/internal_topics.h"
+#include "runtime/partitions/partition.h"
+#include "runtime/partitions/partition_context.h"
+
+namespace pabal::runtime {
+namespace {
+
+using replication::RequiredAcks;
+using Validated = Expected<record::ValidatedBatch, record::RejectedBatch>;
+
+record::Compression codec_of(const Bytes& records) {
+    if (records.size() < record::header_size) return record::Compression::none;
+    return static_cast<record::Compression>(records[record::attributes_position + 1] &
+                                            record::compression_mask);
+}
+
+// Returns how many bytes of uncompressed records are validated in about the time that writing
+// `turn_bytes` takes.
+std::size_t validated_in_a_turn(const Bytes& records, const record::ValidationRules& rules,
+                                std::size_t turn_bytes) {
+    const record::Compression codec = codec_of(records);
+    if (!rules.keep_codec && rules.codec != codec) return turn_bytes / 64;
+    if (codec == record::Compression::none) return turn_bytes * 4;
+    return codec == record::Compression::gzip ? turn_bytes / 4 : turn_bytes;
+}
+
+// Validates on the shard if that takes one turn, otherwise on another thread.
+io::Task<Validated> validate_anywhere(PartitionContext* context, Bytes records,
+                                      record::ValidationRules rules) {
+    io::Ports* ports = context->storage->ports;
+    const WallTime now = ports->clock.wall_now();
+    record::ValidationRules brief = rules;
+    brief.max_inflated_bytes = std::min(validated_in_a_turn(records, rules, context->turn_bytes),
+                                        rules.max_inflated_bytes);
+    if (records.size() <= brief.max_inflated_bytes) {
+        Validated tried = record::validate(records, brief, now, context->codecs);
+        if (tried.ok() || tried.error().error.code != ErrorCode::message_too_large) co_return tried;
+    }
+    REACHED("batch-is-validated-aside");
+    std::optional<Validated> validated;
+    std::function<void()> work = [&] {
+        thread_local record::Codecs codecs;
+        validated.emplace(record::validate(records, rules, now, codecs));
+    };
+    co_await ports->compute(work);
+    co_return std::move(*validated);
+}
+
+}  // namespace
+
+record::ValidationRules Partition::rules(bool zstd_allowed) const {
+    record::ValidationRules rules = config_->rules;
+    rules.zstd_allowed = zstd_allowed;
+    return rules;
+}
+
+bool Partition::appends_at_once(const Bytes& records) const {
+    return writers_.is_free() && !directory_->pace.is_slow() && config_->rules.keep_codec &&
+           records.size() <= context_->turn_bytes && codec_of(records) == record::Compression::none;
+}
+
+AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zstd_allowed) {
+    if (const ErrorCode error = may_append(acks); error != ErrorCode::none) return {error};
+    const io::Clock& clock = storage_->ports->clock;
+    const WallTime now = clock.wall_now();
+    const auto validated = record::validate(records, rules(zstd_allowed), now, context_->codecs);
+    if (!validated.ok()) return rejected(validated.error());
+    const Instant began = clock.now();
+    AppendOutcome outcome = append_validated(*validated, log::AppendOrigin::client, now);
+    directory_->pace.record(clock.now() - began);
+    return outcome;
+}
+
+AppendOutcome Partition::append_trusted(const Bytes& batch, RequiredAcks acks,
+                                        log::AppendOrigin origin) {
+    AppendOutcome outcome;
+    outcome.error = may_append(acks);
+    if (outcome.error != ErrorCode::none) return outcome;
+    return append_validated(record::trusted(batch), origin, storage_->ports->clock.wall_now());
+}
+
+AppendOutcome Partition::append_validated(const record::ValidatedBatch& batch,
+                                          log::AppendOrigin origin, WallTime now) {
+    std::vector<log::WrittenBatches> written;
+    const auto appended =
+        log_->append(batch, leader_->epoch(), now, origin, usable_journal() ? &written : nullptr);
+    return conclude(batch, appended, written);
+}
+
+io::Task<AppendOutcome> Partition::append_in_turns(Bytes records, RequiredAcks acks,
+                                                   bool zstd_allowed,
+                                                   std::function<bool()> allowed) {
+    const auto self = shared_from_this();
+    io::Clock* clock = &storage_->ports->clock;
+    AppendOutcome refusal{may_append(acks)};
+    if (refusal.error != ErrorCode::none) co_return refusal;
+    const record::ValidationRules applied = rules(zstd_allowed);
+    const Validated batch = co_await validate_anywhere(context_, records, applied);
+
+    io::Turnstile::Pass pass(&writers_, clock);
+    co_await pass.admitted();
+    refusal.error = may_append(acks);
+    if (refusal.error == ErrorCode::none && !allowed())
+        refusal.error = ErrorCode::concurrent_transactions;
+    if (refusal.error != ErrorCode::none) co_return refusal;
+    if (!batch.ok()) co_return rejected(batch.error());
+    constexpr auto origin = log::AppendOrigin::client;
+    if (context_->writes_awaited || is_internal_topic(*topic_name_))
+        co_return append_validated(*batch, origin, clock->wall_now());
+
+    std::vector<log::WrittenBatches> written;
+    const auto plan = log_->plan_append(*batch, leader_->epoch(), clock->wall_now(), origin);
+    if (!plan.ok()) co_return conclude(*batch, plan.error(), written);
+    const IoStatus status = co_await write_in_turns(&*plan);
+    // The metadata waits for the write, so only a failed disk or a kill can have intervened.
+    refusal.error = unavailable();
+    if (refusal.error != ErrorCode::none) co_return refusal;
+    const auto appended =
+        log_->complete_append(*batch, *plan, status, usable_journal() ? &written : nullptr);
+    co_return conclude(*batch, appended, written);
+}
+
+io::Task<IoStatus> Partition::write_in_turns(const log::PlannedAppend* plan) {
+    io::Clock* clock = &storage_->ports->clock;
+    const std::size_t slice_bytes = context_->turn_bytes;
+    IoStatus status;
+    std::size_t done = 0;
+    Duration taken;
+    std::function<void()> write_slice = [&] {
+        const Instant began = clock->now();
+        status = plan->write(done, slice_bytes);
+        taken = clock->now() - began;
+    };
+    ++context_->open_write_count;
+    for (; done < plan->bytes.size() && status.ok(); done += slice_bytes) {
+        if (directory_->pace.is_slow()) {
+            co_await storage_->ports->disk.run(write_slice);
+        } else {
+            io::Turn turn(*clock);
+            if (done > 0) co_await turn;
+            write_slice();
+        }
+        directory_->pace.record(taken);
+    }
+    if (--context_->open_write_count == 0) context_->writes_ended.notify_all();
+    co_return status;
+}
+
+AppendOutcome Partition::rejected(const record::RejectedBatch& batch) {
+    ++storage_->traffic.batches_rejected;
+    AppendOutcome outcome{batch.error.code, batch.error.message, batch.record_errors};
+    // As in Kafka, errors of single records come with the log start offset.
+    if (!outcome.record_errors.empty()) outcome.log_start_offset = log_->log_start_offset();
+    return outcome;
+}
+
+// Acts on the log's result of an append.
+AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
+                                  const Result<log::AppendedBatch>& appended,
+                                  const std::vector<log::WrittenBatches>& written) {
+    AppendOutcome outcome;
+    if (!appended.ok()) {
+        outcome.error = appended.error().code;
+        outcome.message = appended.error().message;
+        outcome.log_start_offset = log_->log_start_offset();
+        // After a failed write, later batches of the producer are out of order. With that error,
+        // librdkafka would start a new epoch and send records again that other partitions have.
+        if (outcome.error == ErrorCode::out_of_order_sequence_number &&
+            refused_producers_.contains(batch.producer_id)) {
+            outcome.error = ErrorCode::kafka_storage_error;
+            outcome.message = "an earlier batch of this producer could not be written";
+            return outcome;
+        }
+        if (outcome.error == ErrorCode::kafka_storage_error) {
+            if (batch.producer_id != no_producer_id) refused_producers_.insert(batch.producer_id);
+            ++storage_->traffic.storage_errors;
+            context_->write_failed(*this, IoError{0, outcome.message});
+            REACHED("write-is-refused");
+            if (SABOTAGED("refused-write-is-acknowledged")) outcome.error = ErrorCode::none;
+        }
+        return outcome;
+    }
+    if (!refused_producers_.empty()) refused_producers_.erase(batch.producer_id);
+    outcome.base_offset = appended->base_offset;
+    outcome.end_offset = appended->last_offset + 1;
+    outcome.append_time = appended->append_time;
+    outcome.log_start_offset = appended->log_start_offset;
+    outcome.reign = reign_;
+
+    load_bytes_ += batch.bytes.size() + batch_overhead_bytes;
+    if (batch.control) markers_.add(batch.producer_id);
+    auto& traffic = storage_->traffic;
+    if (appended->duplicate) {
+        ++traffic.duplicate_batches;
+    } else {
+        ++traffic.batches_in;
+        traffic.bytes_in += batch.bytes.size();
+        traffic.records_in += static_cast<std::uint64_t>(batch.record_count);
+        count_unflushed();
+    }
+    make_durable(written);
+    outcome.awaits_flush = outcome.end_offset <= flush_target_ && outcome.end_offset > durable_end_;
+    advance();
+    return outcome;
+}
+
+}  // namespace pabal::runtime

@@ -1,0 +1,263 @@
+// How the partitions of all shards follow the metadata. The first shard places new partitions; then
+// all shards remove the logs that go, and only then do they open new ones, which may have the same
+// names.
+
+#include <algorithm>
+
+#include "base/probe.h"
+#include "metadata/broker_config.h"
+#include "runtime/partitions/partitions.h"
+#include "runtime/storage/partition_directory.h"
+
+namespace pabal::runtime {
+namespace {
+
+bool has_replica(const metadata::PartitionImage& image, BrokerId broker) {
+    return std::find(image.replicas.begin(), image.replicas.end(), broker) != image.replicas.end();
+}
+
+}  // namespace
+
+// A change of the metadata, which all shards read.
+struct Partitions::Update {
+    std::shared_ptr<const metadata::ClusterDelta> delta;
+    std::shared_ptr<const metadata::ClusterImage> image;
+    std::map<TopicPartition, Placement> placements;
+};
+
+io::Task<void> Partitions::apply(std::shared_ptr<const metadata::ClusterDelta> delta,
+                                 std::shared_ptr<const metadata::ClusterImage> image) {
+    io::Turnstile::Pass pass(&changes_, &clock());
+    co_await pass.admitted();
+    if (storage_.background.stopping()) co_return;
+    Update update{std::move(delta), std::move(image), {}};
+    place(&update);
+    co_await siblings_.call_each(&Partitions::follow, &update);
+    co_await siblings_.call_each(&Partitions::open_added, &update);
+    if (first_delta_ && !storage_.background.stopping()) co_await finish_first_delta();
+}
+
+void Partitions::place(Update* update) {
+    for (const auto& [topic_id, changed] : update->delta->topics) {
+        const auto topic = update->image->topic(topic_id);
+        if (!topic) continue;
+        for (const PartitionIndex index : changed.partitions) {
+            const TopicPartition id{topic_id, index};
+            const auto* image = topic->partition(index);
+            if (!image || !has_replica(*image, context_.broker_id) || route(id)) continue;
+            const NamedPartition name(topic->name, index.value());
+            const LogDirectory* found = last_run_.claim(name);
+            Placement& placement = update->placements[id] =
+                placer_.place(*image, found, siblings_.count());
+            const LogDirectory& directory = *log_directories()[placement.directory];
+            if (directory.online() && placement.misplaced && options_.placed)
+                options_.placed(id, directory.id);
+            if (!found) continue;
+            placement.compacted_end = housekeeping_.cleaner().loaded(directory, name);
+            placement.checkpoint = last_run_.checkpoint(id, name);
+            placement.checkpoint->writes_survived = directory.machine_stayed_up;
+            placement.checkpoint->was_compacted = placement.compacted_end.has_value();
+        }
+    }
+}
+
+// --- on each shard
+
+io::Task<void> Partitions::follow(const Update* update) {
+    // An append ends in the leader epoch in which its write began.
+    co_await context_.between_writes();
+    const metadata::ClusterImage& image = *update->image;
+    context_.image = update->image;
+    check_registration(image);
+    reconfigure(*update->delta, image);
+
+    std::vector<Leaving> leaving;
+    for (const auto& [id, changed] : update->delta->topics) {
+        auto* topic = topics_.find(id);
+        if (changed.deleted) {
+            for (std::size_t i = 0; topic && i < topic->routes.size(); ++i)
+                drop(topic, i, false, &leaving);
+            topics_.remove(id);
+            continue;
+        }
+        auto topic_image = image.topic(id);
+        if (!topic_image) continue;
+        if (!topic) {
+            topic = added_topics_.emplace_back(std::make_unique<Topic>()).get();
+            topic->shared_name = std::make_shared<const std::string>(topic_image->name);
+            topic->config = config_of(image, topic_image->name);
+        }
+        topic->image = std::move(topic_image);
+        update_topic(topic, changed.partitions, *update, &leaving);
+    }
+    if (!leaving.empty()) co_await remove(std::move(leaving));
+}
+
+io::Task<void> Partitions::open_added(const Update* update) {
+    std::vector<PartitionOpening> openings = std::exchange(openings_, {});
+    co_await opener_.open(&openings);
+    for (auto& topic : added_topics_) topics_.add(std::move(topic));
+    added_topics_.clear();
+    if (!update->delta->brokers.empty())
+        topics_.each_partition([](Partition& partition) { partition.judge_followers(); });
+}
+
+replication::Leadership Partitions::leadership_in(const metadata::PartitionImage& image) const {
+    replication::Leadership leadership;
+    leadership.leader = registered_ ? image.leader : no_broker;
+    leadership.epoch = image.leader_epoch;
+    leadership.partition_epoch = image.partition_epoch;
+    leadership.replicas = image.replicas;
+    leadership.in_sync = image.isr;
+    leadership.recovering = image.leader_recovering;
+    return leadership;
+}
+
+// Once this process is registered, what the metadata says of its partitions holds for it.
+void Partitions::check_registration(const metadata::ClusterImage& image) {
+    if (registered_) return;
+    const auto* self = image.broker(context_.broker_id);
+    const bool required = options_.incarnation != Uuid();
+    if (required && (!self || self->incarnation != options_.incarnation)) return;
+    registered_ = true;
+    topics_.each_partition([&](Partition& partition) {
+        const auto* now = image.partition(partition.id());
+        if (now) partition.lead(leadership_in(*now));
+    });
+}
+
+std::shared_ptr<const TopicConfig> Partitions::config_of(const metadata::ClusterImage& image,
+                                                         std::string_view topic) {
+    const metadata::ConfigView view(*config_, image);
+    if (!image.config(metadata::ResourceType::topic, topic).empty())
+        return std::make_shared<const TopicConfig>(make_topic_config(view, topic));
+    if (!default_config_)
+        default_config_ = std::make_shared<const TopicConfig>(make_topic_config(view, topic));
+    return default_config_;
+}
+
+void Partitions::reconfigure(const metadata::ClusterDelta& delta,
+                             const metadata::ClusterImage& image) {
+    const auto update = [&](Topic* topic) {
+        topic->config = config_of(image, topic->name());
+        for (const auto& partition : topic->partitions) {
+            if (partition) partition->set_config(topic->config);
+        }
+    };
+    const bool broker_changed = std::any_of(
+        delta.configs.begin(), delta.configs.end(),
+        [](const auto& resource) { return resource.type == metadata::ResourceType::broker; });
+    if (broker_changed) {
+        const metadata::ConfigView view(*config_, image);
+        leader_quota().set_rate(view.broker_integer("leader.replication.throttled.rate"));
+        follower_quota().set_rate(view.broker_integer("follower.replication.throttled.rate"));
+        default_config_ = nullptr;
+        for (auto* topic : topics_.all()) update(topic);
+        return;
+    }
+    for (const auto& resource : delta.configs) {
+        if (resource.type != metadata::ResourceType::topic) continue;
+        if (auto* topic = topics_.find(resource.name)) update(topic);
+    }
+}
+
+void Partitions::update_topic(Topic* topic, const std::set<PartitionIndex>& changed,
+                              const Update& update, std::vector<Leaving>* leaving) {
+    for (const auto index : changed) {
+        const auto* image = topic->image->partition(index);
+        if (!image) continue;
+        if (!has_replica(*image, context_.broker_id)) {
+            if (topic->route(index))
+                drop(topic, static_cast<std::size_t>(index.value()), true, leaving);
+        } else if (!topic->route(index)) {
+            add(topic, index, update.placements.at({topic->id(), index}));
+        } else if (auto* partition = topic->partition(index)) {
+            partition->lead(leadership_in(*image));
+            // A follower's replica may be in an online directory again.
+            partition->judge_followers();
+        }
+    }
+}
+
+void Partitions::add(Topic* topic, PartitionIndex index, const Placement& placement) {
+    topic->routes.resize(topic->image->partitions.size());
+    topic->partitions.resize(topic->routes.size());
+    topic->routes[static_cast<std::size_t>(index.value())] =
+        std::make_shared<Route>(Route{placement.shard, placement.directory});
+    // Invariant: one-shard-per-partition.
+    if (placement.shard != siblings_.here() && !SABOTAGED("partition-has-two-shards")) return;
+    const auto partition = make_partition(topic, index);
+    partition->lead(leadership_in(*topic->image->partition(index)));
+    partition->set_compacted_end(placement.compacted_end);
+    if (!partition->directory()->online()) return;
+
+    PartitionOpening& opening = openings_.emplace_back();
+    opening.partition = partition;
+    opening.config = topic->config;
+    opening.path =
+        partition->directory()->path + '/' + partition_directory_name(topic->name(), index);
+    opening.on_disk = placement.checkpoint.has_value();
+    if (!opening.on_disk) return;
+    opening.checkpoint = *placement.checkpoint;
+    opening.unique = Uuid::random(storage_.ports->random);
+}
+
+void Partitions::drop(Topic* topic, std::size_t index, bool moved_away,
+                      std::vector<Leaving>* leaving) {
+    const auto route = std::move(topic->routes[index]);
+    if (route && siblings_.on_first()) placer_.removed(route->directory);
+    if (auto& partition = topic->partitions[index])
+        leaving->push_back({std::move(partition), moved_away});
+}
+
+io::Task<void> Partitions::remove(std::vector<Leaving> partitions) {
+    struct Renaming {
+        std::string from;
+        std::string to;
+        IoStatus status;
+    };
+    std::vector<Renaming> renamings;
+    std::vector<JournalWriter*> journals;
+    Duration delay;
+    for (const auto& [partition, moved_away] : partitions) {
+        if (auto* journal = partition->leave(moved_away)) journals.push_back(journal);
+        auto* directory = partition->directory();
+        --partition_count_;
+        delay = partition->config()->log.file_delete_delay;
+        const auto name =
+            partition_directory_name(partition->topic_name(), partition->id().partition);
+        const auto aside = set_aside_name(name, Uuid::random(storage_.ports->random), "delete");
+        if (directory->online())
+            renamings.push_back({directory->path + '/' + name, directory->path + '/' + aside, {}});
+    }
+    for (auto* journal : journals) {
+        const bool written = co_await journal->written();
+        static_cast<void>(written);  // If not, the directory is offline.
+    }
+    // The partition may return on another shard, whose checkpoint must come later.
+    if (siblings_.count() > 1) co_await storage_.checkpoints.written();
+    io::Disk* disk = &storage_.ports->disk;
+    std::function<void(std::size_t, std::size_t)> work = [disk, &renamings](std::size_t first,
+                                                                            std::size_t last) {
+        for (std::size_t i = first; i < last; ++i) {
+            auto& each = renamings[i];
+            const auto exists = disk->exists(each.from);
+            if (exists.ok() && *exists) each.status = disk->rename(each.from, each.to);
+        }
+    };
+    const std::size_t count = renamings.size();
+    co_await run_in_chunks(storage_.ports, count, work);
+    std::vector<std::string> removable;
+    for (auto& each : renamings) {
+        if (!each.status.ok()) {
+            storage_.log->error("cannot rename a deleted partition; the next start sets it aside",
+                                {{"directory", each.from}, {"why", each.status.error().message}});
+            continue;
+        }
+        removable.push_back(std::move(each.to));
+    }
+    if (!removable.empty() && !storage_.background.stopping())
+        io::detach(remove_directories(&storage_, std::move(removable), delay));
+}
+
+}  // namespace pabal::runtime
