@@ -20,12 +20,14 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_fenced_producer_writes_nothing());
     checkers.push_back(make_high_watermark_monotonic(policy));
     checkers.push_back(make_last_stable_offset_monotonic(policy));
+    checkers.push_back(make_messages_in_order());
     checkers.push_back(make_metadata_never_lost());
     checkers.push_back(make_no_duplicate_for_idempotent());
     checkers.push_back(make_offsets_contiguous());
     checkers.push_back(make_offsets_never_regress_on_failover());
     checkers.push_back(make_one_leader_per_epoch());
     checkers.push_back(make_one_owner_per_partition_per_generation());
+    checkers.push_back(make_one_shard_per_partition());
     checkers.push_back(make_only_what_was_sent());
     checkers.push_back(make_position_belongs_to_one_topic());
     checkers.push_back(make_positions_follow_their_transaction());

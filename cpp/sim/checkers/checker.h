@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/probe.h"
 #include "base/time.h"
 #include "sim/machine.h"
 
@@ -103,9 +104,8 @@ struct Replica {
     std::optional<Offset> committed;
 };
 
-class Checker {
+class Checker : public probe::Witness {
 public:
-    virtual ~Checker() = default;
     virtual const char* invariant() const = 0;
 
     // Called before the first attempt; the batch may be sent repeatedly.
@@ -185,12 +185,14 @@ std::unique_ptr<Checker> make_deleted_stays_deleted();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();
 std::unique_ptr<Checker> make_high_watermark_monotonic(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_last_stable_offset_monotonic(const FlushPolicy& policy);
+std::unique_ptr<Checker> make_messages_in_order();
 std::unique_ptr<Checker> make_metadata_never_lost();
 std::unique_ptr<Checker> make_no_duplicate_for_idempotent();
 std::unique_ptr<Checker> make_offsets_contiguous();
 std::unique_ptr<Checker> make_offsets_never_regress_on_failover();
 std::unique_ptr<Checker> make_one_leader_per_epoch();
 std::unique_ptr<Checker> make_one_owner_per_partition_per_generation();
+std::unique_ptr<Checker> make_one_shard_per_partition();
 std::unique_ptr<Checker> make_only_what_was_sent();
 std::unique_ptr<Checker> make_position_belongs_to_one_topic();
 std::unique_ptr<Checker> make_positions_follow_their_transaction();

@@ -46,7 +46,9 @@ Run::Run(const Scenario& scenario, const SimulationOptions& options,
       options_(options) {
     scheduler_.trace().set_sink(options.sink);
     network_.profile = scenario.network;
-    probe::begin(options.sabotage);
+    std::vector<probe::Witness*> witnesses;
+    ledger_.each([&](Checker& checker) { witnesses.push_back(&checker); });
+    probe::begin(options.sabotage, std::move(witnesses));
     reader_ = &load_.add_client();
 }
 
