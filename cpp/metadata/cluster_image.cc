@@ -4,6 +4,7 @@
 
 #include "metadata/cluster_delta.h"
 #include "metadata/record.h"
+#include "metadata/unshare.h"
 
 namespace pabal::metadata {
 namespace {
@@ -407,9 +408,7 @@ void ClusterImage::advance(Offset offset, LeaderEpoch epoch, WallTime timestamp)
 
 TopicImage* ClusterImage::edit_topic(const TopicId& id) {
     std::shared_ptr<TopicImage>* slot = topics_.edit(id);
-    if (!slot) return nullptr;
-    if (slot->use_count() > 1) *slot = std::make_shared<TopicImage>(**slot);
-    return slot->get();
+    return slot ? &unshare(*slot) : nullptr;
 }
 
 std::shared_ptr<const TopicImage> ClusterImage::topic(std::string_view name) const {

@@ -1,6 +1,7 @@
 // The cluster metadata of a node as of one offset of the metadata log. Only `replay` changes it,
 // record by record. It is published as shared_ptr<const ClusterImage>. It is a value: a copy costs
-// a few pointers, and replaying records onto a copy does not change the original.
+// a few pointers, and replaying records onto a copy does not change the original. Any thread may
+// read and release a published image: const methods change nothing, not even a cache.
 #pragma once
 
 #include <cstdint>

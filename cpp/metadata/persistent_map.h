@@ -1,7 +1,7 @@
 // An ordered map whose copies share structure. A copy costs one pointer. A change copies only the
 // path to the changed key, and only while other copies share it. The ClusterImage uses it, of which
 // a broker publishes one immutable version after another. It is an AVL tree. Other threads must not
-// read a map while it changes.
+// read a map while it changes, but they may read and destroy its copies.
 #pragma once
 
 #include <algorithm>
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "metadata/unshare.h"
 
 namespace pabal::metadata {
 
@@ -100,7 +101,7 @@ public:
     Value* edit(const Lookup& key) {
         if (!find(key)) return nullptr;
         for (NodePointer* slot = &root_;;) {
-            Node& node = own(*slot);
+            Node& node = unshare(*slot);
             if (less_(key, node.entry.first)) {
                 slot = &node.left;
             } else if (less_(node.entry.first, key)) {
@@ -128,15 +129,10 @@ private:
     static void measure(Node& node) {
         node.height = 1 + std::max(height(node.left), height(node.right));
     }
-    // Returns the node, after replacing it by a copy if other maps share it.
-    static Node& own(NodePointer& slot) {
-        if (slot.use_count() > 1) slot = std::make_shared<Node>(*slot);
-        return *slot;
-    }
     static void rotate_right(NodePointer& slot) {
         NodePointer top = std::move(slot);
         slot = std::move(top->left);
-        own(slot);
+        unshare(slot);
         top->left = std::move(slot->right);
         measure(*top);
         slot->right = std::move(top);
@@ -145,7 +141,7 @@ private:
     static void rotate_left(NodePointer& slot) {
         NodePointer top = std::move(slot);
         slot = std::move(top->right);
-        own(slot);
+        unshare(slot);
         top->right = std::move(slot->left);
         measure(*top);
         slot->left = std::move(top);
@@ -156,16 +152,16 @@ private:
         Node& node = *slot;
         int lean = height(node.left) - height(node.right);
         if (lean > 1) {
-            own(node.left);
+            unshare(node.left);
             if (height(node.left->left) < height(node.left->right)) {
-                own(node.left->right);
+                unshare(node.left->right);
                 rotate_left(node.left);
             }
             rotate_right(slot);
         } else if (lean < -1) {
-            own(node.right);
+            unshare(node.right);
             if (height(node.right->right) < height(node.right->left)) {
-                own(node.right->left);
+                unshare(node.right->left);
                 rotate_right(node.right);
             }
             rotate_left(slot);
@@ -180,7 +176,7 @@ private:
             ++size_;
             return;
         }
-        Node& node = own(slot);
+        Node& node = unshare(slot);
         if (less_(key, node.entry.first)) {
             insert(node.left, std::move(key), std::move(value));
         } else if (less_(node.entry.first, key)) {
@@ -193,7 +189,7 @@ private:
     }
     template <class Lookup>
     void remove(NodePointer& slot, const Lookup& key) {
-        Node& node = own(slot);
+        Node& node = unshare(slot);
         if (less_(key, node.entry.first)) {
             remove(node.left, key);
         } else if (less_(node.entry.first, key)) {
@@ -213,7 +209,7 @@ private:
     }
     // Unlinks and returns the leftmost node of `slot`, which is then not shared.
     static NodePointer take_first(NodePointer& slot) {
-        Node& node = own(slot);
+        Node& node = unshare(slot);
         if (!node.left) {
             NodePointer first = std::move(slot);
             slot = std::move(first->right);

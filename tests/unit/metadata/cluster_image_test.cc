@@ -2,7 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
+#include <thread>
+
 #include "base/prng.h"
+#include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/image_loader.h"
 #include "metadata/record.h"
@@ -123,6 +127,40 @@ TEST(ClusterImage, a_published_copy_never_changes) {
         if (step % 97 == 0) published.emplace_back(image, standing(image));
     }
     for (const auto& [copy, expected] : published) EXPECT_EQ(standing(copy), expected);
+}
+
+// Under ThreadSanitizer, this fails unless the image itself orders its changes in place after the
+// reads of the other thread: the flag is relaxed, and orders nothing.
+TEST(ClusterImage, changes_while_another_thread_reads_and_releases_a_copy) {
+    const auto broker = BrokerConfig::parse(
+        {{"node.id", "0"},
+         {"process.roles", "broker,controller"},
+         {"listeners", "PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"},
+         {"controller.listener.names", "CONTROLLER"},
+         {"log.dirs", "/data"}});
+    ASSERT_TRUE(broker.ok());
+    const auto read = [&](const ClusterImage& from) {
+        return std::pair(standing(from),
+                         ConfigView(*broker, from).topic_value("t1", "retention.ms"));
+    };
+    Changes changes(3);
+    ClusterImage image;
+    for (int round = 0; round < 40; ++round) {
+        decltype(read(image)) seen;
+        std::atomic<bool> released = false;
+        std::thread reader([&, copy = std::make_shared<const ClusterImage>(image)]() mutable {
+            seen = read(*copy);
+            copy.reset();
+            released.store(true, std::memory_order_relaxed);
+        });
+        const auto expected = read(image);
+        EXPECT_TRUE(image.replay(changes.next(), nullptr).ok());
+        while (!released.load(std::memory_order_relaxed)) std::this_thread::yield();
+        for (int step = 0; step < 5; ++step)
+            EXPECT_TRUE(image.replay(changes.next(), nullptr).ok());
+        reader.join();
+        EXPECT_EQ(seen, expected);
+    }
 }
 
 TEST(ClusterImage, can_be_rebuilt_from_its_records) {
