@@ -36,8 +36,4 @@ std::string collision_name(std::string_view name) {
     return unified;
 }
 
-bool may_collide(std::string_view name) {
-    return name.find_first_of("._") != std::string_view::npos;
-}
-
 }  // namespace pabal::controller

@@ -16,6 +16,5 @@ Status check_topic_name(std::string_view name);
 // Returns the name with '.' replaced by '_'. Metric names do not distinguish the two, so topics
 // with the same result must not coexist.
 std::string collision_name(std::string_view name);
-bool may_collide(std::string_view name);
 
 }  // namespace pabal::controller

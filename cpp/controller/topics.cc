@@ -30,19 +30,23 @@ std::set<std::string> duplicates(const Items& items) {
     return twice;
 }
 
-// Returns an existing topic whose name differs from `name` only in '.' and '_'.
-std::optional<std::string> colliding_topic(const ClusterImage& image, const std::string& name) {
-    if (!may_collide(name)) return std::nullopt;
-    // Such names are equal up to the first of these characters, so only names with this prefix are
-    // compared.
-    const std::string prefix = name.substr(0, name.find_first_of("._"));
-    const std::string unified = collision_name(name);
+bool has_topic_with_prefix(const ClusterImage& image, std::string_view prefix) {
+    const auto first = image.topic_ids().lower_bound(prefix);
+    return first != image.topic_ids().end() && first->first.starts_with(prefix);
+}
+
+// Returns an existing topic whose name equals `name` except for '.' and '_' at or after position
+// `from`. Follows only the spellings with which some topic begins, so that the number of other
+// topics hardly matters.
+std::optional<std::string> colliding_topic(const ClusterImage& image, std::string name,
+                                           std::size_t from = 0) {
+    const std::size_t position = name.find_first_of("._", from);
+    if (position == std::string::npos)
+        return image.topic_ids().contains(name) ? std::optional(name) : std::nullopt;
     for (char separator : {'.', '_'}) {
-        const std::string first = prefix + separator;
-        for (auto entry = image.topic_ids().lower_bound(first);
-             entry != image.topic_ids().end() && entry->first.starts_with(first); ++entry)
-            if (entry->first != name && collision_name(entry->first) == unified)
-                return entry->first;
+        name[position] = separator;
+        if (!has_topic_with_prefix(image, std::string_view(name).substr(0, position + 1))) continue;
+        if (auto other = colliding_topic(image, name, position + 1)) return other;
     }
     return std::nullopt;
 }
