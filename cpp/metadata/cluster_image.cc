@@ -35,24 +35,6 @@ std::map<std::string, VersionRange> features_of(const Features& features) {
     return result;
 }
 
-template <class Target>
-void fill_endpoints(Target& target, const std::vector<Endpoint>& endpoints,
-                    const std::map<std::string, VersionRange>& features) {
-    for (const Endpoint& endpoint : endpoints) {
-        auto& out = target.end_points.emplace_back();
-        out.name = endpoint.name;
-        out.host = endpoint.host;
-        out.port = endpoint.port;
-        out.security_protocol = endpoint.security_protocol;
-    }
-    for (const auto& [name, range] : features) {
-        auto& out = target.features.emplace_back();
-        out.name = name;
-        out.min_supported_version = range.min;
-        out.max_supported_version = range.max;
-    }
-}
-
 // Returns the identity of a quota: its entity and the limited key.
 std::string quota_key(const wire::ClientQuotaRecord& record) {
     std::vector<std::string> parts;
@@ -441,87 +423,6 @@ const ConfigMap& ClusterImage::config(ResourceType type, std::string_view name) 
 std::int16_t ClusterImage::feature(std::string_view name) const {
     auto found = features_.find(name);
     return found == features_.end() ? std::int16_t{0} : found->second;
-}
-
-std::vector<Record> ClusterImage::records() const {
-    std::vector<Record> records;
-    // Readers need metadata.version first.
-    auto feature_record = [&](const std::string& name, std::int16_t level) {
-        wire::FeatureLevelRecord record;
-        record.name = name;
-        record.feature_level = level;
-        records.emplace_back(std::move(record));
-    };
-    if (auto version = features_.find("metadata.version"); version != features_.end())
-        feature_record(version->first, version->second);
-    for (const auto& [name, level] : features_)
-        if (name != "metadata.version") feature_record(name, level);
-    for (const auto& [id, broker] : brokers_) {
-        wire::RegisterBrokerRecord record;
-        record.broker_id = id;
-        record.broker_epoch = broker.epoch;
-        record.incarnation_id = broker.incarnation;
-        fill_endpoints(record, broker.endpoints, broker.features);
-        record.rack = broker.rack;
-        record.fenced = broker.fenced;
-        record.in_controlled_shutdown = broker.in_controlled_shutdown;
-        record.log_dirs = broker.directories;
-        record.cordoned_log_dirs = broker.cordoned_directories;
-        records.emplace_back(std::move(record));
-    }
-    for (const auto& [id, controller] : controllers_) {
-        wire::RegisterControllerRecord record;
-        record.controller_id = id;
-        record.incarnation_id = controller.incarnation;
-        record.zk_migration_ready = controller.zk_migration_ready;
-        fill_endpoints(record, controller.endpoints, controller.features);
-        records.emplace_back(std::move(record));
-    }
-    for (const auto& [name, id] : topic_ids_) {
-        const TopicImage& topic = **topics_.find(id);
-        wire::TopicRecord topic_record;
-        topic_record.name = name;
-        topic_record.topic_id = id;
-        records.emplace_back(std::move(topic_record));
-        for (std::size_t i = 0; i < topic.partitions.size(); ++i) {
-            const PartitionImage& partition = topic.partitions[i];
-            wire::PartitionRecord record;
-            record.partition_id = PartitionIndex(static_cast<std::int32_t>(i));
-            record.topic_id = id;
-            record.replicas = partition.replicas;
-            record.isr = partition.isr;
-            record.removing_replicas = partition.removing;
-            record.adding_replicas = partition.adding;
-            record.leader = partition.leader;
-            record.leader_recovery_state = partition.leader_recovering ? 1 : 0;
-            record.leader_epoch = partition.leader_epoch;
-            record.partition_epoch = partition.partition_epoch;
-            record.directories = partition.directories;
-            if (!partition.eligible_leader_replicas.empty())
-                record.eligible_leader_replicas = partition.eligible_leader_replicas;
-            if (!partition.last_known_elr.empty()) record.last_known_elr = partition.last_known_elr;
-            records.emplace_back(std::move(record));
-        }
-    }
-    for (const auto& [resource, settings] : configs_) {
-        for (const auto& [name, value] : settings) {
-            wire::ConfigRecord record;
-            record.resource_type = static_cast<std::int8_t>(resource.type);
-            record.resource_name = resource.name;
-            record.name = name;
-            record.value = value;
-            records.emplace_back(std::move(record));
-        }
-    }
-    if (next_producer_id_ > ProducerId(0)) {
-        wire::ProducerIdsRecord record;
-        record.broker_id = no_broker;
-        record.broker_epoch = BrokerEpoch(-1);
-        record.next_producer_id = next_producer_id_;
-        records.emplace_back(std::move(record));
-    }
-    for (const auto& [key, record] : kept_) records.push_back(*record);
-    return records;
 }
 
 }  // namespace pabal::metadata

@@ -149,11 +149,9 @@ public:
     LeaderEpoch epoch() const { return epoch_; }
     WallTime timestamp() const { return timestamp_; }
 
-    // Returns the records that rebuild this image from an empty one, in the required order.
-    std::vector<Record> records() const;
-
 private:
     friend struct Replay;
+    friend struct Comparison;
     TopicImage* edit_topic(const TopicId& id);
 
     TopicsByName topic_ids_;

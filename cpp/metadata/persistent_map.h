@@ -95,6 +95,28 @@ public:
         return find(key) != nullptr;
     }
 
+    // Calls `visit(key, old, now)` in the order of keys for the entries that may differ from those
+    // of `before`; `old` or `now` is null where that map lacks the key. Skips the subtrees that
+    // both maps share, so the cost grows with the changes since one was copied from the other.
+    template <class Visit>
+    void for_each_unshared(const PersistentMap& before, Visit visit) const {
+        Iterator old = before.begin(), now = begin();
+        while (old != end() || now != end()) {
+            if (old == now) {
+                // Without descending to the right.
+                old.path_.pop_back();
+                now.path_.pop_back();
+                continue;
+            }
+            const bool had = old != end() && (now == end() || !less_(now->first, old->first));
+            const bool has = now != end() && (old == end() || !less_(old->first, now->first));
+            visit(has ? now->first : old->first, had ? &old->second : nullptr,
+                  has ? &now->second : nullptr);
+            if (had) ++old;
+            if (has) ++now;
+        }
+    }
+
     // Returns the value for a change in place, which does not affect copies of the map; null if the
     // key is missing.
     template <class Lookup>

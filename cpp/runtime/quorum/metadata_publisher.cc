@@ -9,6 +9,7 @@
 #include "log/partition_log.h"
 #include "metadata/broker_config.h"
 #include "metadata/image_loader.h"
+#include "metadata/image_records.h"
 #include "metadata/record.h"
 #include "metadata/snapshot.h"
 #include "runtime/quorum/quorum.h"
@@ -245,9 +246,7 @@ void MetadataPublisher::schedule_snapshot() {
 io::Task<void> MetadataPublisher::take_snapshot() {
     state_->snapshotting = true;
     const ImagePointer image = image_;
-    std::vector<Bytes> frames;
-    for (const metadata::Record& record : image->records())
-        frames.push_back(metadata::encode(record, level_of(*image)));
+    std::vector<Bytes> frames = metadata::records_of(*image, level_of(*image));
     const metadata::SnapshotId id{image->offset() + 1, image->epoch()};
     const WallTime last_contained = image->timestamp();
     auto written = co_await quorum_->snapshot(id, last_contained, std::move(frames));

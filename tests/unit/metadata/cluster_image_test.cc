@@ -9,6 +9,7 @@
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/image_loader.h"
+#include "metadata/image_records.h"
 #include "metadata/record.h"
 #include "metadata/snapshot.h"
 
@@ -65,10 +66,7 @@ TopicId new_id(Prng& random) {
 
 // Two images are equal if their records are.
 std::vector<Bytes> standing(const ClusterImage& image) {
-    std::vector<Bytes> frames;
-    for (const Record& record : image.records())
-        frames.push_back(encode(record, highest_metadata_version));
-    return frames;
+    return records_of(image, highest_metadata_version);
 }
 
 // Generates random, valid changes.
@@ -168,9 +166,52 @@ TEST(ClusterImage, can_be_rebuilt_from_its_records) {
     ClusterImage image;
     for (int step = 0; step < 2000; ++step) ASSERT_TRUE(image.replay(changes.next(), nullptr).ok());
     ClusterImage again;
-    for (const Record& record : image.records()) ASSERT_TRUE(again.replay(record, nullptr).ok());
+    for (const Bytes& record : standing(image))
+        ASSERT_TRUE(again.replay(*decode(record), nullptr).ok());
     EXPECT_EQ(standing(again), standing(image));
     EXPECT_EQ(again.partition_count(), image.partition_count());
+}
+
+// Returns a random change of a feature, a broker, a controller, the producer ids or a quota.
+Record change_beside_topics(Prng& random) {
+    const auto number = static_cast<std::int16_t>(random.below(3));
+    wire::RegisterBrokerRecord broker;
+    broker.broker_id = BrokerId(number);
+    broker.incarnation_id = Uuid::random(random);
+    wire::RegisterControllerRecord controller;
+    wire::UnregisterControllerRecord unregistration;
+    controller.controller_id = unregistration.controller_id = BrokerId(number);
+    wire::ProducerIdsRecord producer_ids;
+    producer_ids.next_producer_id = ProducerId(1000 * number);
+    wire::ClientQuotaRecord quota;
+    quota.key = "producer_byte_rate";
+    quota.value = number;
+    quota.remove = number == 0;
+    const Record all[] = {
+        feature("group.version", number), broker, controller, unregistration, producer_ids, quota};
+    return all[random.below(std::size(all))];
+}
+
+TEST(ClusterImage, records_that_follow_its_changes_rebuild_it_in_the_order_of_their_keys) {
+    Changes changes(4);
+    Prng random(4);
+    ClusterImage image;
+    std::map<std::string, Bytes> records;
+    for (int round = 0; round < 100; ++round) {
+        const ClusterImage before = image;
+        for (int step = 0; step < 5; ++step)
+            ASSERT_TRUE(image.replay(changes.next(), nullptr).ok());
+        ASSERT_TRUE(image.replay(change_beside_topics(random), nullptr).ok());
+        for_each_change(before, image, highest_metadata_version, [&](RecordChange change) {
+            const auto old = records.extract(change.key);
+            EXPECT_EQ(change.before, old ? std::optional(old.mapped()) : std::nullopt);
+            if (change.after) records.emplace(change.key, *change.after);
+        });
+        ClusterImage again;
+        for (const auto& [key, record] : records)
+            ASSERT_TRUE(again.replay(*decode(record), nullptr).ok());
+        ASSERT_EQ(standing(again), standing(image));
+    }
 }
 
 // A subscriber that updates only what the deltas list ends up with the whole image.

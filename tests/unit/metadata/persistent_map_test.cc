@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "base/prng.h"
@@ -61,6 +62,30 @@ TEST(PersistentMap, copies_do_not_see_each_others_changes) {
             }
         }
         for (const auto& [map, twin] : versions) expect_equal(map, twin);
+    }
+}
+
+TEST(PersistentMap, comparing_with_a_copy_visits_all_changes_and_little_else) {
+    Prng random(1);
+    Map map;
+    for (int key = 0; key < 20'000; key += 2) map.insert_or_assign(key, "first");
+    for (int round = 0; round < 200; ++round) {
+        const Map before = map;
+        std::set<int> changed;
+        for (int step = 0; step < 3; ++step) {
+            const int key = static_cast<int>(random.below(20'000));
+            if (!changed.insert(key).second) continue;
+            if (random.chance(1, 2) || !map.erase(key)) map.insert_or_assign(key, "later");
+        }
+        int visit_count = 0;
+        map.for_each_unshared(before, [&](int key, const std::string* old, const std::string* now) {
+            EXPECT_EQ(old, before.find(key));
+            EXPECT_EQ(now, map.find(key));
+            changed.erase(key);
+            ++visit_count;
+        });
+        EXPECT_TRUE(changed.empty());
+        EXPECT_LT(visit_count, 100);
     }
 }
 
