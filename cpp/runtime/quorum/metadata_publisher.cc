@@ -246,10 +246,12 @@ void MetadataPublisher::schedule_snapshot() {
 io::Task<void> MetadataPublisher::take_snapshot() {
     state_->snapshotting = true;
     const ImagePointer image = image_;
-    std::vector<Bytes> frames = metadata::records_of(*image, level_of(*image));
+    std::function<std::vector<Bytes>()> records = [image] {
+        return metadata::records_of(*image, level_of(*image));
+    };
     const metadata::SnapshotId id{image->offset() + 1, image->epoch()};
     const WallTime last_contained = image->timestamp();
-    auto written = co_await quorum_->snapshot(id, last_contained, std::move(frames));
+    auto written = co_await quorum_->snapshot(id, last_contained, std::move(records));
     if (log_ && written.ok())
         log_->info("metadata snapshot written", {{"end_offset", id.end_offset}});
     if (log_ && !written.ok())

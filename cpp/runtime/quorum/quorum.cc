@@ -581,14 +581,13 @@ void Quorum::fail(IoError error) {
 }
 
 io::Task<IoStatus> Quorum::snapshot(metadata::SnapshotId id, WallTime last_contained,
-                                    std::vector<Bytes> records) {
+                                    std::function<std::vector<Bytes>()> records) {
     const std::string path = directory_ + "/" + id.file_name();
     const std::string directory = directory_;
     const WallTime now = ports_.clock.wall_now();
     io::Disk* disk = &ports_.disk;
     IoStatus outcome;
     IoStatus* result = &outcome;
-    const std::vector<Bytes>* content = &records;
     metadata::QuorumRecords quorum;
     const raft::VoterHistory& history = machine_.voter_history();
     if (const std::int16_t level = history.level_before(id.end_offset); level > 0)
@@ -599,7 +598,7 @@ io::Task<IoStatus> Quorum::snapshot(metadata::SnapshotId id, WallTime last_conta
     std::function<void()> work = [=] {
         std::string file;
         for (const Bytes& batch :
-             metadata::snapshot_batches(*content, id.epoch, last_contained, now, quorum))
+             metadata::snapshot_batches(records(), id.epoch, last_contained, now, quorum))
             file.append(batch.text());
         *result = io::replace_file(*disk, path, file);
         if (!result->ok()) return;
@@ -630,10 +629,12 @@ io::Task<IoStatus> Quorum::snapshot(metadata::SnapshotId id, WallTime last_conta
     carry_out();
     auto retained = log_->apply_retention(machine_.high_watermark(), later);
     if (!retained.ok()) co_return retained.error();
-    for (const std::string& file : log_->take_deleted_files(WallTime{INT64_MAX})) {
-        auto removed = ports_.disk.remove(file);
-        if (!removed.ok()) co_return removed;
-    }
+    const auto segments = log_->take_deleted_files(WallTime{INT64_MAX});
+    std::function<void()> remove = [disk, &segments, result] {
+        for (const std::string& file : segments)
+            if (result->ok()) *result = disk->remove(file);
+    };
+    co_await ports_.disk.run(remove);
     co_return outcome;
 }
 

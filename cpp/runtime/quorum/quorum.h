@@ -146,10 +146,11 @@ public:
     // The reason for the failure; nothing while the log works.
     const std::optional<IoError>& failure() const { return failure_; }
 
-    // Writes `records` as the snapshot of everything below `id.end_offset`, syncs it, and deletes
-    // older snapshots and the part of the log that it replaces. Works on the disk pool.
+    // Writes `records()` as the snapshot of everything below `id.end_offset`, syncs it, and deletes
+    // older snapshots and the part of the log that it replaces. Works on the disk pool, and calls
+    // `records` there.
     io::Task<IoStatus> snapshot(metadata::SnapshotId id, WallTime last_contained,
-                                std::vector<Bytes> records);
+                                std::function<std::vector<Bytes>()> records);
 
     // Requests of other members of the quorum (KIP-595, KIP-630), in the versions that the table of
     // APIs lists.

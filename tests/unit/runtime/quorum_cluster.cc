@@ -349,7 +349,7 @@ void QuorumCluster::take_snapshot(int id, Offset end) {
     run(*at, [at, end]() -> io::Task<void> {
         const metadata::SnapshotId snapshot{end, at->quorum->epoch()};
         const WallTime last_contained{1};
-        std::vector<Bytes> nothing;
+        std::function<std::vector<Bytes>()> nothing = [] { return std::vector<Bytes>(); };
         auto taken = co_await at->quorum->snapshot(snapshot, last_contained, std::move(nothing));
         EXPECT_TRUE(taken.ok());
     });
