@@ -12,6 +12,7 @@
 #include "metadata/image_records.h"
 #include "metadata/record.h"
 #include "metadata/snapshot.h"
+#include "runtime/quorum/image_store.h"
 #include "runtime/quorum/quorum.h"
 
 namespace pabal::runtime {
@@ -48,6 +49,7 @@ struct MetadataPublisher::State {
     ImageLoader loader;  // Contains all records below `next`, which are committed.
     Offset next{0};
     std::deque<Pending> pending;
+    std::optional<ImageStore> store;
     std::vector<ImageSubscriber> subscribers;
     std::vector<std::function<void()>> publish_actions;
     std::function<void(IoError)> failure_action;
@@ -95,13 +97,32 @@ bool MetadataPublisher::ready() const {
 }
 
 Status MetadataPublisher::open() {
-    auto opened = quorum_->open();
-    if (opened.ok())
-        opened = quorum_->read_snapshot(
-            [this](const MetadataEntry& entry) { return replay(&state_->loader, entry); });
-    if (!opened.ok()) return Error{ErrorCode::kafka_storage_error, opened.error().message};
+    PABAL_TRY(open_quorum());
+    return load_snapshot();
+}
+
+io::Task<Status> MetadataPublisher::open_with(StoreAccess store) {
+    auto opened = open_quorum();
+    if (!opened.ok()) co_return opened;
+    state_->store.emplace(&ports_, quorum_, std::move(store), log_);
+    const bool loaded = co_await state_->store->load();
+    // If the stored image turns out not to fit the log, follow() reads the snapshot.
+    if (loaded) co_return Status();
+    co_return load_snapshot();
+}
+
+Status MetadataPublisher::load_snapshot() {
+    auto read = quorum_->read_snapshot(
+        [this](const MetadataEntry& entry) { return replay(&state_->loader, entry); });
+    if (!read.ok()) return Error{ErrorCode::kafka_storage_error, read.error().message};
     if (const auto snapshot = quorum_->latest_snapshot()) state_->next = snapshot->end_offset;
     static_cast<void>(state_->loader.take_delta());
+    return {};
+}
+
+Status MetadataPublisher::open_quorum() {
+    auto opened = quorum_->open();
+    if (!opened.ok()) return Error{ErrorCode::kafka_storage_error, opened.error().message};
     if (const auto* repair = quorum_->repair(); repair && log_) {
         log_->warning("truncated the metadata log at its first damaged batch",
                       {{"file", repair->path},
@@ -115,10 +136,17 @@ Status MetadataPublisher::open() {
 }
 
 // Reads the log up to `end`. If the log begins after the last record read, its snapshot replaces
-// the image.
+// the image. The first image begins with the stored one.
 IoStatus MetadataPublisher::follow(ImageLoader* loader, Offset* next, Offset end,
                                    ClusterDelta* delta) const {
     auto visit = [&](const MetadataEntry& entry) { return replay(loader, entry); };
+    // `delta` does not matter for the first image, which is published as a whole.
+    if (state_->first_image && state_->store) {
+        if (const ImagePointer stored = state_->store->image_below(end)) {
+            *loader = ImageLoader(*stored);
+            *next = stored->offset() + 1;
+        }
+    }
     if (*next < quorum_->log_start_offset()) {
         REACHED("metadata-is-read-from-a-fetched-snapshot");
         const ClusterImage before = loader->image();
@@ -217,6 +245,7 @@ io::Task<void> MetadataPublisher::publish() {
             co_await subscriber(next_delta, next_image);
         }
         image_ = image;
+        if (state.store) state.store->save_soon(image);
         for (const auto& action : state.publish_actions) action();
         if (snapshot_is_due()) io::detach(take_snapshot());
     }
@@ -256,6 +285,8 @@ io::Task<void> MetadataPublisher::take_snapshot() {
         log_->info("metadata snapshot written", {{"end_offset", id.end_offset}});
     if (log_ && !written.ok())
         log_->error("cannot write a metadata snapshot", {{"reason", written.error().message}});
+    // The stored image has to name the snapshot that it follows.
+    if (state_->store) state_->store->save_soon(image_);
     state_->snapshotting = false;
     state_->idle.notify_all();
 }
@@ -264,6 +295,7 @@ io::Task<void> MetadataPublisher::stop() {
     state_->stopping = true;
     ports_.clock.cancel(state_->snapshot_timer);
     while (state_->publishing || state_->snapshotting) co_await state_->idle.wait(&ports_.clock);
+    if (state_->store) co_await state_->store->stop();
 }
 
 }  // namespace pabal::runtime

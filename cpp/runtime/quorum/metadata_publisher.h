@@ -1,7 +1,7 @@
 // Replays the committed part of the metadata log onto a ClusterImage, hands each new image to its
-// subscribers on this node, and writes the snapshots that keep the log short. Owned by the node;
-// lives on the shard. On the active controller the images come from its own proposals; every other
-// node reads the records from the log.
+// subscribers on this node, keeps it in the broker's store, and writes the snapshots that keep the
+// log short. Owned by the node; lives on the shard. On the active controller the images come from
+// its own proposals; every other node reads the records from the log.
 #pragma once
 
 #include <functional>
@@ -16,6 +16,7 @@
 #include "io/task.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/cluster_image.h"
+#include "runtime/quorum/store_access.h"
 
 namespace pabal {
 class Logger;
@@ -56,6 +57,9 @@ public:
     // Opens the quorum and reads its snapshot, which is published once it is known to be committed.
     // Blocks (start-up). Errors name the file.
     Status open();
+    // Does the same, but starts from the image in the store if that fits the log, and keeps the
+    // store up to date until stop(). A store that cannot be used is not an error.
+    io::Task<Status> open_with(StoreAccess store);
     // Ends when no task of this object is running. Publishes nothing after the image that
     // subscribers are working on. To be called before the quorum stops.
     io::Task<void> stop();
@@ -83,6 +87,8 @@ public:
 private:
     struct State;
 
+    Status open_quorum();
+    Status load_snapshot();
     IoStatus follow(metadata::ImageLoader* loader, Offset* next, Offset end,
                     metadata::ClusterDelta* delta) const;
     void committed(Offset high_watermark);

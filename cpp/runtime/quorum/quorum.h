@@ -184,6 +184,9 @@ public:
     // Ends without another write, once the sync in progress has ended.
     io::Task<void> kill();
 
+    const std::string& cluster_id() const { return options_.cluster_id; }
+    // False once the quorum was stopped or killed, or its log has failed.
+    bool is_running() const { return !stopped_ && !failed_; }
     bool is_leader() const;
     // This node leads, but a majority has not fetched for a fetch timeout. It will probably resign
     // soon.

@@ -9,8 +9,10 @@
 #include <memory>
 #include <string>
 
+#include "base/log.h"
 #include "metadata/broker_config.h"
 #include "runtime/controller/controller.h"
+#include "runtime/storage/broker_store.h"
 #include "sim/machine.h"
 
 namespace pabal::runtime {
@@ -23,6 +25,11 @@ public:
           machine_(scheduler_, network_, "alpha", 1ull << 30, sim::Skew()),
           config_(parse(std::move(extra))) {}
     ~MetadataWorld() { kill(); }
+
+    static constexpr char store_directory[] = "/data/store";
+    // For the next start.
+    std::string cluster_id = "the-cluster";
+    Logger publisher_log;
 
     sim::Machine& machine() { return machine_; }
     sim::Scheduler& scheduler() { return scheduler_; }
@@ -42,16 +49,22 @@ public:
     Status start(ImageSubscriber subscriber = {}) {
         boot();
         ControllerOptions options;
-        options.cluster_id = "the-cluster";
+        options.cluster_id = cluster_id;
         Prng random = ports().random.fork("incarnation");
         options.incarnation = Uuid::random(random);
         options.controller_endpoints = {{"CONTROLLER", "localhost", 9093, 0}};
-        quorum_ = std::make_unique<Quorum>(ports(), QuorumOptions::of(config_));
-        publisher_ = std::make_unique<MetadataPublisher>(ports(), config_, quorum_.get(), nullptr);
+        QuorumOptions quorum_options = QuorumOptions::of(config_);
+        quorum_options.cluster_id = cluster_id;
+        quorum_ = std::make_unique<Quorum>(ports(), quorum_options);
+        publisher_ =
+            std::make_unique<MetadataPublisher>(ports(), config_, quorum_.get(), &publisher_log);
         controller_ = std::make_unique<Controller>(ports(), config_, quorum_.get(),
                                                    publisher_.get(), options);
         if (subscriber) publisher_->subscribe(std::move(subscriber));
-        auto opened = publisher_->open();
+        store_.emplace(&store_ports_.emplace(ports()), store_directory);
+        const StoreAccess access{[this] { return store_->opened(); },
+                                 [this] { return store_->if_open() != nullptr; }};
+        auto opened = run<Status>([&] { return publisher_->open_with(access); });
         if (opened.ok()) opened = quorum_->start();
         if (!opened.ok()) return opened;
         return run<Status>([this] {
@@ -123,6 +136,7 @@ private:
         controller_.reset();
         publisher_.reset();
         quorum_.reset();
+        store_.reset();
         process_.reset();
     }
 
@@ -131,6 +145,8 @@ private:
     sim::Machine machine_;
     metadata::BrokerConfig config_;
     std::unique_ptr<sim::Process> process_;
+    std::optional<io::Ports> store_ports_;
+    std::optional<BrokerStore> store_;
     std::unique_ptr<Quorum> quorum_;
     std::unique_ptr<MetadataPublisher> publisher_;
     std::unique_ptr<Controller> controller_;
