@@ -143,8 +143,9 @@ void ConsumerGroup::replay(const ConsumerTarget& record) {
 
 void ConsumerGroup::replay(const ConsumerCurrent& record, Moment moment) {
     const auto found = members_.find(record.member);
-    if (found == members_.end()) return;
-    Member* member = found->second.get();
+    if (found == members_.end() && !record.value) return;
+    // In a compacted log, the member's metadata may follow its assignment.
+    Member* member = found == members_.end() ? add_member(record.member) : found->second.get();
     member->revoke_by = Instant::never();
     if (!record.value) {
         set_held(member, {}, {}, 0);
