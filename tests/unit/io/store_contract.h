@@ -129,6 +129,26 @@ TEST_P(StoreContract, scan_visits_a_prefix_in_order_until_stopped) {
     });
 }
 
+TEST_P(StoreContract, scan_continues_at_a_key_within_its_prefix) {
+    run_now([this] {
+        for (const char* key : {"a", "b1", "b3", "c"}) put(key, key, Durability::logged);
+        const auto keys_from = [this](std::string_view from) {
+            std::string keys;
+            const auto add = [&](std::string_view key, std::string_view) {
+                keys += key;
+                return true;
+            };
+            EXPECT_TRUE(store_->scan("b", add, from).ok());
+            return keys;
+        };
+        EXPECT_EQ(keys_from("a"), "b1b3");
+        EXPECT_EQ(keys_from("b2"), "b3");
+        EXPECT_EQ(keys_from("b3"), "b3");
+        EXPECT_EQ(keys_from("b4"), "");
+        EXPECT_EQ(keys_from("d"), "");
+    });
+}
+
 TEST_P(StoreContract, logged_batches_survive_a_kill) {
     run_now([this] {
         for (int i = 0; i < 50; ++i) {
