@@ -55,6 +55,9 @@ rocksdb::Options make_options() {
     table.block_cache = rocksdb::NewLRUCache(8 << 20, 2);
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
     table.cache_index_and_filter_blocks = true;
+    // Indexes and filters are read in small blocks, so a large store works with the same cache.
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
     table.format_version = 5;
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     return options;
