@@ -3,6 +3,20 @@
 #include <utility>
 
 namespace pabal::group {
+namespace {
+
+// The links of a map's node, and the allocator's header.
+constexpr std::size_t map_node_bytes = 48;
+
+std::size_t memory_of(const CommittedOffset& offset) {
+    return map_node_bytes + sizeof(Offsets::Partitions::value_type) + offset.metadata.size();
+}
+
+std::size_t memory_of(const std::string& topic) {
+    return map_node_bytes + sizeof(Offsets::Topics::value_type) + topic.size();
+}
+
+}  // namespace
 
 CommittedOffset committed_offset(wire::OffsetCommitValue value) {
     CommittedOffset offset;
@@ -35,14 +49,22 @@ const CommittedOffset* Offsets::find(const std::string& topic, PartitionIndex pa
 }
 
 void Offsets::set(const std::string& topic, PartitionIndex partition, CommittedOffset offset) {
-    topics_[topic][partition] = std::move(offset);
+    Partitions& partitions = topics_[topic];
+    if (partitions.empty()) memory_bytes_ += memory_of(topic);
+    const auto [place, is_new] = partitions.try_emplace(partition);
+    if (!is_new) memory_bytes_ -= memory_of(place->second);
+    memory_bytes_ += memory_of(offset);
+    place->second = std::move(offset);
 }
 
 void Offsets::remove(const std::string& topic, PartitionIndex partition) {
     const auto found = topics_.find(topic);
     if (found == topics_.end()) return;
-    found->second.erase(partition);
-    if (found->second.empty()) topics_.erase(found);
+    if (const auto removed = found->second.extract(partition))
+        memory_bytes_ -= memory_of(removed.mapped());
+    if (!found->second.empty()) return;
+    memory_bytes_ -= memory_of(topic);
+    topics_.erase(found);
 }
 
 }  // namespace pabal::group

@@ -34,6 +34,8 @@ public:
 
     const Topics& topics() const { return topics_; }
     bool empty() const { return topics_.empty(); }
+    // An estimate of the memory that the offsets take.
+    std::size_t memory_bytes() const { return memory_bytes_; }
     // Returns null if the partition has no committed offset.
     const CommittedOffset* find(const std::string& topic, PartitionIndex partition) const;
     void set(const std::string& topic, PartitionIndex partition, CommittedOffset offset);
@@ -41,6 +43,7 @@ public:
 
 private:
     Topics topics_;  // Each topic has at least one partition.
+    std::size_t memory_bytes_ = 0;
 };
 
 }  // namespace pabal::group

@@ -62,9 +62,7 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
         group->offsets.remove(commit->topic, commit->partition);
         remove_pending(group, commit->topic, commit->partition);
         // The group consisted only of its offsets.
-        if (group->offsets.empty() && group->pending.empty() && !group->has_record &&
-            !group->consumer)
-            remove(commit->group);
+        if (!group->has_records()) remove(commit->group);
     } else if (auto* metadata = std::get_if<GroupMetadata>(&parsed)) {
         if (metadata->value) {
             Group* group = find_or_create(metadata->group, moment);
@@ -109,8 +107,7 @@ void Shard::replay_consumer(const GroupRecord& record, Moment moment) {
         } else {
             group->consumer.reset();
             arm(epoch->group, group);
-            if (group->offsets.empty() && group->pending.empty() && !group->has_record)
-                remove(epoch->group);
+            if (!group->has_records()) remove(epoch->group);
         }
     } else if (const auto* member = std::get_if<ConsumerMemberMetadata>(&record)) {
         Group* group = group_for(member->group, !member->value);
@@ -406,18 +403,23 @@ wire::DescribeGroupsResponse::DescribedGroup Shard::describe(const std::string& 
     return described;
 }
 
-void Shard::list(std::vector<wire::ListGroupsResponse::ListedGroup>* listed) const {
-    for (const auto& [id, group] : groups_) {
-        auto& each = listed->emplace_back();
-        each.group_id = id;
-        each.protocol_type = group->classic.protocol_type().value_or("");
-        each.group_state = state_name(group->classic.state());
-        each.group_type = "classic";
-        if (!group->consumer) continue;
-        each.protocol_type = wire::consumer_protocol_type;
-        each.group_state = group->consumer->state();
-        each.group_type = "consumer";
+wire::ListGroupsResponse::ListedGroup Shard::listing(const std::string& id, const Group& group) {
+    wire::ListGroupsResponse::ListedGroup listed;
+    listed.group_id = id;
+    if (group.consumer) {
+        listed.protocol_type = wire::consumer_protocol_type;
+        listed.group_state = group.consumer->state();
+        listed.group_type = "consumer";
+    } else {
+        listed.protocol_type = group.classic.protocol_type().value_or("");
+        listed.group_state = state_name(group.classic.state());
+        listed.group_type = "classic";
     }
+    return listed;
+}
+
+void Shard::list(std::vector<wire::ListGroupsResponse::ListedGroup>* listed) const {
+    for (const auto& [id, group] : groups_) listed->push_back(listing(id, *group));
 }
 
 ErrorCode Shard::delete_group(const std::string& id, Effects* effects) {
@@ -487,21 +489,6 @@ void Shard::abandon(ErrorCode error, Effects* effects) {
     for (auto& [id, group] : groups_) {
         group->classic.abandon(error, effects);
         if (group->consumer) group->consumer->abandon(error, effects);
-    }
-}
-
-void Shard::snapshot(const std::function<void(record::KeyValue)>& take) const {
-    for (const auto& [id, group] : groups_) {
-        if (group->consumer) {
-            Effects effects;
-            group->consumer->snapshot(&effects);
-            for (auto& record : effects.records) take(std::move(record));
-        }
-        if (group->has_record) take(group_metadata_record(id, group->classic.metadata()));
-        for (const auto& [topic, partitions] : group->offsets.topics()) {
-            for (const auto& [index, offset] : partitions)
-                take(offset_commit_record(id, topic, index, offset_value(offset)));
-        }
     }
 }
 

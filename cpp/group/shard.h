@@ -22,6 +22,7 @@
 #include "group/group_record.h"
 #include "group/offsets.h"
 #include "group/settings.h"
+#include "group/summary.h"
 #include "wire/delete_groups.h"
 #include "wire/list_groups.h"
 #include "wire/offset_commit.h"
@@ -87,7 +88,8 @@ public:
     wire::TxnOffsetCommitResponse commit_in_transaction(const wire::TxnOffsetCommitRequest& request,
                                                         Moment moment, Effects* effects);
     // Applies the offsets of the producer's transaction, or discards them if it was aborted.
-    void end_transaction(ProducerId producer, bool commit);
+    // Returns the groups that had such offsets.
+    std::vector<std::string> end_transaction(ProducerId producer, bool commit);
     // Returns the committed offsets of one group, by topic name; of all topics if the request has
     // no list of topics. With `require_stable`, partitions for which an open transaction has
     // offsets get UNSTABLE_OFFSET_COMMIT.
@@ -103,11 +105,14 @@ public:
     void list(std::vector<wire::ListGroupsResponse::ListedGroup>* listed) const;
     ErrorCode delete_group(const std::string& group, Effects* effects);
 
-    // Removes the offsets of a deleted topic.
+    // Removes the offsets of a deleted topic, from all groups or from one.
     void topic_deleted(const std::string& topic, TopicId id, Effects* effects);
+    void topic_deleted(const std::string& group, const std::string& topic, TopicId id,
+                       Effects* effects);
     // Removes offsets that are older than offsets.retention.minutes, and groups that have neither
     // members nor offsets.
     void expire_offsets(Moment moment, Effects* effects);
+    void expire_offsets(const std::string& group, Moment moment, Effects* effects);
 
     // Returns when to call `elapsed` next. This may be earlier than necessary, never later.
     Instant deadline() const;
@@ -116,8 +121,21 @@ public:
     void abandon(ErrorCode error, Effects* effects);
 
     std::size_t group_count() const { return groups_.size(); }
-    // Passes `take` the fewest records that restore the state.
-    void snapshot(const std::function<void(record::KeyValue)>& take) const;
+    std::vector<std::string> ids() const;
+
+    // Returns the estimated memory of the group; nothing while it has members, timers or offsets of
+    // an open transaction.
+    std::optional<std::size_t> idle_bytes(const std::string& group) const;
+    // Forgets the group without a record; the caller restores it before its next request. Returns
+    // whether the log has state for it.
+    bool evict(const std::string& group);
+    // Takes over the groups of `other`, none of which is in this shard.
+    void adopt(Shard* other);
+    // Returns nothing if the log has no state for the group.
+    std::optional<Summary> summary(const std::string& group) const;
+    // Passes `take` the fewest records that restore an existing group, as arguments for `replay`.
+    void snapshot(const std::string& group,
+                  const std::function<void(record::KeyValue, ProducerId)>& take) const;
 
 private:
     struct Group {
@@ -128,6 +146,10 @@ private:
         std::map<ProducerId, Offsets> pending;  // The offsets of open transactions.
         bool has_record = false;                // The log has a GroupMetadata record of the group.
         Instant armed = Instant::never();       // The group's deadline in timers_.
+
+        bool has_records() const {
+            return has_record || consumer || !offsets.empty() || !pending.empty();
+        }
     };
 
     Group* find(const std::string& id);
@@ -153,6 +175,9 @@ private:
     // As a part of the producer's transaction, unless that is -1.
     void set_offset(const std::string& id, const std::string& topic, PartitionIndex partition,
                     CommittedOffset offset, ProducerId producer, Moment moment);
+    static wire::ListGroupsResponse::ListedGroup listing(const std::string& id, const Group& group);
+    // Returns when the offset's retention time starts.
+    static std::int64_t retained_since(const Group& group, const CommittedOffset& offset);
     bool is_empty(const Group& group) const;
     bool subscribes(const Group& group, const std::string& topic) const;
     Group* find_or_create_consumer(const std::string& id, Moment moment);

@@ -137,13 +137,15 @@ wire::TxnOffsetCommitResponse Shard::commit_in_transaction(
                                                         effects);
 }
 
-void Shard::end_transaction(ProducerId producer, bool commit) {
+std::vector<std::string> Shard::end_transaction(ProducerId producer, bool commit) {
     auto ended = transactions_.extract(producer);
-    if (!ended) return;
+    if (!ended) return {};
+    std::vector<std::string> changed;
     for (const std::string& id : ended.mapped()) {
         Group* group = find(id);
         if (!group) continue;
         auto pending = group->pending.extract(producer);
+        if (pending) changed.push_back(id);
         // Invariant: positions-follow-their-transaction.
         if (pending && commit) {
             for (const auto& [topic, partitions] : pending.mapped().topics()) {
@@ -155,12 +157,11 @@ void Shard::end_transaction(ProducerId producer, bool commit) {
                 }
             }
         }
-        const bool has_no_records = group->offsets.empty() && group->pending.empty() &&
-                                    !group->has_record && !group->consumer;
-        if (has_no_records && group->classic.is_empty() &&
+        if (!group->has_records() && group->classic.is_empty() &&
             group->classic.deadline() == Instant::never())
             remove(id);
     }
+    return changed;
 }
 
 void Shard::remove_pending(Group* group, const std::string& topic, PartitionIndex partition) {
@@ -263,59 +264,69 @@ void Shard::remove_offset(const std::string& id, Group* group, const std::string
 }
 
 void Shard::topic_deleted(const std::string& topic, TopicId id, Effects* effects) {
-    for (auto& [group_id, group] : groups_) {
-        std::set<PartitionIndex> deleted;
-        const auto collect = [&](const Offsets& offsets) {
-            const auto found = offsets.topics().find(topic);
-            if (found == offsets.topics().end()) return;
-            for (const auto& [index, offset] : found->second) {
-                // A new topic with the same name keeps its offsets.
-                if (offset.topic_id == id || offset.topic_id.value().is_zero())
-                    deleted.insert(index);
-            }
-        };
-        collect(group->offsets);
-        for (const auto& [producer, pending] : group->pending) collect(pending);
-        for (const PartitionIndex index : deleted)
-            remove_offset(group_id, group.get(), topic, index, effects);
-    }
+    for (const auto& [group_id, group] : groups_) topic_deleted(group_id, topic, id, effects);
 }
 
-// KIP-211: offsets of topics to which the members subscribe do not expire. In a classic group
-// without members, the retention time starts when the last member leaves; otherwise with the
-// commit.
+void Shard::topic_deleted(const std::string& group_id, const std::string& topic, TopicId id,
+                          Effects* effects) {
+    Group* group = find(group_id);
+    if (!group) return;
+    std::set<PartitionIndex> deleted;
+    const auto collect = [&](const Offsets& offsets) {
+        const auto found = offsets.topics().find(topic);
+        if (found == offsets.topics().end()) return;
+        for (const auto& [index, offset] : found->second) {
+            // A new topic with the same name keeps its offsets.
+            if (offset.topic_id == id || offset.topic_id.value().is_zero()) deleted.insert(index);
+        }
+    };
+    collect(group->offsets);
+    for (const auto& [producer, pending] : group->pending) collect(pending);
+    for (const PartitionIndex index : deleted)
+        remove_offset(group_id, group, topic, index, effects);
+}
+
+// KIP-211: in a classic group without members, the retention time starts when the last member
+// leaves; otherwise with the commit.
+std::int64_t Shard::retained_since(const Group& group, const CommittedOffset& offset) {
+    const ClassicGroup& classic = group.classic;
+    const bool was_left = !group.consumer && classic.protocol_type() && classic.is_empty() &&
+                          classic.state_timestamp() >= 0;
+    return was_left ? classic.state_timestamp() : offset.commit_timestamp;
+}
+
 void Shard::expire_offsets(Moment moment, Effects* effects) {
+    for (const std::string& id : ids()) expire_offsets(id, moment, effects);
+}
+
+// KIP-211: offsets of topics to which the members subscribe do not expire.
+void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effects) {
+    Group* group = find(id);
+    if (!group) return;
     const std::int64_t now = moment.wall.milliseconds;
     const std::int64_t retention = settings_->offsets_retention.to_milliseconds();
-    std::vector<std::string> finished;
-    for (auto& [id, group] : groups_) {
-        const ClassicGroup& classic = group->classic;
-        const bool simple = group->consumer || !classic.protocol_type().has_value();
-        const bool reads = group->consumer
-                               ? !group->consumer->is_empty()
-                               : classic.state() == GroupState::stable &&
-                                     classic.is_consumer_group() && classic.knows_subscriptions();
-        if (!simple && !classic.is_empty() && !reads) continue;
-        std::vector<std::pair<std::string, PartitionIndex>> expired;
-        for (const auto& [topic, partitions] : group->offsets.topics()) {
-            if (reads && subscribes(*group, topic)) continue;
-            for (const auto& [index, offset] : partitions) {
-                std::int64_t since = offset.commit_timestamp;
-                if (!simple && classic.is_empty() && classic.state_timestamp() >= 0)
-                    since = classic.state_timestamp();
-                const bool due = offset.expire_timestamp >= 0 ? now >= offset.expire_timestamp
-                                                              : now - since >= retention;
-                if (due && !has_pending(*group, topic, index)) expired.emplace_back(topic, index);
-            }
+    const ClassicGroup& classic = group->classic;
+    const bool simple = group->consumer || !classic.protocol_type().has_value();
+    const bool reads = group->consumer
+                           ? !group->consumer->is_empty()
+                           : classic.state() == GroupState::stable && classic.is_consumer_group() &&
+                                 classic.knows_subscriptions();
+    if (!simple && !classic.is_empty() && !reads) return;
+    std::vector<std::pair<std::string, PartitionIndex>> expired;
+    for (const auto& [topic, partitions] : group->offsets.topics()) {
+        if (reads && subscribes(*group, topic)) continue;
+        for (const auto& [index, offset] : partitions) {
+            const std::int64_t since = retained_since(*group, offset);
+            const bool due = offset.expire_timestamp >= 0 ? now >= offset.expire_timestamp
+                                                          : now - since >= retention;
+            if (due && !has_pending(*group, topic, index)) expired.emplace_back(topic, index);
         }
-        for (const auto& [topic, index] : expired)
-            remove_offset(id, group.get(), topic, index, effects);
-        // A member that was given a member id is about to join, so the group is kept.
-        if (group->offsets.empty() && group->pending.empty() && is_empty(*group) &&
-            classic.deadline() == Instant::never())
-            finished.push_back(id);
     }
-    for (const std::string& id : finished) remove_group(id, effects);
+    for (const auto& [topic, index] : expired) remove_offset(id, group, topic, index, effects);
+    // A member that was given a member id is about to join, so the group is kept.
+    if (group->offsets.empty() && group->pending.empty() && is_empty(*group) &&
+        classic.deadline() == Instant::never())
+        remove_group(id, effects);
 }
 
 }  // namespace pabal::group

@@ -27,6 +27,18 @@ bool is_for_fencing(ProducerEpoch epoch) {
     return epoch.value() == INT16_MAX;
 }
 
+bool is_open(State state) {
+    return state == State::ongoing || is_prepared(state);
+}
+
+// Records do not hold the last epoch, but an end that has bumped the epoch implies it (KIP-890).
+ProducerEpoch implied_last_epoch(const Transaction& transaction) {
+    const bool bumped = transaction.state != State::empty && transaction.state != State::ongoing &&
+                        transaction.client_transaction_version >= version_with_epoch_bump;
+    if (!bumped) return no_producer_epoch;
+    return ProducerEpoch(static_cast<std::int16_t>(transaction.producer_epoch.value() - 1));
+}
+
 bool holds(const Partitions& all, const Partitions& some) {
     for (const auto& [topic, partitions] : some) {
         const auto found = all.find(topic);
@@ -85,13 +97,11 @@ Status Shard::replay(const record::KeyValue& record, Moment moment) {
     PABAL_TRY_ASSIGN(auto parsed, parse_transaction_record(record.key, record.value));
     if (!parsed) return Status();
     if (parsed->transaction) {
+        parsed->transaction->last_producer_epoch = implied_last_epoch(*parsed->transaction);
         set(parsed->transactional_id, std::move(*parsed->transaction), moment);
-        return Status();
+    } else {
+        evict(parsed->transactional_id);
     }
-    const auto found = transactions_.find(parsed->transactional_id);
-    if (found == transactions_.end()) return Status();
-    timers_.erase({found->second.armed, found->first});
-    transactions_.erase(found);
     return Status();
 }
 
@@ -112,6 +122,40 @@ void Shard::loaded(Effects* effects) const {
         if (SABOTAGED("markers-are-forgotten-at-load")) continue;
         effects->markers.push_back(markers_of(id, entry.transaction));
     }
+}
+
+// --- eviction
+
+std::vector<std::string> Shard::ids() const {
+    std::vector<std::string> all;
+    for (const auto& [id, entry] : transactions_) all.push_back(id);
+    return all;
+}
+
+std::optional<std::size_t> Shard::idle_bytes(const std::string& transactional_id) const {
+    const Transaction* current = find(transactional_id);
+    if (!current) return 0;
+    if (is_open(current->state) || current->last_producer_epoch != implied_last_epoch(*current))
+        return std::nullopt;
+    constexpr std::size_t key_and_links_bytes = 80;
+    return key_and_links_bytes + sizeof(Entry) + transactional_id.size();
+}
+
+bool Shard::evict(const std::string& transactional_id) {
+    const auto removed = transactions_.extract(transactional_id);
+    if (removed) timers_.erase({removed.mapped().armed, transactional_id});
+    return !removed.empty();
+}
+
+void Shard::adopt(Shard* other) {
+    if (transactions_.empty()) transactions_.swap(other->transactions_);
+    transactions_.merge(other->transactions_);
+    ASSERT(other->transactions_.empty(), "a transactional id is in one shard at a time");
+    timers_.merge(other->timers_);
+}
+
+record::KeyValue Shard::snapshot(const std::string& transactional_id) const {
+    return transaction_record(transactional_id, *find(transactional_id), version_with_epoch_bump);
 }
 
 // --- producers
@@ -397,16 +441,21 @@ void Shard::list(const Filter& filter, Moment moment,
 
 // --- time
 
-void Shard::expire_ids(Moment moment, Effects* effects) {
+bool Shard::has_expired(const std::string& transactional_id, Moment moment) const {
     const std::int64_t limit =
         moment.wall.milliseconds - settings_->id_expiration.to_milliseconds();
-    std::erase_if(transactions_, [&](const auto& each) {
-        const Transaction& transaction = each.second.transaction;
-        if (transaction.state == State::ongoing || is_prepared(transaction.state)) return false;
-        if (transaction.last_update_timestamp > limit) return false;
-        effects->records.push_back(transaction_tombstone(each.first));
-        return true;
-    });
+    const Transaction* current = find(transactional_id);
+    return current && !is_open(current->state) && current->last_update_timestamp <= limit;
+}
+
+void Shard::expire(const std::string& transactional_id, Moment moment, Effects* effects) {
+    if (!has_expired(transactional_id, moment)) return;
+    effects->records.push_back(transaction_tombstone(transactional_id));
+    transactions_.erase(transactional_id);
+}
+
+void Shard::expire_ids(Moment moment, Effects* effects) {
+    for (const std::string& id : ids()) expire(id, moment, effects);
 }
 
 Instant Shard::deadline() const {

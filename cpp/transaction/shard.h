@@ -76,6 +76,8 @@ public:
 
     // Removes ids that were not used within transactional.id.expiration.ms.
     void expire_ids(Moment moment, Effects* effects);
+    void expire(const std::string& transactional_id, Moment moment, Effects* effects);
+    bool has_expired(const std::string& transactional_id, Moment moment) const;
     // Returns when `elapsed` must be called: at the earliest timeout of a transaction.
     Instant deadline() const;
     // Aborts transactions that exceed their timeout, and fences their producers.
@@ -83,6 +85,18 @@ public:
     void elapsed(Moment moment, Effects* effects);
 
     std::size_t transactional_id_count() const { return transactions_.size(); }
+    std::vector<std::string> ids() const;
+
+    // Returns the estimated memory of the id; nothing during a transaction, or if its record would
+    // not restore it.
+    std::optional<std::size_t> idle_bytes(const std::string& transactional_id) const;
+    // Forgets the id without a record; the caller restores it before its next request. Returns
+    // whether it existed.
+    bool evict(const std::string& transactional_id);
+    // Takes over the ids of `other`, none of which is in this shard.
+    void adopt(Shard* other);
+    // Returns the record that restores an existing id.
+    record::KeyValue snapshot(const std::string& transactional_id) const;
 
 private:
     struct Entry {

@@ -56,7 +56,7 @@ RUNTIME = {
     "quorum": set(),
     "controller": {"quorum"},
     "membership": {"controller", "partitions", "quorum"},
-    "coordinators": {"partitions", "quorum"},
+    "coordinators": {"partitions", "quorum", "storage"},
 }
 PURE = [folder for folder, ring in RINGS.items() if ring in (1, 2)]
 SIMULATED = [folder for folder, ring in RINGS.items() if ring <= 5 and folder != "base"]

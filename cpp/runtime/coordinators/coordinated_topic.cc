@@ -9,6 +9,21 @@
 #include "runtime/partitions/partitions.h"
 
 namespace pabal::runtime {
+namespace {
+
+// Fifty logs of this size are replayed in some tens of milliseconds.
+constexpr std::int64_t max_small_log_bytes = 128 << 10;
+
+std::vector<std::string> changed_ids(const std::vector<record::KeyValue>& records) {
+    std::vector<std::string> ids;
+    for (const record::KeyValue& record : records) {
+        const std::string_view id = *coordinated_id(record);
+        if (ids.empty() || ids.back() != id) ids.emplace_back(id);
+    }
+    return ids;
+}
+
+}  // namespace
 
 PartitionIndex coordinating_partition(std::string_view id, std::int32_t partition_count) {
     std::uint32_t hash = 0;
@@ -21,12 +36,30 @@ PartitionIndex coordinating_partition(std::string_view id, std::int32_t partitio
 
 CoordinatedTopic::CoordinatedTopic(io::Ports* ports, Partitions* partitions, Options options,
                                    Make make, const Logger* log)
-    : ports_(ports), partitions_(partitions), options_(options), make_(std::move(make)), log_(log) {
+    : ports_(ports),
+      partitions_(partitions),
+      options_(options),
+      make_(std::move(make)),
+      log_(log),
+      cache_(&ports->clock) {
+    context_.ports = ports;
+    context_.store = &partitions->store();
+    context_.log = log;
+    context_.family = options.store_family;
+    context_.make_state = options.make_state;
+    context_.small_log_bytes = std::min(max_small_log_bytes, options.cache_bytes);
+    context_.advanced = [this](PartitionIndex index) {
+        if (const Pointer led = find(index)) led->resident_->copy_advanced();
+    };
+    context_.discarded = [this](PartitionIndex index) {
+        const Pointer led = find(index);
+        if (led && led->resident_->depends_on_store()) reload(led);
+    };
     schedule_expiry();
 }
 
 CoordinatedTopic::~CoordinatedTopic() {
-    ASSERT(held_.empty() && loading_count_ == 0, "the coordinator is stopped before it goes");
+    ASSERT(held_.empty() && copies_.empty(), "the coordinator is stopped before it goes");
 }
 
 // --- which partitions are ours
@@ -34,16 +67,32 @@ CoordinatedTopic::~CoordinatedTopic() {
 void CoordinatedTopic::follow() {
     const Topic* topic = partitions_->topic(options_.topic);
     partition_count_ = topic ? static_cast<std::int32_t>(topic->image->partitions.size()) : 0;
-    for (const Pointer& each : held()) {
-        if (!topic || !topic->partition(each->index_)) unload(each, ErrorCode::not_coordinator);
-    }
+    std::erase_if(copies_, [&](const auto& each) {
+        const auto& [index, copy] = each;
+        if (topic && topic->partition(index) == copy->partition().get()) return false;
+        if (const Pointer led = find(index)) unload(led, ErrorCode::not_coordinator);
+        copy->remove();
+        return true;
+    });
     for (std::int32_t i = 0; i < partition_count_; ++i) {
         const PartitionIndex index(i);
         if (topic->partition(index)) follow(index, topic->partition(index)->shared_from_this());
     }
+    if (!copies_.empty()) share_cache(*topic);
+}
+
+// Each shard gets the part of the cache that corresponds to its part of the broker's replicas.
+void CoordinatedTopic::share_cache(const Topic& topic) {
+    const std::int64_t on_broker =
+        std::ranges::count_if(topic.routes, [](const auto& route) { return route != nullptr; });
+    const std::int64_t on_shard = std::ssize(copies_);
+    cache_.set_limit(
+        static_cast<std::size_t>(options_.cache_bytes / std::max(on_broker, on_shard) * on_shard));
 }
 
 void CoordinatedTopic::follow(PartitionIndex index, const std::shared_ptr<Partition>& partition) {
+    std::shared_ptr<StateCopy>& copy = copies_[index];
+    if (!copy) copy = std::make_shared<StateCopy>(&context_, partition);
     const bool leads = partition->log() && partition->leads();
     if (const Pointer known = find(index)) {
         if (leads && known->log_->epoch() == partition->leader_epoch()) return;
@@ -53,14 +102,15 @@ void CoordinatedTopic::follow(PartitionIndex index, const std::shared_ptr<Partit
     auto log = std::make_shared<CoordinatorLog>(ports_, partition, partition->leader_epoch());
     const Pointer made = make_(index, std::move(log));
     held_[index] = made;
-    ++loading_count_;
-    io::detach(load(made));
+    made->resident_.emplace(&context_, &cache_, copy, made.get());
+    context_.start(load(made));
 }
 
 void CoordinatedTopic::unload(const Pointer& partition, ErrorCode error) {
     held_.erase(partition->index_);
     ports_->clock.cancel(partition->timer_);
     partition->timer_ = 0;
+    partition->resident_->close();
     // Responses that wait for the log come first, in the order of their requests.
     partition->log_->close(error);
     partition->abandon(error);
@@ -69,21 +119,10 @@ void CoordinatedTopic::unload(const Pointer& partition, ErrorCode error) {
 
 io::Task<void> CoordinatedTopic::load(Pointer partition) {
     const Instant began = ports_->clock.now();
-    CoordinatorLog::Replay replay = [this, partition](const record::KeyValue& record, Offset offset,
-                                                      ProducerId producer) {
-        Status replayed = partition->replay(record, offset, producer);
-        if (!replayed.ok()) {
-            log_->error("skipped an unreadable record of a coordinator",
-                        {{"topic", options_.topic},
-                         {"partition", partition->index_},
-                         {"offset", offset},
-                         {"reason", replayed.error().message}});
-        }
-    };
-    CoordinatorLog::TransactionEnded ended = [partition](ProducerId producer, bool committed) {
-        partition->transaction_ended(producer, committed);
-    };
-    Status status = co_await CoordinatorLog::load(partition->log_, replay, ended);
+    Status status = co_await CoordinatorLog::settled(partition->log_);
+    if (status.ok()) {
+        status = co_await partition->resident_->load();
+    }
     if (!partition->log_->closed()) {
         if (status.ok()) {
             partition->loaded_ = true;
@@ -106,18 +145,11 @@ io::Task<void> CoordinatedTopic::load(Pointer partition) {
             unload(partition, ErrorCode::not_coordinator);
         }
     }
-    --loading_count_;
-    if (loading_count_ == 0) idle_.notify_all();
 }
 
 void CoordinatedTopic::reload(const Pointer& failed) {
-    if (find(failed->index_) != failed) return;
-    log_->warning("a partition of a coordinator could not be written; loading it again",
-                  {{"topic", options_.topic}, {"partition", failed->index_}});
     unload(failed, ErrorCode::not_coordinator);
-    const Topic* topic = partitions_->topic(options_.topic);
-    Partition* partition = topic ? topic->partition(failed->index_) : nullptr;
-    if (partition) follow(failed->index_, partition->shared_from_this());
+    follow(failed->index_, copies_.at(failed->index_)->partition());
 }
 
 void CoordinatedTopic::stop() {
@@ -127,10 +159,12 @@ void CoordinatedTopic::stop() {
         const Pointer first = held_.begin()->second;
         unload(first, ErrorCode::not_coordinator);
     }
+    for (const auto& [index, copy] : copies_) copy->close();
+    copies_.clear();
 }
 
 io::Task<void> CoordinatedTopic::ended() {
-    if (loading_count_ > 0) co_await idle_.wait(&ports_->clock);
+    return context_.ended();
 }
 
 CoordinatedTopic::Pointer CoordinatedTopic::find(std::string_view id) const {
@@ -151,19 +185,28 @@ std::vector<CoordinatedTopic::Pointer> CoordinatedTopic::held() const {
 
 std::size_t CoordinatedTopic::id_count() const {
     std::size_t count = 0;
-    for (const auto& [index, partition] : held_) count += partition->id_count();
+    for (const auto& [index, partition] : held_)
+        count += partition->id_count() + partition->resident_->evicted_count();
     return count;
 }
 
-io::Task<Result<CoordinatedTopic::Pointer>> CoordinatedTopic::serving(std::string id) {
+CoordinatedTopic::Pointer CoordinatedTopic::ready(std::string_view id) {
     Pointer partition = find(id);
-    if (!partition)
-        co_return Error{ErrorCode::not_coordinator, "this broker does not coordinate " + id};
-    if (partition->loaded_) co_return partition;
-    ErrorCode error = co_await loaded(partition);
-    if (error != ErrorCode::none)
-        co_return Error{error, "the partition of " + id + " is being loaded"};
-    co_return partition;
+    return partition && partition->loaded_ && partition->resident_->use(id) ? partition : nullptr;
+}
+
+io::Task<Result<CoordinatedTopic::Pointer>> CoordinatedTopic::serving(std::string id) {
+    Pointer partition = ready(id);
+    if (partition) co_return partition;
+    // If the store turns out to be damaged, the partition is replaced by one that is loaded anew.
+    for (partition = find(id); partition; partition = find(id)) {
+        ErrorCode error = co_await loaded(partition);
+        if (error != ErrorCode::none)
+            co_return Error{error, "the partition of " + id + " is being loaded"};
+        const bool fetched = co_await partition->resident_->fetch(id);
+        if (fetched) co_return partition;
+    }
+    co_return Error{ErrorCode::not_coordinator, "this broker does not coordinate " + id};
 }
 
 io::Task<ErrorCode> CoordinatedTopic::loaded(Pointer partition) {
@@ -175,41 +218,68 @@ io::Task<ErrorCode> CoordinatedTopic::loaded(Pointer partition) {
     co_return partition->loaded_ ? ErrorCode::none : ErrorCode::coordinator_load_in_progress;
 }
 
+// --- evicted ids
+
+io::Task<ErrorCode> CoordinatedTopic::visit_evicted(Pointer partition, StoredIds::Visit visit) {
+    const bool complete = co_await partition->resident_->visit_evicted(visit);
+    co_return complete ? ErrorCode::none : ErrorCode::coordinator_load_in_progress;
+}
+
+void CoordinatedTopic::sweep(const Pointer& partition, ResidentIds::Sweep sweep) {
+    if (partition->resident_->add_sweep(std::move(sweep))) context_.start(run_sweeps(partition));
+}
+
+io::Task<void> CoordinatedTopic::run_sweeps(Pointer partition) {
+    co_await partition->resident_->run_sweeps();
+}
+
 // --- carrying out what the machines ask
 
 void CoordinatedTopic::write(const Pointer& partition, std::vector<record::KeyValue> records,
                              Done done) {
-    CoordinatorLog::write(partition->log_, std::move(records),
-                          [this, partition, done = std::move(done)](ErrorCode error) {
-                              if (done) done(error);
-                              if (error != ErrorCode::none) reload(partition);
-                          });
+    done = writing(partition, changed_ids(records), std::move(done));
+    CoordinatorLog::write(partition->log_, std::move(records), std::move(done));
 }
 
 io::Task<ErrorCode> CoordinatedTopic::written(Pointer partition,
                                               std::vector<record::KeyValue> records, Done done,
                                               CoordinatorLog::Producer producer) {
     auto outcome = std::make_shared<Outcome>(ports_->clock);
-    CoordinatorLog::write(partition->log_, std::move(records),
-                          tell(partition, outcome, std::move(done)), producer);
+    done = writing(partition, changed_ids(records), tell(outcome, std::move(done)));
+    CoordinatorLog::write(partition->log_, std::move(records), std::move(done), producer);
     return known(outcome);
 }
 
 io::Task<ErrorCode> CoordinatedTopic::marker_written(Pointer partition,
-                                                     CoordinatorLog::Marker marker) {
+                                                     CoordinatorLog::Marker marker,
+                                                     std::vector<std::string> ids) {
     auto outcome = std::make_shared<Outcome>(ports_->clock);
-    CoordinatorLog::write_marker(partition->log_, marker, tell(partition, outcome, nullptr));
+    CoordinatorLog::write_marker(partition->log_, marker,
+                                 writing(partition, std::move(ids), tell(outcome, nullptr)));
     return known(outcome);
 }
 
-CoordinatedTopic::Done CoordinatedTopic::tell(const Pointer& partition,
-                                              const std::shared_ptr<Outcome>& outcome, Done done) {
-    return [this, partition, outcome, done = std::move(done)](ErrorCode error) {
+CoordinatedTopic::Done CoordinatedTopic::writing(const Pointer& partition,
+                                                 std::vector<std::string> ids, Done done) {
+    for (const std::string& id : ids) partition->resident_->begin_write(id);
+    return [this, partition, ids = std::move(ids), done = std::move(done)](ErrorCode error) {
+        if (done) done(error);
+        if (error == ErrorCode::none) {
+            for (const std::string& id : ids) partition->resident_->end_write(id);
+        } else if (find(partition->index_) == partition) {
+            log_->warning("a partition of a coordinator could not be written; loading it again",
+                          {{"topic", options_.topic}, {"partition", partition->index_}});
+            reload(partition);
+        }
+    };
+}
+
+CoordinatedTopic::Done CoordinatedTopic::tell(const std::shared_ptr<Outcome>& outcome, Done done) {
+    return [outcome, done = std::move(done)](ErrorCode error) {
         outcome->error = error;
         outcome->known = true;
         outcome->gate.open();
         if (done) done(error);
-        if (error != ErrorCode::none) reload(partition);
     };
 }
 
@@ -244,14 +314,24 @@ void CoordinatedTopic::elapsed(const Pointer& partition) {
 
 void CoordinatedTopic::schedule_expiry() {
     const Instant due = ports_->clock.policy_now() + options_.expiry_interval;
-    expiry_timer_ = ports_->clock.at_policy(due, [this] { expire(); });
+    expiry_timer_ = ports_->clock.at_policy(due, [this] { context_.start(expire()); });
 }
 
-void CoordinatedTopic::expire() {
-    for (const Pointer& each : held()) {
-        if (each->loaded_) each->expire();
-    }
+io::Task<void> CoordinatedTopic::expire() {
+    constexpr std::size_t ids_before_yield = 64;
     schedule_expiry();
+    std::size_t visited = 0;
+    const std::vector<Pointer> partitions = held();
+    for (Pointer each : partitions) {
+        if (!each->loaded_ || each->log_->closed()) continue;
+        visited += each->id_count();
+        each->expire();
+        each->resident_->review_busy();
+        if (visited < ids_before_yield) continue;
+        visited = 0;
+        io::Turn turn(ports_->clock);
+        co_await turn;
+    }
 }
 
 }  // namespace pabal::runtime

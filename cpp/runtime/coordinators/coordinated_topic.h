@@ -1,9 +1,10 @@
 // The partitions of a coordinator's topic (__consumer_offsets, __transaction_state) that this
-// broker leads. Each has a state machine whose state is replayed from the partition's log. If
-// records cannot be written, the machine is dropped and loaded again. Owned by the coordinator;
+// broker holds. Each has a copy of its state in the store (StateCopy). Those that the broker leads
+// also have a state machine with the ids that are in use (ResidentIds). If records cannot be
+// written or the copy is lost, the machine is dropped and loaded again. Owned by the coordinator;
 // lives on the shard.
 //
-//   absent ──becomes leader──▶ loading ──all replayed──▶ active ──append failed──▶ loading
+//   absent ──becomes leader──▶ loading ─────loaded─────▶ active ──append failed──▶ loading
 //      ▲                         │                         │
 //      └───no longer leader──────┴─────────────────────────┘
 #pragma once
@@ -25,21 +26,24 @@
 #include "io/ports.h"
 #include "io/task.h"
 #include "runtime/coordinators/coordinator_log.h"
+#include "runtime/coordinators/resident_ids.h"
+#include "runtime/coordinators/state_copy.h"
 
 namespace pabal::runtime {
 
 class Partitions;
+struct Topic;
 
 // The partition, out of `partition_count`, of a group or transactional id: as in Kafka, by Java's
 // String.hashCode.
 PartitionIndex coordinating_partition(std::string_view id, std::int32_t partition_count);
 
 // One partition. Derived classes hold the state machine.
-class CoordinatedPartition : public std::enable_shared_from_this<CoordinatedPartition> {
+class CoordinatedPartition : public std::enable_shared_from_this<CoordinatedPartition>,
+                             public EvictableState {
 public:
     CoordinatedPartition(PartitionIndex index, std::shared_ptr<CoordinatorLog> log)
         : index_(index), log_(std::move(log)) {}
-    virtual ~CoordinatedPartition() = default;
     CoordinatedPartition(const CoordinatedPartition&) = delete;
     CoordinatedPartition& operator=(const CoordinatedPartition&) = delete;
 
@@ -50,10 +54,7 @@ public:
 private:
     friend class CoordinatedTopic;
 
-    // Called by CoordinatorLog::load for each record, in order.
-    virtual Status replay(const record::KeyValue& record, Offset offset, ProducerId producer) = 0;
-    virtual void transaction_ended(ProducerId producer, bool committed) = 0;
-    // Everything was replayed, and no request was handled yet.
+    // The busy ids were adopted, and no request was handled yet.
     virtual void begin() = 0;
     // The log is closed: requests that wait for the machine end with `error`.
     virtual void abandon(ErrorCode error) = 0;
@@ -62,11 +63,12 @@ private:
     virtual void elapsed() = 0;
     // Called from time to time: removes expired entries.
     virtual void expire() = 0;
-    // The number of groups or transactional ids.
+    // The number of groups or transactional ids in the machine.
     virtual std::size_t id_count() const = 0;
 
     PartitionIndex index_;
     std::shared_ptr<CoordinatorLog> log_;
+    std::optional<ResidentIds> resident_;  // Set by CoordinatedTopic.
     bool loaded_ = false;
     io::Condition load_ended_;  // Awaited by requests while the partition is being loaded.
     io::TimerId timer_ = 0;
@@ -81,6 +83,10 @@ public:
 
     struct Options {
         std::string_view topic;
+        char store_family;  // See StoredIds.
+        // For all partitions of the topic on this broker, on whichever shard they are.
+        std::int64_t cache_bytes;
+        MakeReplayedState make_state;
         // How long a request waits until its partition is loaded.
         Duration load_patience = Duration::seconds(1);
         // How long a request waits until its records are committed.
@@ -106,12 +112,22 @@ public:
     // Null if another broker is the coordinator.
     Pointer find(std::string_view id) const;
     Pointer find(PartitionIndex index) const;
-    // Waits until the partition is loaded. NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
+    // Null unless the id's machine can be used at once.
+    Pointer ready(std::string_view id);
+    // Waits until the partition and the id are loaded. An idle id stays in the machine only until
+    // the caller suspends. NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
     io::Task<Result<Pointer>> serving(std::string id);
     io::Task<ErrorCode> loaded(Pointer partition);
     // All partitions at this moment, loaded or not.
     std::vector<Pointer> held() const;
+    // Includes evicted ids.
     std::size_t id_count() const;
+    std::size_t cached_bytes() const { return cache_.used_bytes(); }
+    // Visits, on the disk pool, the ids that are not in the loaded machine at the time of the call.
+    // COORDINATOR_LOAD_IN_PROGRESS if the partition was unloaded meanwhile.
+    io::Task<ErrorCode> visit_evicted(Pointer partition, StoredIds::Visit visit);
+    // Changes those ids in the background.
+    void sweep(const Pointer& partition, ResidentIds::Sweep sweep);
 
     // Writes the records. `done` may be empty. After an error it is called before the machine is
     // loaded again.
@@ -120,7 +136,9 @@ public:
     // long.
     io::Task<ErrorCode> written(Pointer partition, std::vector<record::KeyValue> records, Done done,
                                 CoordinatorLog::Producer producer = {});
-    io::Task<ErrorCode> marker_written(Pointer partition, CoordinatorLog::Marker marker);
+    // `ids` are those that the marker has changed.
+    io::Task<ErrorCode> marker_written(Pointer partition, CoordinatorLog::Marker marker,
+                                       std::vector<std::string> ids);
     // To be called after each use of the machine: its deadline may have changed.
     void arm(const Pointer& partition);
 
@@ -133,27 +151,32 @@ private:
         bool known = false;
     };
 
+    void share_cache(const Topic& topic);
     void follow(PartitionIndex index, const std::shared_ptr<Partition>& partition);
     void unload(const Pointer& partition, ErrorCode error);
     io::Task<void> load(Pointer partition);
     // Replaces a failed machine by a newly loaded one if this broker still leads.
     void reload(const Pointer& failed);
-    Done tell(const Pointer& partition, const std::shared_ptr<Outcome>& outcome, Done done);
+    static io::Task<void> run_sweeps(Pointer partition);
+    // Keeps `ids` in memory until the write with the returned callback has ended.
+    Done writing(const Pointer& partition, std::vector<std::string> ids, Done done);
+    static Done tell(const std::shared_ptr<Outcome>& outcome, Done done);
     io::Task<ErrorCode> known(std::shared_ptr<Outcome> outcome);
     void elapsed(const Pointer& partition);
     void schedule_expiry();
-    void expire();
+    io::Task<void> expire();
 
     io::Ports* ports_;
     Partitions* partitions_;
     Options options_;
     Make make_;
     const Logger* log_;
+    CopyContext context_;
+    IdCache cache_;
+    std::map<PartitionIndex, std::shared_ptr<StateCopy>> copies_;
     std::map<PartitionIndex, Pointer> held_;
     std::int32_t partition_count_ = 0;  // Of the topic; 0 until it exists.
     io::TimerId expiry_timer_ = 0;
-    std::size_t loading_count_ = 0;
-    io::Condition idle_;  // No partition is being loaded.
     bool stopped_ = false;
 };
 

@@ -1,19 +1,13 @@
 #include "runtime/coordinators/coordinator_log.h"
 
 #include "record/batch_builder.h"
-#include "record/compression.h"
 #include "record/control_record.h"
-#include "record/legacy_message.h"
-#include "record/record.h"
-#include "record/record_batch.h"
 
 namespace pabal::runtime {
 namespace {
 
 using replication::RequiredAcks;
 
-constexpr std::int32_t load_bytes = 1 << 20;
-constexpr std::size_t inflated_limit_bytes = 256u << 20;
 // A batch of this size is closed.
 constexpr std::size_t batch_bytes = 256 << 10;
 
@@ -37,42 +31,6 @@ ErrorCode client_error(ErrorCode error) {
     }
 }
 
-Bytes slice(const Bytes& whole, ByteView part) {
-    if (part.empty()) return Bytes();
-    return whole.slice(static_cast<std::size_t>(part.data() - whole.data()), part.size());
-}
-
-// Replays the records of one batch from `from` on.
-Status replay_batch(const Bytes& bytes, const record::RecordBatchView& batch, Offset from,
-                    record::Codecs& codecs, const CoordinatorLog::Replay& replay,
-                    const CoordinatorLog::TransactionEnded& ended) {
-    if (batch.is_legacy()) {
-        PABAL_TRY_ASSIGN(const Bytes converted,
-                         record::convert_to_v2(batch, codecs, inflated_limit_bytes));
-        PABAL_TRY_ASSIGN(const auto view, record::RecordBatchView::parse(converted));
-        return replay_batch(converted, view, from, codecs, replay, ended);
-    }
-    PABAL_TRY_ASSIGN(Bytes records,
-                     record::inflate_records(bytes, batch, codecs, inflated_limit_bytes));
-    record::RecordReader reader(batch, records.view());
-    const ProducerId producer = batch.is_transactional() ? batch.producer_id() : no_producer_id;
-    while (true) {
-        PABAL_TRY_ASSIGN(auto record, reader.next());
-        if (!record) return Status();
-        if (record->offset < from || !record->key) continue;
-        if (batch.is_control()) {
-            const auto type = record::control_record_type(*record->key);
-            const bool commit = type == record::ControlRecordType::commit;
-            if (ended && (commit || type == record::ControlRecordType::abort))
-                ended(batch.producer_id(), commit);
-            continue;
-        }
-        record::KeyValue pair{slice(records, *record->key), std::nullopt};
-        if (record->value) pair.value = slice(records, *record->value);
-        replay(pair, record->offset, producer);
-    }
-}
-
 }  // namespace
 
 ErrorCode CoordinatorLog::check_leads() const {
@@ -82,14 +40,12 @@ ErrorCode CoordinatorLog::check_leads() const {
     return ErrorCode::none;
 }
 
-io::Task<Status> CoordinatorLog::load(std::shared_ptr<CoordinatorLog> self, Replay replay,
-                                      TransactionEnded ended) {
+io::Task<Status> CoordinatorLog::settled(std::shared_ptr<CoordinatorLog> self) {
     ErrorCode error = self->check_leads();
     if (error != ErrorCode::none)
         co_return Error{error, "this broker no longer leads the partition"};
-    Offset next = self->partition_->log()->log_start_offset();
     const Offset end = self->partition_->log()->log_end_offset();
-    if (next >= end) co_return Status();
+    if (self->partition_->log()->log_start_offset() >= end) co_return Status();
     // Invariant: offsets-never-regress-on-failover.
     if (self->partition_->high_watermark() < end) {
         // Followers may stay away for ever, so close() ends this wait.
@@ -102,39 +58,6 @@ io::Task<Status> CoordinatorLog::load(std::shared_ptr<CoordinatorLog> self, Repl
         error = self->closed_ ? self->closed_because_ : committed->error;
         if (error != ErrorCode::none)
             co_return Error{error, "its records were not committed in time"};
-    }
-    record::Codecs codecs;
-    while (next < end) {
-        error = self->check_leads();
-        if (error != ErrorCode::none)
-            co_return Error{error, "this broker no longer leads the partition"};
-        ReadOutcome read = self->partition_->read({next}, replication::Isolation::read_uncommitted,
-                                                  load_bytes, true);
-        if (read.error != ErrorCode::none || read.records.empty()) {
-            co_return Error{ErrorCode::kafka_storage_error,
-                            "nothing can be read at offset " + std::to_string(next.value())};
-        }
-        std::optional<Bytes> bytes;
-        std::function<void()> work = [&bytes, &read] { bytes = read.records.flatten(); };
-        co_await self->ports_->disk.run(work);
-        if (!bytes) {
-            co_return Error{ErrorCode::kafka_storage_error,
-                            "the disk failed at offset " + std::to_string(next.value())};
-        }
-        record::BatchWalker walker(bytes->view(), record::Formats::all);
-        while (true) {
-            auto batch = walker.next();
-            if (!batch.ok()) co_return batch.error();
-            if (!*batch) break;
-            Status replayed = replay_batch(*bytes, **batch, next, codecs, replay, ended);
-            if (!replayed.ok()) {
-                co_return Error{replayed.error().code,
-                                "the batch at offset " +
-                                    std::to_string((*batch)->base_offset().value()) + " " +
-                                    replayed.error().message};
-            }
-            next = (*batch)->next_offset();
-        }
     }
     co_return Status();
 }

@@ -1,5 +1,5 @@
-// A partition of a coordinator's topic as the log of its state machine. Replayed when this broker
-// becomes the leader, then written in batches: records that arrive while one batch is being
+// A partition of a coordinator's topic as the log of its state machine. While this broker
+// is the leader, it is written in batches: records that arrive while one batch is being
 // committed are appended together. Callbacks run in the order of the writes, once everything up to
 // theirs is committed. Lives on the partition's shard; held by shared_ptr, since appends may
 // outlive its owner.
@@ -42,10 +42,6 @@ public:
     // Called with NONE once the records are committed. After an error the machine's state may be
     // ahead of the log, and it has to be loaded again.
     using Done = std::function<void(ErrorCode)>;
-    // A record, its offset, and the producer of its transaction (-1: none).
-    using Replay = std::function<void(const record::KeyValue&, Offset, ProducerId)>;
-    // A transaction marker.
-    using TransactionEnded = std::function<void(ProducerId, bool committed)>;
 
     using Producer = TransactionProducer;
     using Marker = TransactionMarker;
@@ -59,10 +55,9 @@ public:
     LeaderEpoch epoch() const { return epoch_; }
     bool closed() const { return closed_; }
 
-    // Waits until everything in the log at the start of this leadership is committed, and replays
-    // it. NOT_COORDINATOR if closed or no longer the leader; KAFKA_STORAGE_ERROR, CORRUPT_MESSAGE.
-    static io::Task<Status> load(std::shared_ptr<CoordinatorLog> self, Replay replay,
-                                 TransactionEnded ended);
+    // Waits until everything in the log at the start of this leadership is committed.
+    // NOT_COORDINATOR if closed or no longer the leader.
+    static io::Task<Status> settled(std::shared_ptr<CoordinatorLog> self);
 
     // Appends the records; a transaction's records get a batch of their own. Without records,
     // `done` is called once all earlier writes are committed, possibly at once. After an error

@@ -5,6 +5,7 @@
 
 #include "base/probe.h"
 #include "metadata/broker_config.h"
+#include "runtime/coordinators/replayed_groups.h"
 #include "runtime/partitions/partitions.h"
 
 namespace pabal::runtime {
@@ -57,20 +58,15 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
           owner(coordinator),
           machine(&owner->settings_, Prng(owner->random_.next())) {}
 
-    Status replay(const record::KeyValue& record, Offset offset, ProducerId producer) override {
-        if (SABOTAGED("commit-is-forgotten-at-load") && offset.value() % 2 == 1) return Status();
-        // Taken when the replay begins: sessions start again then, and waiting for commits may take
-        // long.
-        if (!read_at) read_at = owner->moment();
-        return machine.replay(record, *read_at, producer);
-    }
-    void transaction_ended(ProducerId producer, bool committed) override {
-        machine.end_transaction(producer, committed);
-    }
-    void begin() override {
+    void adopt(ReplayedState* state) override {
+        machine.adopt(static_cast<ReplayedGroups*>(state)->machine());
         if (machine.group_count() > 0) REACHED("groups-are-loaded");
-        learn();
     }
+    std::optional<std::size_t> idle_bytes(const std::string& id) const override {
+        return machine.idle_bytes(id);
+    }
+    bool evict(const std::string& id) override { return machine.evict(id); }
+    void begin() override { learn(); }
     void abandon(ErrorCode error) override {
         group::Effects effects;
         machine.abandon(error, &effects);
@@ -86,9 +82,34 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         group::Effects effects;
         machine.expire_offsets(owner->moment(), &effects);
         carry_out(std::move(effects));
+        const WallTime now = owner->moment().wall;
+        const Duration retention = owner->settings_.offsets_retention;
+        const auto selects = [now, retention](const std::string&, const Bytes& summary) {
+            return group::Summary::decode(summary).may_expire(now, retention);
+        };
+        const auto change = [this](const std::string& id) {
+            group::Effects removals;
+            machine.expire_offsets(id, owner->moment(), &removals);
+            carry_out(std::move(removals));
+        };
+        owner->topic_.sweep(shared_from_this(), {selects, change});
     }
     std::size_t id_count() const override { return machine.group_count(); }
 
+    void topic_deleted(const std::string& topic, TopicId topic_id) {
+        group::Effects effects;
+        machine.topic_deleted(topic, topic_id, &effects);
+        carry_out(std::move(effects));
+        const auto selects = [topic](const std::string&, const Bytes& summary) {
+            return group::Summary::decode(summary).topics.contains(topic);
+        };
+        const auto change = [this, topic, topic_id](const std::string& id) {
+            group::Effects removals;
+            machine.topic_deleted(id, topic, topic_id, &removals);
+            carry_out(std::move(removals));
+        };
+        owner->topic_.sweep(shared_from_this(), {selects, change});
+    }
     void learn() {
         group::Effects effects;
         machine.learn(owner->image_, owner->moment(), &effects);
@@ -98,7 +119,6 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
 
     GroupCoordinator* owner;
     group::Shard machine;
-    std::optional<group::Moment> read_at;  // When the replay began.
 };
 
 // A request that waits for the state machine's response.
@@ -117,6 +137,10 @@ GroupCoordinator::GroupCoordinator(io::Ports* ports, const metadata::BrokerConfi
       topic_(
           ports, partitions,
           {.topic = group_topic,
+           .store_family = 'g',
+           // The last quarter is for transactional ids.
+           .cache_bytes = config->integer("pabal.coordinator.cache.bytes") / 4 * 3,
+           .make_state = [this] { return std::make_unique<ReplayedGroups>(&settings_, moment()); },
            .write_patience = Duration::milliseconds(config->integer("offsets.commit.timeout.ms")),
            .expiry_interval =
                Duration::milliseconds(config->integer("offsets.retention.check.interval.ms"))},
@@ -144,10 +168,7 @@ void GroupCoordinator::apply(const metadata::ClusterDelta& delta,
         if (!change.deleted || !change.before) continue;
         for (const CoordinatedTopic::Pointer& each : topic_.held()) {
             if (!each->is_loaded()) continue;
-            auto& active = static_cast<Active&>(*each);
-            group::Effects effects;
-            active.machine.topic_deleted(change.before->name, id, &effects);
-            active.carry_out(std::move(effects));
+            static_cast<Active&>(*each).topic_deleted(change.before->name, id);
         }
     }
 }
@@ -343,8 +364,8 @@ template <class Request, class Work, class Fail>
 auto GroupCoordinator::ask(std::string group, Request request, Work work, Fail fail,
                            bool always_writes)
     -> io::Task<std::invoke_result_t<Fail, const Request&, ErrorCode>> {
-    ActivePointer active = find(group);
-    if (!active || !active->is_loaded()) {
+    ActivePointer active = std::static_pointer_cast<Active>(topic_.ready(group));
+    if (!active) {
         Result<ActivePointer> served = co_await serving(group);
         if (!served.ok()) co_return fail(request, served.error().code);
         active = *served;
@@ -473,8 +494,9 @@ io::Task<ErrorCode> GroupCoordinator::end_transaction(PartitionIndex partition,
     ErrorCode error = co_await topic_.loaded(found);
     if (error == ErrorCode::none) error = found->log()->check(marker);
     if (error == ErrorCode::none) {
-        static_cast<Active&>(*found).machine.end_transaction(marker.producer.id, marker.commit);
-        error = co_await topic_.marker_written(found, marker);
+        std::vector<std::string> changed =
+            static_cast<Active&>(*found).machine.end_transaction(marker.producer.id, marker.commit);
+        error = co_await topic_.marker_written(found, marker, std::move(changed));
     }
     // Senders of markers expect the errors of partition leaders.
     const bool elsewhere = error == ErrorCode::not_coordinator ||
@@ -513,14 +535,17 @@ io::Task<wire::DescribeGroupsResponse::DescribedGroup> GroupCoordinator::describ
 
 io::Task<wire::ListGroupsResponse> GroupCoordinator::list() {
     wire::ListGroupsResponse response;
+    StoredIds::Visit add = [&response](const std::string&, const Bytes& summary) {
+        response.groups.push_back(group::Summary::decode(summary).listed);
+    };
     const std::vector<CoordinatedTopic::Pointer> held = topic_.held();
     for (CoordinatedTopic::Pointer each : held) {
         ErrorCode error = co_await topic_.loaded(each);
         if (error == ErrorCode::none) {
             static_cast<Active&>(*each).machine.list(&response.groups);
-        } else if (error == ErrorCode::coordinator_load_in_progress) {
-            response.error_code = error;
+            error = co_await topic_.visit_evicted(each, add);
         }
+        if (error == ErrorCode::coordinator_load_in_progress) response.error_code = error;
     }
     co_return response;
 }

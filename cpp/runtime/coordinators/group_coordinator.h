@@ -96,6 +96,8 @@ public:
 
     const group::Settings& settings() const { return settings_; }
     std::size_t group_count() const { return topic_.id_count(); }
+    // The estimated memory of idle groups.
+    std::size_t cached_bytes() const { return topic_.cached_bytes(); }
 
 private:
     struct Active;

@@ -8,6 +8,7 @@
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 #include "runtime/coordinators/group_coordinator.h"
+#include "runtime/coordinators/replayed_transactions.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/quorum/peers.h"
 
@@ -38,15 +39,17 @@ struct TransactionCoordinator::Active final : CoordinatedPartition {
            std::shared_ptr<CoordinatorLog> log)
         : CoordinatedPartition(index, std::move(log)),
           owner(coordinator),
-          machine(&owner->settings_),
-          found_at(owner->moment()) {
+          machine(&owner->settings_) {
         machine.learn(owner->image_->feature("transaction.version"));
     }
 
-    Status replay(const record::KeyValue& record, Offset, ProducerId) override {
-        return machine.replay(record, found_at);
+    void adopt(ReplayedState* state) override {
+        machine.adopt(static_cast<ReplayedTransactions*>(state)->machine());
     }
-    void transaction_ended(ProducerId, bool) override {}
+    std::optional<std::size_t> idle_bytes(const std::string& id) const override {
+        return machine.idle_bytes(id);
+    }
+    bool evict(const std::string& id) override { return machine.evict(id); }
     void begin() override {
         transaction::Effects effects;
         machine.loaded(&effects);
@@ -67,6 +70,18 @@ struct TransactionCoordinator::Active final : CoordinatedPartition {
         transaction::Effects effects;
         machine.expire_ids(owner->moment(), &effects);
         carry_out(std::move(effects));
+        const transaction::Moment now = owner->moment();
+        const auto selects = [this, now](const std::string& id, const Bytes& summary) {
+            ReplayedTransactions stored(&owner->settings_, now);
+            stored.replay_summary(id, summary);
+            return stored.machine()->has_expired(id, now);
+        };
+        const auto change = [this, now](const std::string& id) {
+            transaction::Effects removal;
+            machine.expire(id, now, &removal);
+            carry_out(std::move(removal));
+        };
+        owner->topic_.sweep(shared_from_this(), {selects, change});
     }
     std::size_t id_count() const override { return machine.transactional_id_count(); }
 
@@ -81,8 +96,7 @@ struct TransactionCoordinator::Active final : CoordinatedPartition {
 
     TransactionCoordinator* owner;
     transaction::Shard machine;
-    transaction::Moment found_at;  // When the partition was taken over.
-    Waits awaiting_end;            // By transactional id.
+    Waits awaiting_end;  // By transactional id.
 };
 
 TransactionCoordinator::TransactionCoordinator(io::Ports* ports,
@@ -101,6 +115,11 @@ TransactionCoordinator::TransactionCoordinator(io::Ports* ports,
       topic_(
           ports, partitions,
           {.topic = transaction_topic,
+           .store_family = 't',
+           // The rest is for groups.
+           .cache_bytes = config->integer("pabal.coordinator.cache.bytes") / 4,
+           .make_state =
+               [this] { return std::make_unique<ReplayedTransactions>(&settings_, moment()); },
            .expiry_interval = Duration::milliseconds(
                config->integer("transaction.remove.expired.transaction.cleanup.interval.ms"))},
           [this](PartitionIndex index, std::shared_ptr<CoordinatorLog> coordinator_log) {
@@ -189,7 +208,9 @@ io::Task<Result<std::optional<ProducerId>>> TransactionCoordinator::fresh_id(
     Result<ProducerId> next = co_await next_producer_id_(deadline);
     // This error makes the client retry.
     if (!next.ok()) co_return Error{ErrorCode::coordinator_not_available, next.error().message};
-    if (active->log()->closed())
+    // The id may have been evicted during the wait.
+    Result<ActivePointer> again = co_await serving(transactional_id);
+    if (!again.ok() || active->log()->closed())
         co_return Error{ErrorCode::not_coordinator,
                         "another broker coordinates this transactional id now"};
     co_return std::optional<ProducerId>(*next);
@@ -352,13 +373,20 @@ io::Task<wire::ListTransactionsResponse> TransactionCoordinator::list(
         pattern.emplace(std::move(*parsed));
     }
     if (none_can_match) co_return response;
+    const transaction::Moment now = moment();
+    StoredIds::Visit add = [&](const std::string& id, const Bytes& summary) {
+        ReplayedTransactions stored(&settings_, now);
+        stored.replay_summary(id, summary);
+        stored.machine()->list(filter, now, &response.transaction_states);
+    };
     const std::vector<CoordinatedTopic::Pointer> held = topic_.held();
     for (CoordinatedTopic::Pointer each : held) {
         ErrorCode error = co_await topic_.loaded(each);
         if (error == ErrorCode::none) {
-            static_cast<Active&>(*each).machine.list(filter, moment(),
-                                                     &response.transaction_states);
-        } else if (error == ErrorCode::coordinator_load_in_progress) {
+            static_cast<Active&>(*each).machine.list(filter, now, &response.transaction_states);
+            error = co_await topic_.visit_evicted(each, add);
+        }
+        if (error == ErrorCode::coordinator_load_in_progress) {
             response.error_code = error;
             response.transaction_states.clear();
             co_return response;

@@ -488,8 +488,10 @@ private:
         std::vector<record::KeyValue> records = log_;
         if (command.has("snapshot")) {
             records.clear();
-            shard_->snapshot(
-                [&](record::KeyValue record) { records.push_back(std::move(record)); });
+            const auto keep = [&](record::KeyValue record, ProducerId producer) {
+                if (producer == no_producer_id) records.push_back(std::move(record));
+            };
+            for (const std::string& id : shard_->ids()) shard_->snapshot(id, keep);
         }
         shard_.emplace(&settings_, Prng(2));
         for (const auto& record : records) {

@@ -16,7 +16,8 @@ namespace {
 
 class TransactionCoordinatorTest : public testing::Test {
 protected:
-    TransactionCoordinatorTest() {
+    explicit TransactionCoordinatorTest(std::map<std::string, std::string> properties = {})
+        : world(1, std::move(properties)) {
         EXPECT_TRUE(world.start().ok());
         world.create_topic("orders", 2);
         world.create_topic(std::string(group_topic), 1);
@@ -254,10 +255,12 @@ TEST_F(TransactionCoordinatorTest, offsets_do_not_wait_for_the_end_of_another_tr
     auto other = init("other");
     ASSERT_EQ(commit_offset(other, 3), ErrorCode::none);
     auto producer = init("t");
-    ASSERT_EQ(commit_offset(producer, 5, [&] {
-                  ASSERT_EQ(end_transaction(&other, true).error_code, ErrorCode::none);
-                  await_state("other", "CompleteCommit");
-              }),
+    ASSERT_EQ(commit_offset(producer, 5,
+                            [&] {
+                                ASSERT_EQ(end_transaction(&other, true).error_code,
+                                          ErrorCode::none);
+                                await_state("other", "CompleteCommit");
+                            }),
               ErrorCode::none);
 }
 
@@ -312,6 +315,52 @@ TEST_F(TransactionCoordinatorTest, a_deleted_topic_does_not_block_a_transaction)
     transactions->apply(world.image);
     ASSERT_EQ(end_transaction(&producer, true).error_code, ErrorCode::none);
     await_state("t", "CompleteCommit");
+}
+
+class EvictedTransactionsTest : public TransactionCoordinatorTest {
+protected:
+    EvictedTransactionsTest()
+        : TransactionCoordinatorTest(
+              {{"pabal.coordinator.cache.bytes", "0"},
+               {"transactional.id.expiration.ms", "100000"},
+               {"transaction.remove.expired.transaction.cleanup.interval.ms", "10000"}}) {}
+
+    void pass(int seconds) { world.scheduler.run_for(Duration::seconds(seconds)); }
+    std::size_t listed(std::vector<std::string> states = {}) {
+        wire::ListTransactionsRequest request;
+        request.state_filters = std::move(states);
+        return world.run(transactions->list(request)).transaction_states.size();
+    }
+};
+
+TEST_F(EvictedTransactionsTest, are_listed_counted_and_expired) {
+    for (int i = 0; i < 9; ++i) init("idle-" + std::to_string(i));
+    ASSERT_EQ(add(init("open"), "orders", 0), ErrorCode::none);
+    restart();
+    EXPECT_EQ(listed(), 10u);
+    EXPECT_EQ(listed({"Ongoing"}), 1u);
+    EXPECT_EQ(transactions->transactional_id_count(), 10u);
+    pass(120);
+    EXPECT_EQ(listed({"CompleteAbort"}), 1u);
+    EXPECT_EQ(listed(), 1u);
+    EXPECT_EQ(transactions->transactional_id_count(), 1u);
+}
+
+TEST_F(EvictedTransactionsTest, still_accept_the_last_epoch_of_their_producer) {
+    const transaction::Producer producer = init("slow", 1000);
+    ASSERT_EQ(add(producer, "orders", 0), ErrorCode::none);
+    wire::InitProducerIdRequest request;
+    request.transactional_id = "slow";
+    request.transaction_timeout_ms = 1000;
+    request.producer_id = producer.id;
+    request.producer_epoch = producer.epoch;
+    // The producer recovers from the timeout, and then repeats that request.
+    for (int attempt = 0; attempt < 2; ++attempt) {
+        pass(5);
+        const auto response = world.run(transactions->init_producer_id(request));
+        EXPECT_EQ(response.error_code, ErrorCode::none);
+        EXPECT_EQ(response.producer_epoch, ProducerEpoch(1));
+    }
 }
 
 }  // namespace
