@@ -42,6 +42,11 @@ class RocksStore final : public io::Store {
 public:
     RocksStore(std::string directory, std::unique_ptr<rocksdb::DB> database)
         : directory_(std::move(directory)), database_(std::move(database)) {}
+    // RocksDB never recovers from a damaged file, so the next run begins with an empty store.
+    ~RocksStore() override {
+        database_.reset();
+        if (damaged_) static_cast<void>(destroy_store(directory_));
+    }
 
     IoResult<std::optional<std::string>> get(std::string_view key) override {
         std::string value;
@@ -122,13 +127,15 @@ public:
     }
 
 private:
-    IoError failure(const rocksdb::Status& status, const char* verb) const {
+    IoError failure(const rocksdb::Status& status, const char* verb) {
+        if (status.IsCorruption()) damaged_ = true;
         return store_error(status, std::string("cannot ") + verb + " the store " + directory_);
     }
 
     const std::string directory_;
     // Set if something was written without the write-ahead log.
     std::atomic<bool> unlogged_{false};
+    std::atomic<bool> damaged_{false};
     std::unique_ptr<rocksdb::DB> database_;
 };
 
@@ -161,10 +168,10 @@ IoStatus check_format(RocksStore& store, const std::string& directory) {
         version = version * 10 + (digit - '0');
     }
     if (version > store_format) {
-        return IoError{0, "cannot open the store " + directory + ": it has format " +
-                              std::to_string(version) +
-                              ", but this version of pabal supports up to " +
-                              std::to_string(store_format) + "; use a newer version"};
+        return IoError{ENOTSUP, "cannot open the store " + directory + ": it has format " +
+                                    std::to_string(version) +
+                                    ", but this version of pabal supports up to " +
+                                    std::to_string(store_format) + "; use a newer version"};
     }
     return {};
 }

@@ -33,7 +33,7 @@ auto next_producer_id(BrokerShard* first, Instant deadline) {
 
 void BrokerShard::make_parts(runtime::Partitions::Options options, const std::string& cluster_id) {
     store = std::make_unique<runtime::BrokerStore>(
-        &ports, config->metadata_log_directory() + std::string(store_directory));
+        &ports, config->metadata_log_directory() + std::string(store_directory), *log);
     partitions =
         std::make_unique<runtime::Partitions>(&ports, config, store.get(), log, std::move(options));
     fetchers = std::make_unique<runtime::Fetchers>(&ports, config, partitions.get(), log);

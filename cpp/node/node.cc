@@ -281,7 +281,10 @@ io::Task<Status> Node::Parts::start() {
     }
     make_broker(controller_options, std::move(broker_endpoints));
     controller_started = true;
-    Status opened = publisher->open();
+    runtime::StoreAccess access;
+    access.opened = [this] { return first->store->opened(); };
+    access.is_open = [this] { return first->store->if_open() != nullptr; };
+    Status opened = co_await publisher->open_with(access);
     serve(true);
     if (opened.ok()) opened = quorum->start();
     if (!opened.ok()) co_return opened;
@@ -291,10 +294,8 @@ io::Task<Status> Node::Parts::start() {
         if (!joined.ok()) co_return joined;
     }
     serve(false);
-    balancer = std::make_unique<runtime::Balancer>(
-        first->partitions.get(),
-        Duration::milliseconds(config.integer("pabal.shards.balance.interval.ms")), &first->metrics,
-        &log);
+    balancer =
+        std::make_unique<runtime::Balancer>(first->partitions.get(), config, &first->metrics, &log);
     if (metrics_listener) {
         std::string address = io::text(metrics_listener->local());
         metrics_endpoint = std::make_unique<broker::MetricsEndpoint>(
@@ -509,11 +510,8 @@ void Node::Parts::failed(const std::string& why) {
 io::Task<std::string> Node::Parts::render_metrics() {
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
+    if (!controller) co_return std::string();
     Metrics sum;
-    if (!controller) {
-        for (const BrokerShard& shard : shards) sum.add(shard.metrics);
-        co_return sum.render();
-    }
     const auto image = controller->image();
     sum.gauge("pabal_topics", "Topics of the cluster.")
         .set(static_cast<std::int64_t>(image->topic_count()));

@@ -4,15 +4,18 @@
 
 namespace pabal::runtime {
 
-Balancer::Balancer(Partitions* partitions, Duration interval, Metrics* metrics, const Logger* log)
+Balancer::Balancer(Partitions* partitions, const metadata::BrokerConfig& config, Metrics* metrics,
+                   const Logger* log)
     : partitions_(partitions),
-      interval_(interval),
+      interval_(Duration::milliseconds(config.integer("pabal.shards.balance.interval.ms"))),
+      least_busy_time_(Duration::microseconds(
+          interval_.to_microseconds() * config.integer("pabal.shards.balance.busy.percent") / 100)),
       moves_(&metrics->counter("pabal_partition_moves_total",
                                "Partitions that moved to another shard.")),
       log_(log),
       background_(&partitions->clock()),
       busy_times_(partitions->siblings().count()) {
-    if (busy_times_.size() > 1 && interval > Duration()) io::detach(run());
+    if (busy_times_.size() > 1 && interval_ > Duration()) io::detach(run());
 }
 
 io::Task<void> Balancer::stop() {
@@ -26,7 +29,7 @@ io::Task<std::vector<io::ShardId>> Balancer::find_busy() {
     for (io::ShardId shard = 0; shard < busy_times_.size(); ++shard) {
         const Duration total = co_await partitions_->siblings().call(shard, busy_time);
         const Duration used = total - std::exchange(busy_times_[shard], total);
-        if (used + used >= interval_) busy.push_back(shard);
+        if (used >= least_busy_time_) busy.push_back(shard);
     }
     co_return busy;
 }

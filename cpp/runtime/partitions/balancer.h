@@ -2,12 +2,12 @@
 // Owned by the node; lives on the first shard.
 #pragma once
 
-#include <optional>
 #include <vector>
 
 #include "base/log.h"
 #include "base/metrics.h"
 #include "io/mailbox.h"
+#include "metadata/broker_config.h"
 #include "runtime/storage/background_work.h"
 
 namespace pabal::runtime {
@@ -17,7 +17,8 @@ class Partitions;
 class Balancer {
 public:
     // Starts at once. All arguments outlive this object.
-    Balancer(Partitions* partitions, Duration interval, Metrics* metrics, const Logger* log);
+    Balancer(Partitions* partitions, const metadata::BrokerConfig& config, Metrics* metrics,
+             const Logger* log);
     io::Task<void> stop();
 
 private:
@@ -27,6 +28,7 @@ private:
 
     Partitions* partitions_;
     Duration interval_;
+    Duration least_busy_time_;  // In one interval.
     Counter* moves_;
     const Logger* log_;
     BackgroundWork background_;

@@ -5,8 +5,8 @@
 
 namespace pabal::runtime {
 
-BrokerStore::BrokerStore(io::Ports* ports, std::string directory)
-    : ports_(ports), directory_(std::move(directory)) {}
+BrokerStore::BrokerStore(io::Ports* ports, std::string directory, Logger log)
+    : ports_(ports), directory_(std::move(directory)), log_(std::move(log)) {}
 
 BrokerStore::~BrokerStore() = default;
 
@@ -23,6 +23,12 @@ io::Task<IoResult<io::Store*>> BrokerStore::opened() {
         std::optional<IoResult<std::unique_ptr<io::Store>>> answer;
         std::function<void()> work = [this, &answer] {
             answer.emplace(ports_->open_store(directory_));
+            // Without an errno, the content is at fault and not the disk.
+            if (answer->ok() || answer->error().errno_value != 0) return;
+            log_.warning("the store is damaged and is made again from the logs",
+                         {{"why", answer->error().message}});
+            if (ports_->disk.remove(directory_).ok())
+                answer.emplace(ports_->open_store(directory_));
         };
         co_await ports_->disk.run(work);
         opening_ = false;

@@ -1,12 +1,13 @@
 // The broker's key-value store, opened on the disk pool at its first use, so that the start of the
-// broker does not wait for it. Each shard has one of these objects; the first one owns the store.
-// If it cannot be opened, every call returns that error.
+// broker does not wait for it. Each shard has one of these objects; the first one owns the store. A
+// damaged store is replaced by an empty one. If it cannot be opened, every call returns that error.
 #pragma once
 
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "base/log.h"
 #include "base/result.h"
 #include "io/condition.h"
 #include "io/siblings.h"
@@ -23,7 +24,7 @@ namespace pabal::runtime {
 class BrokerStore {
 public:
     // `ports` outlives this object.
-    BrokerStore(io::Ports* ports, std::string directory);
+    BrokerStore(io::Ports* ports, std::string directory, Logger log = {});
     ~BrokerStore();
 
     // The open store. The first call opens it; others wait for that.
@@ -40,6 +41,7 @@ public:
 private:
     io::Ports* ports_;
     std::string directory_;
+    Logger log_;
     std::unique_ptr<io::Store> owned_;
     io::Store* store_ = nullptr;
     std::optional<IoError> error_;
