@@ -232,6 +232,9 @@ io::Task<bool> Cleaner::clean(Choice choice) {
     const auto deadline = storage_->ports->clock.now() + longest_flush;
     const auto error = co_await partition->flushed(end, deadline);
     if (error != ErrorCode::none || storage_->background.stopping()) co_return false;
+    // Otherwise a start without the store would replay the journal into the new segments.
+    const bool forgotten = co_await partition->leave_journal(deadline);
+    if (!forgotten || storage_->background.stopping()) co_return false;
     partition->save_checkpoint();
     const auto saved = co_await storage_->checkpoints.synced();
     if (!saved.ok() || storage_->background.stopping()) co_return false;

@@ -215,6 +215,9 @@ public:
     io::Task<ErrorCode> durable(Offset end, Instant deadline);
     // Ends when everything below `end` is synced in the partition's own files.
     io::Task<ErrorCode> flushed(Offset end, Instant deadline);
+    // Flushes the log and makes the journal forget its records so far, if it has any. False if that
+    // failed or took too long.
+    io::Task<bool> leave_journal(Instant deadline);
     // Whether the next fetch may acknowledge the whole log. With flush.messages=1 that is false
     // until the log is synced, which this call requests.
     bool may_claim_end();

@@ -88,6 +88,15 @@ void Partition::begin_life() {
     if (reset_pending_) want_flush();
 }
 
+io::Task<bool> Partition::leave_journal(Instant deadline) {
+    const auto self = shared_from_this();
+    if (log_ && journaled_ && !reset_pending_) begin_life();
+    bool in_time = true;
+    while (reset_pending_ && flushing_ && in_time)
+        in_time = co_await flush_ended_.wait(&storage_->ports->clock, deadline);
+    co_return !reset_pending_;
+}
+
 io::Task<ErrorCode> Partition::durable(Offset end, Instant deadline) {
     const auto self = shared_from_this();
     if (!log_) co_return unavailable();
@@ -172,6 +181,7 @@ io::Task<void> Partition::flush_while_wanted() {
             if (life == life_) reset_pending_ = journaled_ = false;
         }
         made_durable();
+        flush_ended_.notify_all();
     }
     flushing_ = false;
     flush_ended_.notify_all();

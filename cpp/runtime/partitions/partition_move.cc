@@ -9,8 +9,7 @@ namespace pabal::runtime {
 
 io::Task<void> Partition::detach_from_disk(Instant deadline) {
     const auto self = shared_from_this();
-    if (log_ && journaled_ && !reset_pending_) begin_life();
-    bool in_time = true;
+    bool in_time = co_await leave_journal(deadline);
     while (flushing_ && in_time)
         in_time = co_await flush_ended_.wait(&storage_->ports->clock, deadline);
 }
