@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -78,6 +79,7 @@ private:
 
     std::unordered_map<TopicId, std::unique_ptr<Topic>> by_id_;
     std::unordered_map<std::string_view, Topic*, Hash, std::equal_to<>> by_name_;
+    std::map<std::string_view, Topic*> ordered_;
 };
 
 }  // namespace pabal::runtime
