@@ -29,9 +29,8 @@ Placement Placer::place(const metadata::PartitionImage& image, const LogDirector
     placement.directory = directory->index;
     placement.misplaced = assigned_directory(image, broker_) != directory->id;
     // Round-robin for each preferred leader, so that the leaders are spread like the followers.
-    const BrokerId leader = image.replicas.front();
-    placement.shard =
-        (static_cast<std::size_t>(leader.value()) + placed_counts_[leader]++) % shard_count;
+    const auto next = next_shards_.try_emplace(image.replicas.front(), next_shards_.size()).first;
+    placement.shard = next->second++ % shard_count;
     return placement;
 }
 

@@ -41,8 +41,8 @@ private:
 
     const LogDirectories* directories_;
     BrokerId broker_;
-    std::vector<std::size_t> partition_counts_;      // By directory.
-    std::map<BrokerId, std::size_t> placed_counts_;  // By preferred leader.
+    std::vector<std::size_t> partition_counts_;    // By directory.
+    std::map<BrokerId, std::size_t> next_shards_;  // By preferred leader.
 };
 
 }  // namespace pabal::runtime
