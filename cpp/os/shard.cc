@@ -60,6 +60,8 @@ Shard::~Shard() {
     stopping_.store(true, std::memory_order_release);
     asio::post(loop_->context, [] {});
     thread_.join();
+    // A task may have run before its sender has returned from `post`.
+    while (waking_count_ > 0) std::this_thread::yield();
     ASSERT(outstanding_.load(std::memory_order_acquire) == 0,
            "a shard outlives the work that will report back to it");
 }
@@ -71,7 +73,11 @@ Instant Shard::steady_now() {
 }
 
 Instant Shard::policy_now() const {
-    const Instant policy = policy_time_->at(steady_now());
+    return policy_time_at(steady_now());
+}
+
+Instant Shard::policy_time_at(Instant link) const {
+    const Instant policy = policy_time_->at(link);
     if (!is_current()) return policy;
     if (policy > last_policy_now_) last_policy_now_ = policy;
     return last_policy_now_;
@@ -81,7 +87,8 @@ WallTime Shard::wall_now() const {
     const auto wall = std::chrono::duration_cast<std::chrono::nanoseconds>(
                           std::chrono::system_clock::now().time_since_epoch())
                           .count();
-    const Duration moved = policy_now() - steady_now();
+    const Instant link = steady_now();
+    const Duration moved = policy_time_at(link) - link;
     return WallTime{(wall + moved.to_nanoseconds()) / 1'000'000};
 }
 
@@ -111,15 +118,15 @@ void Shard::post(std::function<void()> action) {
         posted_.push_back(std::move(action));
         return;
     }
-    bool first = false;
     {
         const std::lock_guard lock(remote_mutex_);
-        first = remote_.empty();
         remote_.push_back(std::move(action));
-        remote_waiting_.store(true, std::memory_order_release);
+        remote_waiting_ = true;
+        if (!sleeping_.exchange(false)) return;
+        ++waking_count_;
     }
-    // Wakes the shard if the queue was empty; it then takes all queued tasks.
-    if (first) asio::post(loop_->context, [] {});
+    asio::post(loop_->context, [] {});
+    --waking_count_;
 }
 
 void Shard::run(std::function<void()> action) {
@@ -179,17 +186,28 @@ void Shard::main() {
         const Instant link = steady_now();
         if (timers_.earliest() <= link) handled_ += timers_.fire_due(link);
         if (!policy_timers_.empty()) {
-            const Instant policy = policy_now();
+            const Instant policy = policy_time_at(link);
             if (policy_timers_.earliest() <= policy) handled_ += policy_timers_.fire_due(policy);
         }
         if (run_posted()) {
             run_ready();
         } else {
-            set_alarm();
-            loop_->context.run_one();
+            wait_for_event();
         }
     }
     current_shard = nullptr;
+}
+
+void Shard::wait_for_event() {
+    set_alarm();
+    // Either this thread sees the remote task, or the sender sees that it sleeps.
+    sleeping_ = true;
+    if (remote_waiting_) {
+        loop_->context.poll_one();
+    } else {
+        loop_->context.run_one();
+    }
+    sleeping_ = false;
 }
 
 void Shard::run_ready() {

@@ -74,6 +74,8 @@ private:
     bool run_posted();
     // Handles the events of sockets that are ready, for a limited time.
     void run_ready();
+    void wait_for_event();
+    Instant policy_time_at(Instant link) const;
     void take_remote();
     void set_alarm();
 
@@ -96,6 +98,8 @@ private:
     std::mutex remote_mutex_;
     std::vector<std::function<void()>> remote_;
     std::atomic<bool> remote_waiting_{false};
+    std::atomic<bool> sleeping_{false};  // A remote task has to wake the event loop.
+    std::atomic<int> waking_count_{0};   // Threads that are doing so.
     std::atomic<bool> stopping_{false};
     std::atomic<std::int64_t> outstanding_{0};
 
