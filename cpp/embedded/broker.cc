@@ -59,7 +59,8 @@ struct Broker::Parts {
                 network =
                     options.world->wires->network_of(config.node_id(), own.network, own.clock);
             io::Network& reached = network ? static_cast<io::Network&>(*network) : own.network;
-            all.push_back({own.clock, reached, own.disk, own.random, own.open_store, own.compute});
+            all.push_back({own.clock, reached, own.disk, own.random, own.open_store, own.compute,
+                           own.give_way});
         });
         node = std::make_unique<node::Node>(std::move(all), std::move(config),
                                             std::move(node_options), std::move(log));

@@ -23,6 +23,8 @@ struct Ports {
     std::function<IoResult<std::unique_ptr<Store>>(const std::string& directory)> open_store;
     // Like Disk::run, for work that needs the processor for long. It never waits behind a disk.
     std::function<Task<void>(std::function<void()> work)> compute;
+    // Such work calls this often, so that threads that wait for its core can run. May be null.
+    void (*give_way)() = nullptr;
 };
 
 }  // namespace pabal::io

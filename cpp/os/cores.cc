@@ -4,10 +4,22 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <fstream>
 #include <thread>
 
 namespace pabal::os {
+
+void give_way() {
+    using Time = std::chrono::steady_clock;
+    thread_local Time::time_point not_before;
+    const auto began = Time::now();
+    if (began < not_before) return;
+    std::this_thread::yield();
+    // Beside a thread that never sleeps, the caller takes back the time that it gave.
+    const auto given = Time::now() - began;
+    if (given > std::chrono::milliseconds(2)) not_before = began + 2 * given;
+}
 
 #ifdef __linux__
 

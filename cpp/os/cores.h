@@ -11,5 +11,8 @@ std::size_t core_count();
 void pin_thread(std::size_t number);
 // Lets the calling thread use all of them, although a pinned thread has started it.
 void unpin_thread();
+// Lets threads run that wait for the caller's core. Linux would often make a woken shard wait for
+// the next tick, which takes milliseconds.
+void give_way();
 
 }  // namespace pabal::os

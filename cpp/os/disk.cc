@@ -110,8 +110,8 @@ IoStatus File::write(std::uint64_t position, std::span<const ByteView> pieces) {
             return system_error(
                 errno, "cannot write to " + path() + " at byte " + std::to_string(position));
         }
-        file_.write_back().changed();
         position += static_cast<std::uint64_t>(written);
+        file_.write_back().written(position);
         auto rest = static_cast<std::size_t>(written);
         while (piece < pieces.size() && rest >= pieces[piece].size() - done) {
             rest -= pieces[piece].size() - done;

@@ -2,7 +2,6 @@
 // Created with the first node, destroyed with the last.
 #pragma once
 
-#include <algorithm>
 #include <functional>
 #include <memory>
 
@@ -21,7 +20,7 @@ public:
     OpenFiles open_files;
     // Looks up the addresses of a name. Blocks.
     std::function<decltype(resolve)> resolver = resolve;
-    ThreadPool disk_pool{"pabal-disk", std::max<std::size_t>(core_count(), 2)};
+    ThreadPool disk_pool{"pabal-disk", core_count() + 2};
     ThreadPool compute_pool{"pabal-compute", core_count()};
 };
 

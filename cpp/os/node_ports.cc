@@ -64,12 +64,10 @@ NodePorts::ShardPorts::ShardPorts(const NodePorts& node, std::string name, Prng 
             node.open_store_,
             [this, pool = &node.machine_->compute_pool](std::function<void()> work) {
                 return pool->run(&shard, std::move(work));
-            }} {}
+            },
+            give_way} {}
 
-// The first shard ends last, because the others send their last messages to it.
-NodePorts::~NodePorts() {
-    while (!shards_.empty()) shards_.pop_back();
-}
+NodePorts::~NodePorts() = default;
 
 void NodePorts::add_shard() {
     const std::string name = name_ + '.' + std::to_string(shards_.size());

@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "os/cores.h"
+
 namespace pabal::os {
 namespace {
 
@@ -24,9 +26,27 @@ int sync_data(int descriptor) {
 
 }  // namespace
 
+// Starts to write a long appended stretch. A single sync would keep its core, and a lock that
+// appends need, for milliseconds.
+void WriteBack::start_in_steps([[maybe_unused]] int descriptor) {
+#ifdef __linux__
+    constexpr std::uint64_t step = 1 << 20;
+    const std::uint64_t end = written_end_;
+    const std::uint64_t first = std::exchange(synced_end_, end);
+    if (end < first + 16 * step) return;
+    for (std::uint64_t at = first / step * step; at + step <= end; at += step) {
+        // The sync that follows reports errors.
+        if (sync_file_range(descriptor, static_cast<off_t>(at), step, SYNC_FILE_RANGE_WRITE) != 0)
+            return;
+        give_way();
+    }
+#endif
+}
+
 int WriteBack::sync(int descriptor) {
     const std::lock_guard lock(mutex_);
     unsynced_ = false;  // Cleared first, because the sync may miss concurrent writes.
+    start_in_steps(descriptor);
     if (sync_data(descriptor) != 0) error_ = errno;
     unmap();
     return error_;

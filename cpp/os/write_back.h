@@ -7,6 +7,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <mutex>
 #include <string>
 
@@ -18,6 +19,11 @@ public:
 
     // Must be called after each change of the file, before its descriptor is closed.
     void changed() { unsynced_.store(true, std::memory_order_release); }
+    // The same for a write that ended at `end`.
+    void written(std::uint64_t end) {
+        written_end_.store(end, std::memory_order_relaxed);
+        changed();
+    }
     // Syncs the file. Returns 0 or an errno; after one failure, all later calls fail too.
     int sync(int descriptor);
     // Closes a descriptor that no other thread uses. An error is kept for the next sync.
@@ -26,13 +32,16 @@ public:
     int check(const std::string& path);
 
 private:
+    void start_in_steps(int descriptor);
     bool map(int descriptor);
     void unmap();
 
     std::atomic<bool> unsynced_{false};
     std::atomic<int> error_{0};
+    std::atomic<std::uint64_t> written_end_{0};
     // Serializes syncs, because the kernel reports an error to only one of them.
     std::mutex mutex_;
+    std::uint64_t synced_end_ = 0;
     void* mapping_ = nullptr;
 };
 

@@ -195,6 +195,10 @@ void Codecs::begin(Compression compression, ByteView input) {
 Result<std::size_t> Codecs::read(MutableByteView into) {
     State& state = *state_;
     if (state.finished || into.empty()) return std::size_t{0};
+    if (pause_) {
+        pause_();
+        into = into.first(std::min(into.size(), window_size));
+    }
     switch (state.compression) {
         case Compression::none: return state.read_none(into);
         case Compression::gzip: return state.read_gzip(into);
@@ -391,7 +395,19 @@ MutableByteView Codecs::window() {
 
 namespace {
 
-void compress_snappy(ByteView input, std::vector<std::uint8_t>& output) {
+using Pause = void (*)();
+
+// Calls `compress(piece, is_last)` for the input as a whole, or with a pause, piece by piece.
+template <class Compress>
+void in_pieces(ByteView input, Pause pause, std::size_t piece_bytes, Compress compress) {
+    for (; pause && input.size() > piece_bytes; input = input.subspan(piece_bytes)) {
+        compress(input.first(piece_bytes), false);
+        pause();
+    }
+    compress(input, true);
+}
+
+void compress_snappy(ByteView input, Pause pause, std::vector<std::uint8_t>& output) {
     output.insert(output.end(), snappy_header.begin(), snappy_header.end());
     while (!input.empty()) {
         const ByteView block = input.first(std::min(input.size(), snappy_block_size));
@@ -404,11 +420,32 @@ void compress_snappy(ByteView input, std::vector<std::uint8_t>& output) {
         store_big_endian(output.data() + start, static_cast<std::int32_t>(length));
         output.resize(start + sizeof(std::int32_t) + length);
         input = input.subspan(block.size());
+        if (pause) pause();
     }
 }
 
-void compress_lz4(int level, ByteView input, std::vector<std::uint8_t>& output) {
+void stream_lz4(const LZ4F_preferences_t& preferences, ByteView input, Pause pause,
+                std::vector<std::uint8_t>& output) {
+    LZ4F_cctx* encoder = nullptr;
+    LZ4F_createCompressionContext(&encoder, LZ4F_VERSION);
+    ASSERT(encoder, "lz4 has the memory for an encoder");
+    Buffer part(LZ4F_compressBound(window_size, &preferences));
+    const auto keep = [&](std::size_t size) {
+        ASSERT(!LZ4F_isError(size), "lz4 compresses within its own size bound");
+        output.insert(output.end(), part.data(), part.data() + size);
+    };
+    keep(LZ4F_compressBegin(encoder, part.data(), part.size(), &preferences));
+    in_pieces(input, pause, window_size, [&](ByteView piece, bool) {
+        keep(LZ4F_compressUpdate(encoder, part.data(), part.size(), piece.data(), piece.size(),
+                                 nullptr));
+    });
+    keep(LZ4F_compressEnd(encoder, part.data(), part.size(), nullptr));
+    LZ4F_freeCompressionContext(encoder);
+}
+
+void compress_lz4(int level, ByteView input, Pause pause, std::vector<std::uint8_t>& output) {
     const auto preferences = lz4_preferences(level);
+    if (pause) return stream_lz4(preferences, input, pause, output);
     const std::size_t start = output.size();
     output.resize(start + LZ4F_compressFrameBound(input.size(), &preferences));
     const std::size_t size = LZ4F_compressFrame(output.data() + start, output.size() - start,
@@ -424,8 +461,8 @@ void Codecs::compress(Compression compression, int level, ByteView input,
     const std::size_t start = output.size();
     switch (compression) {
         case Compression::none: output.insert(output.end(), input.begin(), input.end()); return;
-        case Compression::snappy: compress_snappy(input, output); return;
-        case Compression::lz4: compress_lz4(level, input, output); return;
+        case Compression::snappy: compress_snappy(input, pause_, output); return;
+        case Compression::lz4: compress_lz4(level, input, pause_, output); return;
         case Compression::gzip: {
             const int effective_level = level == default_compression_level
                                             ? Z_DEFAULT_COMPRESSION
@@ -443,12 +480,15 @@ void Codecs::compress(Compression compression, int level, ByteView input,
             }
             z_stream& stream = *state_->deflater;
             output.resize(start + deflateBound(&stream, static_cast<uLong>(input.size())));
-            stream.next_in = const_cast<Bytef*>(input.data());
-            stream.avail_in = static_cast<uInt>(input.size());
             stream.next_out = output.data() + start;
             stream.avail_out = static_cast<uInt>(output.size() - start);
-            const int answer = deflate(&stream, Z_FINISH);
-            ASSERT(answer == Z_STREAM_END, "zlib compresses within its own size bound");
+            in_pieces(input, pause_, window_size / 8, [&](ByteView piece, bool is_last) {
+                stream.next_in = const_cast<Bytef*>(piece.data());
+                stream.avail_in = static_cast<uInt>(piece.size());
+                const int answer = deflate(&stream, is_last ? Z_FINISH : Z_NO_FLUSH);
+                ASSERT(answer == (is_last ? Z_STREAM_END : Z_OK),
+                       "zlib compresses within its own size bound");
+            });
             output.resize(output.size() - stream.avail_out);
             deflateReset(&stream);
             return;
@@ -462,11 +502,18 @@ void Codecs::compress(Compression compression, int level, ByteView input,
                                             ? ZSTD_CLEVEL_DEFAULT
                                             : std::clamp(level, ZSTD_minCLevel(), ZSTD_maxCLevel());
             output.resize(start + ZSTD_compressBound(input.size()));
-            const std::size_t size = ZSTD_compressCCtx(state_->zstd_encoder.get(),
-                                                       output.data() + start, output.size() - start,
-                                                       input.data(), input.size(), effective_level);
-            ASSERT(!ZSTD_isError(size), "zstd compresses within its own size bound");
-            output.resize(start + size);
+            ZSTD_CCtx* encoder = state_->zstd_encoder.get();
+            ZSTD_CCtx_setParameter(encoder, ZSTD_c_compressionLevel, effective_level);
+            ZSTD_CCtx_setPledgedSrcSize(encoder, input.size());
+            ZSTD_outBuffer out{output.data(), output.size(), start};
+            in_pieces(input, pause_, window_size, [&](ByteView piece, bool is_last) {
+                ZSTD_inBuffer in{piece.data(), piece.size(), 0};
+                const std::size_t unwritten = ZSTD_compressStream2(
+                    encoder, &out, &in, is_last ? ZSTD_e_end : ZSTD_e_continue);
+                ASSERT(unwritten == 0 && in.pos == in.size,
+                       "zstd compresses within its own size bound");
+            });
+            output.resize(out.pos);
             return;
         }
     }

@@ -48,10 +48,14 @@ public:
     // Returns scratch memory for decompressed pieces, which is kept between batches.
     MutableByteView window();
 
+    // Has `pause` called between the pieces of long work; null for never.
+    void set_pause(void (*pause)()) { pause_ = pause; }
+
     struct State;
 
 private:
     std::unique_ptr<State> state_;
+    void (*pause_)() = nullptr;
 };
 
 // Returns the uncompressed records of a whole batch; they are a slice of `bytes` if the batch is

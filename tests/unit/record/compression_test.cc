@@ -41,6 +41,23 @@ std::vector<std::uint8_t> compressed(Codecs& codecs, Compression compression, By
     return output;
 }
 
+TEST(PausingCodecs, pause_often_and_keep_the_content) {
+    static int pause_count = 0;
+    std::string text;
+    for (std::uint32_t i = 0; text.size() < (1 << 20); ++i) text += std::to_string(i * i);
+    Codecs pausing;
+    pausing.set_pause([] { ++pause_count; });
+    for (const auto codec :
+         {Compression::gzip, Compression::snappy, Compression::lz4, Compression::zstd}) {
+        std::vector<std::uint8_t> compressed;
+        pausing.compress(codec, default_compression_level, as_bytes(text), compressed);
+        EXPECT_GE(std::exchange(pause_count, 0), 15);
+        EXPECT_TRUE(Codecs().decompress(codec, compressed, text.size())->text() == text);
+        EXPECT_TRUE(pausing.decompress(codec, compressed, text.size())->text() == text);
+        EXPECT_GE(std::exchange(pause_count, 0), 15);
+    }
+}
+
 TEST(Codecs, RoundTripEachSizeAndLevel) {
     Codecs codecs;
     for (const Compression compression : all) {
