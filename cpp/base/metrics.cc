@@ -7,7 +7,6 @@
 #include <cmath>
 #include <iterator>
 #include <map>
-#include <mutex>
 #include <variant>
 
 #include "base/assert.h"
@@ -60,25 +59,19 @@ std::int64_t LatencyHistogram::middle_of(int bucket) {
 }
 
 LatencyHistogram::Buckets& LatencyHistogram::buckets() {
-    Buckets* buckets = buckets_.load(std::memory_order_acquire);
-    if (buckets) return *buckets;
-    auto made = std::make_unique<Buckets>();
-    // If another thread was faster, its buckets are used.
-    if (buckets_.compare_exchange_strong(buckets, made.get(), std::memory_order_acq_rel)) {
-        return *made.release();
-    }
-    return *buckets;
+    if (!buckets_) buckets_ = std::make_unique<Buckets>();
+    return *buckets_;
 }
 
 void LatencyHistogram::record(Duration duration) {
     const std::int64_t nanoseconds = std::max<std::int64_t>(duration.to_nanoseconds(), 0);
-    buckets().counts[bucket_of(nanoseconds)].fetch_add(1, std::memory_order_relaxed);
-    count_.fetch_add(1, std::memory_order_relaxed);
-    sum_nanoseconds_.fetch_add(nanoseconds, std::memory_order_relaxed);
+    buckets().counts[bucket_of(nanoseconds)] += 1;
+    count_ += 1;
+    sum_nanoseconds_ += nanoseconds;
 }
 
 void LatencyHistogram::add(const LatencyHistogram& other) {
-    const Buckets* added = other.buckets_.load(std::memory_order_acquire);
+    const Buckets* added = other.buckets_.get();
     if (!added) return;
     for (int bucket = 0; bucket < bucket_count; ++bucket)
         buckets().counts[bucket] += added->counts[bucket];
@@ -87,27 +80,27 @@ void LatencyHistogram::add(const LatencyHistogram& other) {
 }
 
 Duration LatencyHistogram::quantile(double fraction) const {
-    const Buckets* buckets = buckets_.load(std::memory_order_acquire);
+    const Buckets* buckets = buckets_.get();
     if (!buckets) return {};
     std::uint64_t total = 0;
-    for (const auto& count : buckets->counts) total += count.load(std::memory_order_relaxed);
+    for (const auto& count : buckets->counts) total += count;
     const auto wanted = std::max<std::uint64_t>(
         1, static_cast<std::uint64_t>(std::ceil(fraction * static_cast<double>(total))));
     std::uint64_t passed = 0;
     for (int bucket = 0; bucket < bucket_count; ++bucket) {
-        passed += buckets->counts[bucket].load(std::memory_order_relaxed);
+        passed += buckets->counts[bucket];
         if (passed >= wanted) return Duration::nanoseconds(middle_of(bucket));
     }
     return {};
 }
 
 std::uint64_t LatencyHistogram::count_up_to(int exponent) const {
-    const Buckets* buckets = buckets_.load(std::memory_order_acquire);
+    const Buckets* buckets = buckets_.get();
     if (!buckets) return 0;
     const int end = (exponent - least_exponent) * parts_of_doubling;
     std::uint64_t count = 0;
     for (int bucket = 0; bucket < end; ++bucket) {
-        count += buckets->counts[bucket].load(std::memory_order_relaxed);
+        count += buckets->counts[bucket];
     }
     return count;
 }
@@ -127,16 +120,12 @@ void render_latency(std::string& text, std::string_view name, std::string_view l
                     const LatencyHistogram& histogram) {
     const auto out = std::back_inserter(text);
     const std::string_view comma = labels.empty() ? "" : ",";
-    // The buckets are read before the total, so that concurrent records cannot make a bucket larger
-    // than the total.
-    std::string buckets;
     for (int exponent = first_rendered_exponent; exponent <= last_rendered_exponent; ++exponent) {
-        fmt::format_to(std::back_inserter(buckets), "{}_bucket{{{}{}le=\"{:.9g}\"}} {}\n", name,
-                       labels, comma, std::ldexp(1e-9, exponent), histogram.count_up_to(exponent));
+        fmt::format_to(out, "{}_bucket{{{}{}le=\"{:.9g}\"}} {}\n", name, labels, comma,
+                       std::ldexp(1e-9, exponent), histogram.count_up_to(exponent));
     }
     const std::uint64_t count = histogram.count();
     const double sum = static_cast<double>(histogram.sum().to_nanoseconds()) / 1e9;
-    text += buckets;
     fmt::format_to(out, "{}_bucket{{{}{}le=\"+Inf\"}} {}\n", name, labels, comma, count);
     const std::string braces = labels.empty() ? "" : fmt::format("{{{}}}", labels);
     fmt::format_to(out, "{}_sum{} {:.9g}\n{}_count{} {}\n", name, braces, sum, name, braces, count);
@@ -145,12 +134,10 @@ void render_latency(std::string& text, std::string_view name, std::string_view l
 }  // namespace
 
 struct Metrics::State {
-    mutable std::mutex mutex;
     std::map<std::string, Family, std::less<>> families;
 
     template <class T>
     T& find(std::string_view name, std::string_view help, const std::string& labels) {
-        const std::lock_guard lock(mutex);
         auto family = families.find(name);
         Metric fresh = std::make_unique<T>();
         if (family == families.end()) {
@@ -178,7 +165,6 @@ LatencyHistogram& Metrics::latency(std::string_view name, std::string_view help,
 }
 
 void Metrics::add(const Metrics& other) {
-    const std::lock_guard lock(other.state_->mutex);
     for (const auto& [name, family] : other.state_->families) {
         for (const auto& [labels, metric] : family.rows) {
             if (const auto* counter = std::get_if<std::unique_ptr<Counter>>(&metric)) {
@@ -194,7 +180,6 @@ void Metrics::add(const Metrics& other) {
 }
 
 std::string Metrics::render() const {
-    const std::lock_guard lock(state_->mutex);
     std::string text;
     const auto out = std::back_inserter(text);
     constexpr std::string_view kinds[] = {"counter", "gauge", "histogram"};

@@ -1,10 +1,8 @@
-// The counters and timings of a node, and their Prometheus text. There is one Metrics object per
-// shard. Components look up their metrics once and keep the references, which are valid as long as
-// the Metrics object. Counting is a relaxed atomic addition on any thread; look-ups and rendering
-// take a lock.
+// Counters and timings, and their Prometheus text. Each shard has a Metrics object that only it
+// uses; the node adds them up. Components look up their metrics once and keep the references, which
+// are valid as long as the Metrics object.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
@@ -19,21 +17,21 @@ namespace pabal {
 // A counter that never decreases.
 class Counter {
 public:
-    void add(std::uint64_t count = 1) { value_.fetch_add(count, std::memory_order_relaxed); }
-    std::uint64_t value() const { return value_.load(std::memory_order_relaxed); }
+    void add(std::uint64_t count = 1) { value_ += count; }
+    std::uint64_t value() const { return value_; }
 
 private:
-    std::atomic<std::uint64_t> value_{0};
+    std::uint64_t value_ = 0;
 };
 
 class Gauge {
 public:
-    void set(std::int64_t value) { value_.store(value, std::memory_order_relaxed); }
-    void add(std::int64_t change) { value_.fetch_add(change, std::memory_order_relaxed); }
-    std::int64_t value() const { return value_.load(std::memory_order_relaxed); }
+    void set(std::int64_t value) { value_ = value; }
+    void add(std::int64_t change) { value_ += change; }
+    std::int64_t value() const { return value_; }
 
 private:
-    std::atomic<std::int64_t> value_{0};
+    std::int64_t value_ = 0;
 };
 
 // A histogram of durations with 32 buckets per power of two. Between 1 µs and 69 s, the reported
@@ -41,18 +39,11 @@ private:
 // first and last bucket. It allocates its 7 KiB with the first record.
 class LatencyHistogram {
 public:
-    LatencyHistogram() = default;
-    ~LatencyHistogram() { delete buckets_.load(std::memory_order_acquire); }
-    LatencyHistogram(const LatencyHistogram&) = delete;
-    LatencyHistogram& operator=(const LatencyHistogram&) = delete;
-
     void record(Duration duration);
     void add(const LatencyHistogram& other);
 
-    std::uint64_t count() const { return count_.load(std::memory_order_relaxed); }
-    Duration sum() const {
-        return Duration::nanoseconds(sum_nanoseconds_.load(std::memory_order_relaxed));
-    }
+    std::uint64_t count() const { return count_; }
+    Duration sum() const { return Duration::nanoseconds(sum_nanoseconds_); }
     // Returns the duration that the share `fraction` (0 to 1) of all records does not exceed; zero
     // without records.
     Duration quantile(double fraction) const;
@@ -68,16 +59,16 @@ private:
     static constexpr int bucket_count =
         (greatest_exponent - least_exponent) * parts_of_doubling + 1;
     struct Buckets {
-        std::atomic<std::uint64_t> counts[bucket_count] = {};
+        std::uint64_t counts[bucket_count] = {};
     };
 
     static int bucket_of(std::int64_t nanoseconds);
     static std::int64_t middle_of(int bucket);
     Buckets& buckets();
 
-    std::atomic<Buckets*> buckets_{nullptr};
-    std::atomic<std::uint64_t> count_{0};
-    std::atomic<std::int64_t> sum_nanoseconds_{0};
+    std::unique_ptr<Buckets> buckets_;
+    std::uint64_t count_ = 0;
+    std::int64_t sum_nanoseconds_ = 0;
 };
 
 class Metrics {

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <thread>
 #include <vector>
 
 #include "base/prng.h"
@@ -95,16 +94,21 @@ TEST(LatencyHistogram, CountsValuesOutOfRangeInTheOuterBuckets) {
     EXPECT_GT(histogram.quantile(1.0), Duration::seconds(60));
 }
 
-TEST(LatencyHistogram, CountsValuesOfAllThreads) {
-    LatencyHistogram histogram;
-    const auto work = [&] {
-        for (int i = 0; i < 20'000; ++i) histogram.record(Duration::microseconds(i));
+TEST(Metrics, AddsUpThoseOfSeveralShards) {
+    const auto count = [](Metrics& metrics, int shard) {
+        metrics.counter("requests_total", "Requests.").add(2);
+        metrics.gauge("partitions", "Partitions.", {{"shard", std::to_string(shard)}}).add(3);
+        metrics.latency("request_seconds", "Time.").record(Duration::milliseconds(shard));
     };
-    std::thread other(work);
-    work();
-    other.join();
-    EXPECT_EQ(histogram.count(), 40'000u);
-    EXPECT_EQ(histogram.count_up_to(36), 40'000u);
+    Metrics sum;
+    Metrics expected;
+    for (const int shard : {1, 2}) {
+        Metrics own;
+        count(own, shard);
+        sum.add(own);
+        count(expected, shard);
+    }
+    EXPECT_EQ(sum.render(), expected.render());
 }
 
 }  // namespace
