@@ -18,6 +18,12 @@ if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # In a batch, g++ takes the content of a .cc file for a header's.
     target_compile_options(pabal_flags INTERFACE -Wno-subobject-linkage)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # g++ would clear small structs with `rep stos`, which is slow to start, and call malloc
+    # through a stub.
+    target_compile_options(pabal_flags INTERFACE
+        "$<$<CONFIG:Release>:-mmemset-strategy=libcall:-1:noalign;-fno-plt>")
+endif()
 if(PABAL_SHARED)
     # Calls inside libpabal.so are direct and can be inlined, because no other library replaces its
     # functions. Unused functions are removed.

@@ -21,6 +21,9 @@ std::int32_t frame_length(const std::uint8_t* at) {
 // length; the rest is then read directly into the frame's own buffer.
 constexpr std::size_t first_look_bytes = 4096;
 
+// How long a response may wait to share a write with those of the next Produce requests.
+constexpr Duration output_delay = Duration::microseconds(250);
+
 }  // namespace
 
 Connection::Connection(const ConnectionShared& shared, std::unique_ptr<io::Stream> stream,
@@ -51,7 +54,7 @@ void Connection::join_shard(const ConnectionShared& shared) {
 
 io::Task<std::optional<io::ShardId>> Connection::run() {
     while (!broken_) {
-        if (since_turn_bytes_ >= shared_.turn_bytes) {
+        if (since_turn_bytes_ >= shared_.turn->bytes()) {
             since_turn_bytes_ = 0;
             io::Turn turn(shared_.context->clock);
             co_await turn;
@@ -60,7 +63,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         start_work();
         if (calls_.size() > 1 || end_of_stream_ || input_ended_ || destination_) release_delayed();
         collect_replies();
-        if (!output_.empty() && !broken_) {
+        if (should_write()) {
             release_read_buffer();
             shared_.bytes_out->add(output_.size());
             Rope output = std::move(output_);
@@ -116,7 +119,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             if (input_ready_) continue;
         }
         wake_.emplace(shared_.context->clock);
-        co_await wake_->opened(Instant::never());
+        co_await wake_->opened(output_due_);
         wake_.reset();
     }
     closing_ = true;
@@ -189,8 +192,19 @@ void Connection::expire() {
     }
 }
 
+bool Connection::should_write() {
+    if (!output_.empty() && !closing_ && !peer_.appends.is_free()) {
+        const Instant now = shared_.context->clock.now();
+        output_due_ = std::min(output_due_, now + output_delay);
+        if (now < output_due_) return false;
+    }
+    output_due_ = Instant::never();
+    output_count_ = 0;
+    return !output_.empty() && !broken_;
+}
+
 bool Connection::may_read() const {
-    if (input_ended_ || broken_ || calls_.size() >= read_ahead_frames) return false;
+    if (input_ended_ || broken_ || !has_room()) return false;
     if (held_bytes_ >= read_ahead_bytes || destination_) return false;
     if (long_frame_) return long_frame_->reserved;
     return !shared_.budget->exhausted();
@@ -199,10 +213,12 @@ bool Connection::may_read() const {
 void Connection::read_input() {
     if (!unparsed_.empty()) parse();
     while (input_ready_ && unparsed_.empty() && may_read() &&
-           since_turn_bytes_ < shared_.turn_bytes) {
+           since_turn_bytes_ < shared_.turn->bytes()) {
         last_active_ = shared_.context->clock.now();
         if (long_frame_) {
             read_long_frame();
+            // The frame is handled while it is still in the processor's cache.
+            if (!long_frame_) start_work();
             continue;
         }
         release_read_buffer();
@@ -228,8 +244,8 @@ void Connection::read_input() {
 
 void Connection::read_long_frame() {
     LongFrame& frame = *long_frame_;
-    MutableByteView missing =
-        frame.content.view().subspan(frame.filled, frame.length - frame.filled);
+    MutableByteView missing = frame.content.view().subspan(
+        frame.filled, std::min(frame.length - frame.filled, shared_.turn->bytes()));
     IoResult<io::ReadSome> read = stream_->read_some(missing);
     if (!read.ok()) {
         broken_ = true;
@@ -251,7 +267,7 @@ void Connection::read_long_frame() {
 }
 
 void Connection::parse() {
-    while (!unparsed_.empty() && !input_ended_ && calls_.size() < read_ahead_frames) {
+    while (!unparsed_.empty() && !input_ended_ && has_room()) {
         if (unparsed_.size() < sizeof prefix_) {
             prefix_size_ = unparsed_.size();
             std::memcpy(prefix_, unparsed_.data(), prefix_size_);
@@ -280,6 +296,10 @@ void Connection::parse() {
         shared_.budget->reserve_present(length);
         large_frames_ = false;
         take_frame(content.slice(0, length), length);
+        // Most requests end at once, so that the next one can use the same memory.
+        if (calls_.size() > 1) continue;
+        start_work();
+        collect_replies();
     }
     if (input_ended_) unparsed_ = Bytes();
 }
@@ -294,6 +314,7 @@ void Connection::fill_long_frame() {
 }
 
 void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffer) {
+    shared_.turn->request_arrived(frame.size());
     auto work = std::make_unique<Work>();
     work->buffer = std::move(buffer);
     work->reserved_bytes = reserved_bytes;
@@ -350,6 +371,7 @@ void Connection::collect_replies() {
     while (!calls_.empty() && calls_.front()->done) {
         std::unique_ptr<Work> work = std::move(calls_.front());
         calls_.pop_front();
+        ++output_count_;
         shared_.budget->release(work->reserved_bytes);
         held_bytes_ -= work->reserved_bytes;
         served_ |= wire::ApiKey{work->call.request.api_key} != wire::ApiKey::api_versions;

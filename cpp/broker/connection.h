@@ -23,6 +23,7 @@
 #include "io/gate.h"
 #include "io/network.h"
 #include "io/task.h"
+#include "runtime/partitions/turn_length.h"
 
 namespace pabal::broker {
 
@@ -43,7 +44,7 @@ struct ConnectionShared {
     ByteBudget* budget = nullptr;
     FrameBuffers* frame_buffers = nullptr;
     std::int32_t max_frame_bytes = 100 << 20;  // socket.request.max.bytes
-    std::size_t turn_bytes = 0;     // After reading this much, a connection lets the others run.
+    runtime::TurnLength* turn = nullptr;
     bool connections_move = false;  // pabal.shards.move.connections
     Counter* bytes_in = nullptr;
     Counter* bytes_out = nullptr;
@@ -95,6 +96,8 @@ private:
     };
 
     bool may_read() const;
+    bool has_room() const { return calls_.size() + output_count_ < read_ahead_frames; }
+    bool should_write();
     void read_input();
     void read_long_frame();
     void parse();
@@ -123,6 +126,8 @@ private:
     Bytes unparsed_;                    // The rest of read_buffer_, not yet cut into frames.
     std::size_t since_turn_bytes_ = 0;  // Bytes read since other connections had a turn.
     Rope output_;
+    std::size_t output_count_ = 0;            // Requests that have ended since the last write.
+    Instant output_due_ = Instant::never();   // While the output waits for further responses.
     std::optional<io::ShardId> destination_;  // No request is read while this is set.
     std::optional<io::Gate> wake_;
     Instant last_active_;

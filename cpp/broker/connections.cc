@@ -6,6 +6,7 @@
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 #include "runtime/controller/controller.h"
+#include "runtime/partitions/partitions.h"
 
 namespace pabal::broker {
 namespace {
@@ -27,8 +28,7 @@ Connections::Connections(Context* context, Dispatch* dispatch)
     shared_.frame_buffers = &frame_buffers_;
     shared_.max_frame_bytes =
         static_cast<std::int32_t>(context->config.integer("socket.request.max.bytes"));
-    shared_.turn_bytes =
-        static_cast<std::size_t>(context->config.integer("pabal.shards.turn.bytes"));
+    shared_.turn = &context->partitions.turn();
     shared_.connections_move = context->config.boolean("pabal.shards.move.connections");
     shared_.bytes_in =
         &metrics.counter("pabal_network_received_bytes_total", "Bytes read from all connections.");

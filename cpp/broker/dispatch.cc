@@ -74,7 +74,7 @@ namespace pabal::broker {
 
 struct Dispatch::Row {
     const wire::ApiRow* api = nullptr;
-    io::Task<Answer> (*run)(Context* context, Call* call) = nullptr;
+    io::Task<Answer> (Dispatch::*run)(Call* call) = nullptr;
     Counter* requests = nullptr;
     Counter* bytes_in = nullptr;
     Counter* bytes_out = nullptr;
@@ -82,12 +82,10 @@ struct Dispatch::Row {
     std::map<ErrorCode, Counter*> errors;
 };
 
-namespace {
-
 template <class Request, class Response,
           io::Task<Response> (*handle)(Context*, RequestContext*, Request)>
-io::Task<Dispatch::Answer> run_row(Context* context, Dispatch::Call* call) {
-    Dispatch::Answer answer;
+io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
+    Answer answer;
     Request message;
     wire::Reader reader(call->frame.slice(call->body_position));
     Status decoded = decode(reader, message, call->request.version);
@@ -97,9 +95,9 @@ io::Task<Dispatch::Answer> run_row(Context* context, Dispatch::Call* call) {
         answer.close_because =
             fmt::format("malformed {} request, version {}: {}", call->row->api->name,
                         call->request.version, decoded.error().message);
-        co_return answer;
+        co_return accounted(*call, std::move(answer));
     }
-    Visit visit(context, &call->request, shard_for(*context, message));
+    Visit visit(context_, &call->request, shard_for(*context_, message));
     co_await visit.begin();
     Response response = co_await handle(visit.context(), &call->request, std::move(message));
     co_await visit.end();
@@ -107,21 +105,19 @@ io::Task<Dispatch::Answer> run_row(Context* context, Dispatch::Call* call) {
         answer.close_because =
             fmt::format("{} failed with {}, but the client expects no response",
                         call->row->api->name, error_name(call->request.first_error));
-        co_return answer;
+        co_return accounted(*call, std::move(answer));
     }
-    if (call->request.suppress_reply) co_return answer;
+    if (call->request.suppress_reply) co_return accounted(*call, std::move(answer));
     if constexpr (requires { response.error_code; }) call->request.failed(response.error_code);
     wire::Writer writer;
     begin_response(writer, *call->row->api, call->request.version, call->request.correlation_id);
     encode(writer, response, call->request.version);
     answer.reply = writer.take();
-    co_return answer;
+    co_return accounted(*call, std::move(answer));
 }
 
-}  // namespace
-
 Dispatch::Dispatch(Context* context) : context_(context) {
-    auto add = [&](wire::ApiKey key, io::Task<Answer> (*answer)(Context*, Call*)) {
+    auto add = [&](wire::ApiKey key, io::Task<Answer> (Dispatch::*answer)(Call*)) {
         const wire::ApiRow* api = wire::find_api(key);
         ASSERT(api, "a served API is in the table");
         auto index = static_cast<std::size_t>(key);
@@ -144,7 +140,7 @@ Dispatch::Dispatch(Context* context) : context_(context) {
     };
 #define PABAL_SERVED_API(Name, name)  \
     add(wire::Name##Request::api_key, \
-        &run_row<wire::Name##Request, wire::Name##Response, &handle_##name>);
+        &Dispatch::run_row<wire::Name##Request, wire::Name##Response, &handle_##name>);
 #include "wire/served_apis.inc"
 #undef PABAL_SERVED_API
 }
@@ -198,13 +194,10 @@ bool Dispatch::open(Bytes frame, Peer* peer, Instant received, Call* call,
 }
 
 io::Task<Dispatch::Answer> Dispatch::run(Call* call) {
-    if (!call->row) co_return unknown_api_versions(*call);
-    Answer answer = co_await call->row->run(context_, call);
-    account(*call->row, call->request, answer);
-    co_return answer;
+    return call->row ? (this->*call->row->run)(call) : unknown_api_versions(call);
 }
 
-Dispatch::Answer Dispatch::unknown_api_versions(const Call& call) const {
+io::Task<Dispatch::Answer> Dispatch::unknown_api_versions(const Call* call) const {
     const wire::ApiRow* api = wire::find_api(wire::ApiKey::api_versions);
     wire::ApiVersionsResponse response;
     response.error_code = ErrorCode::unsupported_version;
@@ -213,13 +206,15 @@ Dispatch::Answer Dispatch::unknown_api_versions(const Call& call) const {
                                  static_cast<std::int16_t>(api->advertised.max)});
     Answer answer;
     wire::Writer writer;
-    begin_response(writer, *api, 0, call.request.correlation_id);
+    begin_response(writer, *api, 0, call->request.correlation_id);
     encode(writer, response, 0);
     answer.reply = writer.take();
-    return answer;
+    co_return answer;
 }
 
-void Dispatch::account(Row& row, const RequestContext& request, const Answer& answer) {
+Dispatch::Answer Dispatch::accounted(const Call& call, Answer answer) {
+    Row& row = *call.row;
+    const RequestContext& request = call.request;
     Duration taken = context_->clock.now() - request.received;
     row.requests->add();
     row.bytes_in->add(request.size_bytes);
@@ -246,6 +241,7 @@ void Dispatch::account(Row& row, const RequestContext& request, const Answer& an
                                         {"microseconds", taken.to_nanoseconds() / 1000},
                                         {"error", error_name(request.first_error)}});
     }
+    return answer;
 }
 
 }  // namespace pabal::broker

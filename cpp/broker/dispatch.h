@@ -61,8 +61,12 @@ public:
     io::Task<Answer> run(Call* call);
 
 private:
-    Answer unknown_api_versions(const Call& call) const;
-    void account(Row& row, const RequestContext& request, const Answer& answer);
+    template <class Request, class Response,
+              io::Task<Response> (*handle)(Context*, RequestContext*, Request)>
+    io::Task<Answer> run_row(Call* call);
+    io::Task<Answer> unknown_api_versions(const Call* call) const;
+    // Counts the request in the metrics.
+    Answer accounted(const Call& call, Answer answer);
 
     Context* context_;
     std::vector<std::unique_ptr<Row>> rows_;  // By API key; null for APIs that are not served.

@@ -14,6 +14,11 @@ namespace {
 constexpr std::size_t memory_factor = 16;
 constexpr std::size_t memory_floor = 1 << 20;
 
+[[gnu::noinline]] void fail_short(Reader* reader, std::size_t size, const char* field) {
+    reader->fail(field, std::to_string(size) + " bytes are needed, but " +
+                            std::to_string(reader->remaining()) + " are left");
+}
+
 }  // namespace
 
 Reader::Reader(Bytes frame)
@@ -53,10 +58,10 @@ void Reader::fail(const char* field, std::string what, ErrorCode code) {
     at_ = end_;
 }
 
-const std::uint8_t* Reader::take(std::size_t size, const char* field) {
+[[gnu::always_inline]] inline const std::uint8_t* Reader::take(std::size_t size,
+                                                               const char* field) {
     if (remaining() < size) [[unlikely]] {
-        fail(field, std::to_string(size) + " bytes are needed, but " + std::to_string(remaining()) +
-                        " are left");
+        fail_short(this, size, field);
         return nullptr;
     }
     const std::uint8_t* bytes = at_;

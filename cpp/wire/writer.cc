@@ -23,6 +23,14 @@ std::size_t put_varint(std::uint8_t* into, std::uint32_t value) {
     return size;
 }
 
+[[gnu::noinline]] void enlarge(Buffer* buffer, std::size_t used, std::size_t needed) {
+    std::size_t capacity = buffer->size() ? buffer->size() * 2 : first_buffer_bytes;
+    while (capacity - used < needed) capacity *= 2;
+    Buffer larger(capacity);
+    if (used) std::memcpy(larger.data(), buffer->data(), used);
+    *buffer = std::move(larger);
+}
+
 std::string_view cut(std::string_view text) {
     if (text.size() <= max_string_bytes) return text;
     std::size_t size = max_string_bytes;
@@ -32,14 +40,9 @@ std::string_view cut(std::string_view text) {
 
 }  // namespace
 
-std::uint8_t* Writer::grow(std::size_t size) {
-    if (buffer_.size() - used_ < size) {
-        std::size_t capacity = buffer_.size() ? buffer_.size() * 2 : first_buffer_bytes;
-        while (capacity - used_ < size) capacity *= 2;
-        Buffer larger(capacity);
-        if (used_) std::memcpy(larger.data(), buffer_.data(), used_);
-        buffer_ = std::move(larger);
-    }
+inline std::uint8_t* Writer::grow(std::size_t size) {
+    if (buffer_.size() - used_ < size) [[unlikely]]
+        enlarge(&buffer_, used_, size);
     std::uint8_t* at = buffer_.data() + used_;
     used_ += size;
     return at;

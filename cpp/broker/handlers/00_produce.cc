@@ -128,7 +128,8 @@ public:
           message_(message),
           acks_(static_cast<RequiredAcks>(message->acks)) {}
 
-    // Gives each partition its place in the response, and adds those of this broker to `batches`.
+    // Gives each partition its place in the response, and adds those that need further steps to
+    // `batches`.
     void split(wire::ProduceResponse* response, Batches* batches) {
         response->responses.reserve(message_->topic_data.size());
         for (auto& data : message_->topic_data) {
@@ -143,13 +144,20 @@ public:
                 result->index = each.index;
                 if (refusal.code != ErrorCode::none) {
                     refuse(result, refusal.code, refusal.message);
+                    continue;
+                }
+                Produced batch{one_piece(each.records), result};
+                if (!append_at_once(topic->partition(each.index), &batch)) {
+                    refuse(result, batches->add(topic, each.index, std::move(batch)));
+                } else if (batch.waits) {
+                    batches->add(topic, each.index, std::move(batch));
                 } else {
-                    refuse(result,
-                           batches->add(topic, each.index, {one_piece(each.records), result}));
+                    request_->peer->affinity.used(context_->siblings.here());
                 }
             }
         }
     }
+    bool has_appended_all() const { return all_at_once_; }
 
     io::Task<void> append(io::ShardId shard, std::span<Batches::Part> parts) const {
         Context* context = context_->siblings[shard];
@@ -159,10 +167,10 @@ public:
             if (!holds) participation = participation_of(*context, parts);
             if (!holds && participation.must_ask()) co_await participation.ask();
         }
-        const bool zstd_allowed = request_->version >= 7;
         std::size_t since_turn_bytes = 0;
         for (Batches::Part& part : parts) {
-            if (since_turn_bytes >= context->partitions.turn_bytes()) {
+            if (part.item.waits) continue;  // It was appended at once.
+            if (since_turn_bytes >= context->partitions.turn().bytes()) {
                 since_turn_bytes = 0;
                 io::Turn turn(context->clock);
                 co_await turn;
@@ -171,19 +179,19 @@ public:
             runtime::AppendOutcome outcome;
             bool accepted = accept(participation, part);
             if (accepted && partition->appends_at_once(*part.item.records)) {
-                outcome = partition->append(*part.item.records, acks_, zstd_allowed);
+                outcome = partition->append(*part.item.records, acks_, allows_zstd());
             } else if (accepted) {
                 const std::function<bool()> again = [&] {
                     return accepted = accept(participation, part);
                 };
                 outcome = co_await partition->append_in_turns(*part.item.records, acks_,
-                                                              zstd_allowed, again);
+                                                              allows_zstd(), again);
             }
             if (accepted) {
                 set_outcome(outcome, part.item.response);
                 since_turn_bytes += part.item.records->size() + runtime::batch_overhead_bytes;
             }
-            note_wait(outcome, &part);
+            note_wait(outcome, *partition, part.item);
         }
     }
 
@@ -219,6 +227,7 @@ public:
     }
 
 private:
+    bool allows_zstd() const { return request_->version >= 7; }
     bool by_id() const { return request_->version >= 13; }
     const runtime::Topic* find_topic(std::string_view name, const TopicId& id) const {
         return by_id() ? context_->partitions.topic(id) : context_->partitions.topic(name);
@@ -234,6 +243,21 @@ private:
                     "clients cannot write to the internal topic " + topic->name()};
         }
         return {ErrorCode::none, {}};
+    }
+
+    // The usual case needs no coroutine: small batches for this shard, outside of transactions.
+    bool append_at_once(runtime::Partition* partition, Produced* batch) {
+        runtime::Partitions& here = context_->partitions;
+        all_at_once_ = all_at_once_ && partition && batch->records && !here.has_move_under_way() &&
+                       at_once_bytes_ < here.turn().bytes() &&
+                       partition->appends_at_once(*batch->records) &&
+                       !transactional(batch->records);
+        if (!all_at_once_) return false;
+        at_once_bytes_ += batch->records->size() + runtime::batch_overhead_bytes;
+        const auto outcome = partition->append(*batch->records, acks_, allows_zstd());
+        set_outcome(outcome, batch->response);
+        note_wait(outcome, *partition, *batch);
+        return true;
     }
 
     runtime::Participation participation_of(const Context& context,
@@ -271,9 +295,8 @@ private:
         return false;
     }
 
-    void note_wait(const runtime::AppendOutcome& outcome, Batches::Part* part) const {
-        const runtime::Partition& partition = *part->partition;
-        Produced& batch = part->item;
+    void note_wait(const runtime::AppendOutcome& outcome, runtime::Partition& partition,
+                   Produced& batch) const {
         if (batch.has_gap()) {
             batch.end = partition.log()->log_end_offset();
             batch.waits = acks_ != RequiredAcks::none && partition.high_watermark() < batch.end;
@@ -282,7 +305,7 @@ private:
             batch.waits = partition.must_wait(outcome, acks_);
         }
         if (!batch.waits) return;
-        batch.appended_to = part->partition;
+        batch.appended_to = partition.weak_from_this();
         batch.awaits_flush = outcome.awaits_flush;
         batch.reign = partition.reign();
     }
@@ -291,6 +314,8 @@ private:
     RequestContext* request_;
     wire::ProduceRequest* message_;
     RequiredAcks acks_;
+    bool all_at_once_ = true;
+    std::size_t at_once_bytes_ = 0;
 };
 
 }  // namespace
@@ -308,7 +333,7 @@ io::Task<wire::ProduceResponse> handle_produce(Context* context, RequestContext*
     Batches::Work work = [&produce](io::ShardId shard, auto parts) {
         return produce.append(shard, parts);
     };
-    co_await batches.run(work);
+    if (!produce.has_appended_all()) co_await batches.run(work);
     pass.leave();
 
     for (const auto& part : batches.parts()) request->peer->affinity.used(part.route->shard);

@@ -38,8 +38,9 @@ io::Task<Validated> validate_anywhere(PartitionContext* context, Bytes records,
     io::Ports* ports = context->storage->ports;
     const WallTime now = ports->clock.wall_now();
     record::ValidationRules brief = rules;
-    brief.max_inflated_bytes = std::min(validated_in_a_turn(records, rules, context->turn_bytes),
-                                        rules.max_inflated_bytes);
+    brief.max_inflated_bytes =
+        std::min(validated_in_a_turn(records, rules, context->turn.shortest_bytes()),
+                 rules.max_inflated_bytes);
     if (records.size() <= brief.max_inflated_bytes) {
         Validated tried = record::validate(records, brief, now, context->codecs);
         if (tried.ok() || tried.error().error.code != ErrorCode::message_too_large) co_return tried;
@@ -48,6 +49,7 @@ io::Task<Validated> validate_anywhere(PartitionContext* context, Bytes records,
     std::optional<Validated> validated;
     std::function<void()> work = [&] {
         thread_local record::Codecs codecs;
+        codecs.set_pause(ports->give_way);
         validated.emplace(record::validate(records, rules, now, codecs));
     };
     co_await ports->compute(work);
@@ -64,7 +66,8 @@ record::ValidationRules Partition::rules(bool zstd_allowed) const {
 
 bool Partition::appends_at_once(const Bytes& records) const {
     return writers_.is_free() && !directory_->pace.is_slow() && config_->rules.keep_codec &&
-           records.size() <= context_->turn_bytes && codec_of(records) == record::Compression::none;
+           records.size() <= context_->turn.bytes() &&
+           codec_of(records) == record::Compression::none;
 }
 
 AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zstd_allowed) {
@@ -73,9 +76,10 @@ AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zs
     const WallTime now = clock.wall_now();
     const auto validated = record::validate(records, rules(zstd_allowed), now, context_->codecs);
     if (!validated.ok()) return rejected(validated.error());
-    const Instant began = clock.now();
+    const bool timed = directory_->pace.takes_sample();
+    const Instant began = timed ? clock.now() : Instant();
     AppendOutcome outcome = append_validated(*validated, log::AppendOrigin::client, now);
-    directory_->pace.record(clock.now() - began);
+    if (timed) directory_->pace.record(clock.now() - began);
     return outcome;
 }
 
@@ -130,7 +134,8 @@ io::Task<AppendOutcome> Partition::append_in_turns(Bytes records, RequiredAcks a
 
 io::Task<IoStatus> Partition::write_in_turns(const log::PlannedAppend* plan) {
     io::Clock* clock = &storage_->ports->clock;
-    const std::size_t slice_bytes = context_->turn_bytes;
+    const std::size_t turn_bytes = context_->turn.bytes();
+    std::size_t slice_bytes = 0;
     IoStatus status;
     std::size_t done = 0;
     Duration taken;
@@ -141,6 +146,11 @@ io::Task<IoStatus> Partition::write_in_turns(const log::PlannedAppend* plan) {
     };
     ++context_->open_write_count;
     for (; done < plan->bytes.size() && status.ok(); done += slice_bytes) {
+        // Slices end at round positions, so that the page cache can use large folios.
+        slice_bytes = plan->bytes.size() - done;
+        if (slice_bytes > turn_bytes)
+            slice_bytes = turn_bytes - (plan->position + done) % turn_bytes;
+        slice_bytes = std::max(slice_bytes, plan->prefix.size());
         if (directory_->pace.is_slow()) {
             co_await storage_->ports->disk.run(write_slice);
         } else {

@@ -14,7 +14,7 @@ constexpr std::string_view rack_aware_selector =
 PartitionContext::PartitionContext(Storage* shared_storage, const metadata::BrokerConfig* config)
     : storage(shared_storage),
       broker_id(config->node_id()),
-      turn_bytes(static_cast<std::size_t>(config->integer("pabal.shards.turn.bytes"))),
+      turn(static_cast<std::size_t>(config->integer("pabal.shards.turn.bytes"))),
       replica_lag_max(Duration::milliseconds(config->integer("replica.lag.time.max.ms"))),
       rack_aware(config->text("replica.selector.class") == rack_aware_selector) {}
 

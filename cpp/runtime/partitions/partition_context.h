@@ -15,6 +15,7 @@
 #include "metadata/cluster_image.h"
 #include "record/compression.h"
 #include "runtime/partitions/replication_quota.h"
+#include "runtime/partitions/turn_length.h"
 #include "runtime/storage/storage.h"
 
 namespace pabal::metadata {
@@ -41,7 +42,7 @@ struct PartitionContext {
     Storage* storage;
     BrokerId broker_id;
     io::ShardId shard = io::first_shard;
-    std::size_t turn_bytes;  // pabal.shards.turn.bytes
+    TurnLength turn;
     Duration replica_lag_max;
     bool rack_aware;  // Consumers may fetch from a replica in their own rack (KIP-392).
     std::shared_ptr<const metadata::ClusterImage> image;  // The newest that was applied, or null.

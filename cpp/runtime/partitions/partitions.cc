@@ -70,7 +70,7 @@ io::ShardId Partitions::shard_of(const Topic* topic, PartitionIndex index) const
 std::shared_ptr<Partition> Partitions::find(const TopicPartition& partition) const {
     const auto* found = topic(partition.topic);
     if (!found || !found->partition(partition.partition)) return nullptr;
-    return found->partition(partition.partition)->shared_from_this();
+    return found->partitions[static_cast<std::size_t>(partition.partition.value())];
 }
 
 std::vector<const Topic*> Partitions::topics() const {

@@ -91,6 +91,7 @@ public:
     }
     // On the first shard: no partition comes, goes or moves while a pass of this is held.
     io::Turnstile* changes() { return &changes_; }
+    bool has_move_under_way() const { return move_under_way_; }
     // Waits for the end of the move under way.
     io::Task<bool> move_ended() { return move_ended_.wait(&clock()); }
     // Returns the work of this shard's partitions since the last call.
@@ -116,7 +117,7 @@ public:
     void on_move(std::function<void(const TopicPartition&, bool owned)> action) {
         moved_ = std::move(action);
     }
-    std::size_t turn_bytes() const { return context_.turn_bytes; }
+    TurnLength& turn() { return context_.turn; }
     ReplicationQuota& leader_quota() { return context_.quotas->leader; }
     ReplicationQuota& follower_quota() { return context_.quotas->follower; }
     // The newest that was applied; null before the first.
@@ -193,6 +194,7 @@ private:
     std::vector<PartitionOpening> openings_;
     io::Condition route_unused_;
     io::Condition move_ended_;
+    bool move_under_way_ = false;
     std::function<void(const TopicPartition&, bool)> moved_;
     std::set<std::size_t> failed_directories_;
     std::size_t partition_count_ = 0;

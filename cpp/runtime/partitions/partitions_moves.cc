@@ -55,7 +55,7 @@ io::Task<void> Partitions::prepare_move(TopicPartition id) {
 
 io::Task<void> Partitions::hold(TopicPartition id, Instant deadline) {
     Route* held = route(id);
-    held->moving = true;
+    held->moving = move_under_way_ = true;
     while (held->request_count > 0 && clock().now() < deadline)
         co_await route_unused_.wait(&clock(), deadline);
 }
@@ -88,7 +88,7 @@ void Partitions::take_over(TopicPartition id, MovingPartition* moving) {
 void Partitions::release(TopicPartition id, io::ShardId owner) {
     Route* held = route(id);
     held->shard = owner;
-    held->moving = false;
+    held->moving = move_under_way_ = false;
     move_ended_.notify_all();
     if (moved_) moved_(id, owner == siblings_.here());
 }

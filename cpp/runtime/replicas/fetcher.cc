@@ -416,7 +416,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
     std::size_t since_turn_bytes = 0;
     for (auto& topic : response.responses) {
         for (auto& data : topic.partitions) {
-            if (since_turn_bytes > partitions_->turn_bytes()) {
+            if (since_turn_bytes > partitions_->turn().bytes()) {
                 since_turn_bytes = 0;
                 io::Turn turn(ports_->clock);
                 co_await turn;

@@ -9,6 +9,8 @@ namespace pabal::runtime {
 class WritePace {
 public:
     bool is_slow() const { return slow_; }
+    // Whether the next write should be timed. While all are fast, samples are enough.
+    bool takes_sample() { return contrary_count_ > 0 || write_count_++ % 8 == 0; }
 
     // Takes the duration of one write into account.
     void record(Duration duration) {
@@ -24,6 +26,7 @@ private:
 
     bool slow_ = false;
     int contrary_count_ = 0;
+    unsigned write_count_ = 0;
 };
 
 }  // namespace pabal::runtime
