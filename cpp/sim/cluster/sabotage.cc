@@ -94,7 +94,13 @@ const std::vector<Sabotage>& sabotages() {
         {"vote-is-not-saved", "forgets its vote when it restarts", "votes"},
         {"vote-for-a-shorter-log", "elects a leader that misses committed records", "quorum"},
         {"commit-without-a-majority", "commits metadata that only a minority has", "quorum"},
+        {"stored-image-misses-changes", "leaves changes out of the metadata image in its store",
+         "quorum"},
         {"divergence-goes-unnoticed", "leaves diverging metadata logs as they are", "cut"},
+        {"partition-has-two-shards", "opens a partition on every shard", "kill"},
+        {"message-is-overtaken", "reorders the messages between two shards", "leader_change"},
+        {"move-forgets-the-high-watermark",
+         "loses the high watermark of a partition that moves to another shard", "leader_change"},
     };
     return all;
 }
