@@ -35,6 +35,10 @@ class Server:
             "replica.lag.time.max.ms": "2000",
             "default.replication.factor": "3",
             "offsets.topic.replication.factor": "3",
+            # Partitions move between the shards all the time.
+            "pabal.shards": str(2 + host % 2),
+            "pabal.shards.balance.interval.ms": "20",
+            "pabal.shards.balance.busy.percent": "0",
         }
         self._process: ServerProcess | None = None
         self._earlier_log = ""

@@ -1,0 +1,1 @@
+pabal_unit_tests(io LINKS sim io base)
