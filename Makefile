@@ -50,6 +50,8 @@ sanitize-build: build/.system-clang $(VENV)/.test
 	cmake --build build/sanitize -j $(JOBS)
 
 # Every other combination: each compiler, with and without sanitizers, and ThreadSanitizer.
+check-all: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt \
+    external_symbolizer_path=$(shell command -v addr2line)
 check-all: test sanitize
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
