@@ -27,6 +27,8 @@ SMALL = {
     "min.insync.replicas": 1,
     "offsets.topic.num.partitions": 2,
     "pabal.journal.bytes": 65_536,
+    "pabal.coordinator.cache.bytes": 0,  # Groups and transactions are in the store.
+    "pabal.shards": 2,
     "transaction.state.log.num.partitions": 2,
 }
 
@@ -97,10 +99,13 @@ def count_records(cluster: pabal.Cluster, topic: str) -> int:
 
 def write_synced(cluster: pabal.Cluster) -> None:
     """A topic whose acknowledged records are in the commit journal."""
-    cluster.create_topic("payments", config={"flush.messages": 1})
+    cluster.create_topic("payments", 2, config={"flush.messages": 1})
     with cluster.producer() as producer:
         for number in range(5):
-            producer.send("payments", f"{number} euros", timestamp=START + number).result(30)
+            at = START + number
+            producer.send("payments", f"{number} euros", partition=number % 2, timestamp=at).result(
+                30
+            )
 
 
 def commit_positions(cluster: pabal.Cluster, protocol: Literal["classic", "consumer"]) -> None:
