@@ -34,5 +34,5 @@ foreach(scenario full_disk slow_world)
 endforeach()
 # Checks that each sabotage of the broker is detected.
 if(PABAL_PROBES)
-    pabal_sim(sabotages --sabotages --seeds 20)
+    pabal_sim(sabotages --sabotages --seeds 60)
 endif()
