@@ -1,0 +1,239 @@
+"""PostgreSQL and MariaDB servers for tests and benchmarks, each on a free port of 127.0.0.1."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import pwd
+import shutil
+import signal
+import subprocess
+from abc import ABC, abstractmethod
+from pathlib import Path
+from typing import Any
+
+import psutil
+import psycopg
+import pymysql
+from typing_extensions import Self
+
+from conformance.kafka import free_ports
+from pabal import real_time, watchdog
+
+PASSWORD = "open-sesame"
+START_TIMEOUT = 120  # Seconds.
+
+
+class DatabaseMissing(Exception):
+    """The server's programs are not installed."""
+
+
+def program(name: str, package: str) -> str:
+    folders = [*sorted(Path("/usr/lib/postgresql").glob("*/bin"), reverse=True), "/usr/sbin"]
+    path = os.pathsep.join([os.environ.get("PATH", ""), *map(str, folders)])
+    if found := shutil.which(name, path=path):
+        return found
+    raise DatabaseMissing(f"{name} was not found; install the package {package}")
+
+
+class Server(ABC):
+    """A database server with a temporary directory. It runs within a ``with`` block."""
+
+    stop_signal: signal.Signals
+
+    def __init__(self, **settings: object) -> None:
+        self.settings = settings
+        self.directory = watchdog.make_directory()
+        self.data = self.directory / "data"
+        self.process: subprocess.Popen[bytes] | None = None
+        self.port = 0  # Chosen at the first start.
+        self._numbers = itertools.count(1)
+        self._account: dict[str, Any] = {}
+        if os.geteuid() == 0:  # Both servers refuse to run as root.
+            nobody = pwd.getpwnam("nobody")
+            self._account = {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
+            os.chown(self.directory, nobody.pw_uid, nobody.pw_gid)
+
+    def __enter__(self) -> Self:
+        try:
+            if not self.data.exists():
+                self.initialize()
+            self.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+        watchdog.remove_directory(self.directory)
+
+    @abstractmethod
+    def initialize(self) -> None:
+        """Creates the data directory."""
+
+    @abstractmethod
+    def command(self) -> list[str]:
+        """Returns the server's command line."""
+
+    @abstractmethod
+    def dsn(self, database: str) -> str:
+        """Returns the URL of a database, with the administrator's name and password."""
+
+    @abstractmethod
+    def connect(self, database: str = ...) -> Any:
+        """Returns a connection that commits each statement."""
+
+    def create_database(self) -> str:
+        """Creates an empty database, and returns its name."""
+        name = f"test{next(self._numbers)}"
+        with self.connect() as connection:
+            connection.cursor().execute(f"create database {name}")
+        return name
+
+    def run(self, *command: str | Path) -> None:
+        """Runs a program as the owner of the server's files."""
+        done = subprocess.run(
+            command,
+            cwd=self.directory,
+            capture_output=True,
+            text=True,
+            check=False,
+            **self._account,
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    def start(self) -> None:
+        """Starts the server, on the same port as before, and waits until it accepts connections."""
+        self.port = self.port or free_ports(1)[0]
+        log = self.directory / "log"
+        with log.open("ab") as output:
+            process = self.process = subprocess.Popen(
+                self.command(), cwd=self.directory, stdout=output, stderr=output, **self._account
+            )
+        watchdog.watch_process(process.pid)
+
+        def is_ready() -> bool:
+            assert process.poll() is None, log.read_text()
+            try:
+                self.connect().close()
+            except (psycopg.OperationalError, pymysql.OperationalError):
+                return False
+            return True
+
+        deadline = real_time.monotonic() + START_TIMEOUT
+        assert real_time.is_true_by(deadline, is_ready), log.read_text()
+
+    def stop(self) -> None:
+        """Ends the server without waiting for its clients."""
+        if self.process is not None:
+            self.process.send_signal(self.stop_signal)
+            self.process.wait()
+            self.process = None
+
+    def kill(self) -> None:
+        """Sends SIGKILL to all processes of the server."""
+        assert self.process is not None
+        self.process.send_signal(signal.SIGSTOP)  # So that it starts no further children.
+        children = psutil.Process(self.process.pid).children()
+        for child in children:
+            with contextlib.suppress(psutil.NoSuchProcess):
+                child.kill()
+        self.process.kill()
+        self.process.wait()
+        self.process = None
+        assert real_time.is_true_by(
+            real_time.monotonic() + START_TIMEOUT,
+            lambda: not any(watchdog.start_time(child.pid) for child in children),
+        )
+
+
+class Postgres(Server):
+    """PostgreSQL with logical replication. Keyword arguments are settings of the server."""
+
+    stop_signal = signal.SIGQUIT
+
+    def initialize(self) -> None:
+        password = self.directory / "password"
+        password.write_text(PASSWORD)
+        password.chmod(0o644)
+        options = "--username=postgres --auth=md5 --encoding=UTF8 --locale=C --no-sync".split()
+        self.run(program("initdb", "postgresql"), *options, f"--pwfile={password}", self.data)
+
+    def command(self) -> list[str]:
+        settings = {
+            "listen_addresses": "127.0.0.1",
+            "port": self.port,
+            "unix_socket_directories": "",
+            "wal_level": "logical",
+            "max_replication_slots": 100,
+            "fsync": "off",  # Tests kill processes, not the machine.
+            "dynamic_shared_memory_type": "mmap",  # Leaves nothing in /dev/shm after a kill.
+            **self.settings,
+        }
+        options = [f"--{name}={value}" for name, value in settings.items()]
+        return [program("postgres", "postgresql"), "-D", str(self.data), *options]
+
+    def dsn(self, database: str) -> str:
+        return f"postgresql://postgres:{PASSWORD}@127.0.0.1:{self.port}/{database}"
+
+    def connect(self, database: str = "postgres") -> psycopg.Connection[Any]:
+        return psycopg.connect(self.dsn(database), autocommit=True)
+
+
+class Mariadb(Server):
+    """MariaDB with a binary log of rows. Keyword arguments are settings of the server."""
+
+    stop_signal = signal.SIGKILL
+
+    def _storage_options(self) -> list[str]:
+        return [
+            "--no-defaults",
+            f"--datadir={self.data}",
+            f"--tmpdir={self.directory}",
+            "--innodb-log-file-size=8M",
+            "--innodb-flush-log-at-trx-commit=2",
+            "--debug-no-sync",
+        ]
+
+    def initialize(self) -> None:
+        script = self.directory / "users.sql"
+        script.write_text(
+            "set sql_log_bin = 0;\n"
+            f"grant all on *.* to admin@'127.0.0.1' identified by '{PASSWORD}' with grant option;\n"
+        )
+        script.chmod(0o644)
+        install = program("mariadb-install-db", "mariadb-server")
+        self.run(install, *self._storage_options(), "--skip-test-db", "--skip-name-resolve")
+
+    def command(self) -> list[str]:
+        settings = {
+            "bind_address": "127.0.0.1",
+            "port": self.port,
+            "socket": self.directory / "socket",
+            "pid_file": self.directory / "pid",
+            "init_file": self.directory / "users.sql",
+            "skip_name_resolve": "on",
+            "character_set_server": "utf8mb4",
+            "server_id": 1,
+            "log_bin": "binlog",
+            "binlog_format": "ROW",
+            "binlog_row_metadata": "FULL",
+            **self.settings,
+        }
+        options = [f"--{name}={value}" for name, value in settings.items()]
+        return [program("mariadbd", "mariadb-server"), *self._storage_options(), *options]
+
+    def dsn(self, database: str) -> str:
+        return f"mysql://admin:{PASSWORD}@127.0.0.1:{self.port}/{database}"
+
+    def connect(self, database: str = "mysql") -> pymysql.Connection[Any]:
+        return pymysql.connect(
+            host="127.0.0.1",
+            port=self.port,
+            user="admin",
+            password=PASSWORD,
+            database=database,
+            autocommit=True,
+        )
