@@ -1,0 +1,346 @@
+"""A small HTTP server for JSON interfaces: the schema registry and the connectors' REST interface.
+
+It has no passwords, so it listens on loopback by default. A web page can reach loopback through
+the user's browser; therefore requests from other origins are refused, and so are requests for
+unknown host names (DNS rebinding).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import json
+import logging
+import re
+import socket
+import threading
+import time
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import parse_qs, unquote
+
+from pabal.arguments import items, text, whole
+from pabal.errors import PabalError
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+__all__ = ["HttpError", "HttpServer", "Request", "Response", "Route"]
+
+_MAX_BODY_BYTES = 2**21
+_MAX_DISCARDED_BYTES = 2**26
+_MAX_CONNECTIONS = 512
+_IDLE_SECONDS = 60.0
+
+_log = logging.getLogger(__name__)
+
+
+class HttpError(PabalError):
+    """A refused request. The response is ``{"error_code": code, "message": message}``.
+
+    ``code`` is the HTTP status unless it is given.
+    """
+
+    def __init__(self, status: int, message: str, code: int | None = None) -> None:
+        super().__init__(message)
+        self.status = status
+        self.code = status if code is None else code
+
+
+@dataclass(frozen=True)
+class Request:
+    """The query and body of a request. Its methods raise `HttpError` for malformed input."""
+
+    query: Mapping[str, list[str]]
+    body: bytes
+
+    def parameter(self, name: str, default: str = "") -> str:
+        """Return a parameter of the query."""
+        return self.query.get(name, [default])[0]
+
+    def flag(self, name: str) -> bool:
+        """Return whether a parameter of the query is ``true``."""
+        given = self.parameter(name, "false")
+        if given.lower() not in ("true", "false"):
+            raise HttpError(400, f"{name} must be true or false, not {given!r}")
+        return given.lower() == "true"
+
+    def json(self) -> dict[str, Any]:
+        """Return the JSON object in the body."""
+        try:
+            value = json.loads(self.body)
+        except (ValueError, RecursionError) as error:
+            raise HttpError(400, f"the request's body is not valid JSON: {error}") from None
+        if not isinstance(value, dict):
+            raise HttpError(400, "the request's body must be a JSON object")
+        return value
+
+
+@dataclass(frozen=True)
+class Response:
+    """A response. A body of bytes is sent as it is, any other as JSON."""
+
+    body: object = b""
+    status: int = 200
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+
+class Route(NamedTuple):
+    """A method and a path such as ``/subjects/{subject}``, and the function that serves them.
+
+    The handler gets the `Request`, and each ``{name}`` as a keyword argument. It returns a
+    `Response` or only its body. Handlers of different connections run concurrently.
+    """
+
+    method: str
+    path: str
+    handler: Callable[..., object]
+
+    def match(self, segments: list[str]) -> dict[str, str] | None:
+        """Return the arguments in a request's path, or None if it is not this route's."""
+        patterns = _segments(self.path)
+        if len(patterns) != len(segments):
+            return None
+        arguments = {}
+        for pattern, segment in zip(patterns, segments, strict=True):
+            if pattern.startswith("{") and segment:
+                arguments[pattern[1:-1]] = segment
+            elif pattern != segment:
+                return None
+        return arguments
+
+
+class HttpServer:
+    """Serves routes in the background, with a thread for each connection, until it is closed.
+
+    Parameters
+    ----------
+    routes : iterable of Route
+        The first one that matches serves a request.
+    host, port : str, int
+        Where to listen; port 0 picks a free one.
+    allowed_hosts : iterable of str
+        The names that clients may use, besides ``host``, ``localhost`` and IP addresses.
+    content_type : str
+        The type of responses that do not name another.
+
+    Examples
+    --------
+    >>> with HttpServer([Route("GET", "/greet/{name}", lambda request, name: [name])]) as server:
+    ...     server.url == f"http://127.0.0.1:{server.port}"
+    True
+    """
+
+    def __init__(
+        self,
+        routes: Iterable[Route],
+        *,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        allowed_hosts: Iterable[str] = (),
+        content_type: str = "application/json",
+    ) -> None:
+        names = ["localhost", host, *items(allowed_hosts, "allowed_hosts")]
+        self._names = {text(name, "a host").lower() for name in names}
+        self._routes = list(routes)
+        self._content_type = content_type
+        self._listener = _listen(host, whole(port, "port", 0, 65535))
+        self.port: int = self._listener.getsockname()[1]
+        self.url = f"http://[{host}]:{self.port}" if ":" in host else f"http://{host}:{self.port}"
+        self._is_closed = False
+        self._lock = threading.Lock()  # Guards _connections.
+        self._connections: dict[socket.socket, threading.Thread] = {}
+        self._acceptor = threading.Thread(target=self._accept, name="pabal-http", daemon=True)
+        self._acceptor.start()
+
+    def close(self) -> None:
+        """Stop listening, answer the requests that are being served, and close all connections."""
+        if self._is_closed:
+            return
+        self._is_closed = True
+        self._listener.shutdown(socket.SHUT_RDWR)  # Interrupts accept().
+        self._acceptor.join()
+        self._listener.close()
+        with self._lock:
+            threads = list(self._connections.values())
+            for connection in self._connections:
+                with contextlib.suppress(OSError):
+                    connection.shutdown(socket.SHUT_RD)
+        for thread in threads:
+            thread.join()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _accept(self) -> None:
+        while not self._is_closed:
+            try:
+                connection, _ = self._listener.accept()
+            except OSError as error:
+                if not self._is_closed:
+                    _log.warning("%s cannot accept a connection: %s", self.url, error)
+                    time.sleep(0.5)
+                continue
+            with self._lock:
+                if len(self._connections) >= _MAX_CONNECTIONS:
+                    connection.close()
+                    continue
+                thread = threading.Thread(target=self._serve, args=[connection], daemon=True)
+                self._connections[connection] = thread
+                thread.start()
+
+    def _serve(self, connection: socket.socket) -> None:
+        try:
+            with contextlib.suppress(OSError):  # The client has gone.
+                _Connection(connection, self)
+        finally:
+            with self._lock:
+                del self._connections[connection]
+                connection.close()
+
+    def _dispatch(self, method: str, target: str, body: bytes) -> Response:
+        path, _, query = target.partition("?")
+        try:
+            segments = [unquote(segment, errors="strict") for segment in _segments(path)]
+        except UnicodeDecodeError:
+            raise HttpError(400, f"the path {path} is not valid UTF-8") from None
+        methods = []
+        for route in self._routes:
+            if (arguments := route.match(segments)) is None:
+                continue
+            if route.method == method:
+                result = route.handler(Request(parse_qs(query), body), **arguments)
+                return result if isinstance(result, Response) else Response(result)
+            methods.append(route.method)
+        if methods:
+            raise HttpError(405, f"{path} takes {', '.join(methods)}, not {method}")
+        raise HttpError(404, f"there is nothing at {path}")
+
+
+class _Connection(BaseHTTPRequestHandler):
+    """The requests of one client. The constructor serves all of them."""
+
+    protocol_version = "HTTP/1.1"
+    timeout = _IDLE_SECONDS
+    disable_nagle_algorithm = True
+
+    def __init__(self, connection: socket.socket, owner: HttpServer) -> None:
+        self._owner = owner
+        super().__init__(connection, connection.getpeername(), None)  # type: ignore[arg-type]
+
+    def log_message(self, format: str, *args: object) -> None:
+        _log.debug(format, *args)
+
+    def _exchange(self) -> None:
+        try:
+            self._check_sender()
+            body = self._read_body()
+        except HttpError as error:
+            self.close_connection = True
+            self._send(_refusal(error))
+            self._discard_input()
+            return
+        method = "GET" if self.command == "HEAD" else self.command
+        try:
+            response = self._owner._dispatch(method, self.path, body)
+        except HttpError as error:
+            response = _refusal(error)
+        except Exception:
+            _log.exception("%s %r failed", self.command, self.path)
+            response = _refusal(HttpError(500, "internal error; see the server's log"))
+        self._send(response)
+
+    do_DELETE = do_GET = do_HEAD = do_OPTIONS = do_PATCH = do_POST = do_PUT = _exchange
+
+    def _check_sender(self) -> None:
+        host = self.headers.get("Host", "localhost").lower()
+        name = re.sub(r":\d*$", "", host).strip("[]")
+        if name not in self._owner._names and not _is_ip_address(name):
+            raise HttpError(
+                403, f"unknown host name {name!r}: use an IP address, or add it to allowed hosts"
+            )
+        origin = self.headers.get("Origin", f"http://{host}").lower()
+        site = self.headers.get("Sec-Fetch-Site", "none")
+        if origin != f"http://{host}" or site not in ("none", "same-origin"):
+            raise HttpError(403, "requests from web pages of another origin are refused")
+
+    def _read_body(self) -> bytes:
+        encoding = self.headers.get("Transfer-Encoding")
+        length = ",".join(self.headers.get_all("Content-Length", ["0"])).strip()
+        if not re.fullmatch("[0-9]{1,18}", length):
+            raise HttpError(400, f"invalid Content-Length {length!r}")
+        if encoding is None:
+            return self._read(int(length), _MAX_BODY_BYTES)
+        if encoding.lower() != "chunked" or "Content-Length" in self.headers:
+            raise HttpError(400, "send either Content-Length or Transfer-Encoding: chunked")
+        body = bytearray()
+        while head := re.fullmatch(rb"([0-9a-fA-F]+)(;.*)?\r\n", self.rfile.readline(256)):
+            chunk = self._read(int(head[1], 16), _MAX_BODY_BYTES - len(body))
+            if self.rfile.read(2) != b"\r\n":
+                break
+            if not chunk:
+                return bytes(body)
+            body += chunk
+        raise HttpError(400, "the request's body has a malformed chunk")
+
+    def _read(self, size_bytes: int, limit_bytes: int) -> bytes:
+        if size_bytes > limit_bytes:
+            raise HttpError(413, f"the request's body is larger than {_MAX_BODY_BYTES} bytes")
+        data = self.rfile.read(size_bytes)
+        if len(data) < size_bytes:
+            raise HttpError(400, "the request's body is truncated")
+        return data
+
+    def _discard_input(self) -> None:
+        """Closing with unread input would reset the connection and lose the response."""
+        self.connection.shutdown(socket.SHUT_WR)
+        left_bytes = _MAX_DISCARDED_BYTES
+        while left_bytes > 0 and (data := self.connection.recv(2**16)):
+            left_bytes -= len(data)
+
+    def _send(self, response: Response) -> None:
+        body = response.body
+        data = body if isinstance(body, bytes) else json.dumps(body).encode()
+        headers = {"Content-Type": self._owner._content_type, "X-Content-Type-Options": "nosniff"}
+        if response.status != 204:
+            headers["Content-Length"] = str(len(data))
+        if self.close_connection or self._owner._is_closed:
+            headers["Connection"] = "close"
+        self.send_response_only(response.status)
+        for name, value in {**headers, **response.headers}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        if self.command != "HEAD" and response.status != 204:
+            self.wfile.write(data)
+
+
+def _listen(host: str, port: int) -> socket.socket:
+    if not host:
+        raise ValueError("host must not be empty; 0.0.0.0 listens on all interfaces")
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        return socket.create_server((host, port), family=family)
+    except OSError as error:
+        reason = str(error.strerror).partition(" (while")[0]
+        raise OSError(error.errno, f"cannot listen on {host}:{port}: {reason}") from None
+
+
+def _segments(path: str) -> list[str]:
+    return path.strip("/").split("/")
+
+
+def _refusal(error: HttpError) -> Response:
+    return Response({"error_code": error.code, "message": str(error)}, error.status)
+
+
+def _is_ip_address(name: str) -> bool:
+    try:
+        ipaddress.ip_address(name)
+    except ValueError:
+        return False
+    return True
