@@ -75,8 +75,9 @@ BORDERS = {
 # The subpackages of the Python package, and which others each of them may import. All of them may
 # import the top-level modules; of those, only the ones in ENTRY_MODULES import a subpackage.
 SUBPACKAGES: dict[str, set[str]] = {
-    "cluster": {"files"},
-    "command": {"cluster", "files"},
+    "cluster": {"connect", "files", "registry"},
+    "command": {"cluster", "connect", "files", "registry"},
+    "connect": set(),
     "files": set(),
 }
 ENTRY_MODULES = {"__init__", "__main__", "data_files", "pytest_plugin"}
