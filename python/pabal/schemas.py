@@ -1,9 +1,9 @@
 """Serializers for Avro, Protobuf and JSON Schema, with or without Confluent's wire format.
 
 Each needs a library: ``fastavro``, ``protobuf`` or ``jsonschema``.
-With a ``schema_id`` records are written in Confluent's wire format: a zero byte and the schema's id
-come first. To read such records, a deserializer needs the schemas by id, as a dict or a callable.
-No schema registry has to run.
+With a ``registry`` or a ``schema_id``, records are written in Confluent's wire format: a zero byte
+and the schema's id come first. To read such records, a deserializer needs the ``registry``, or the
+``schemas`` by id as a dict or a callable.
 
 >>> from pabal.schemas import JsonSchemaDeserializer, JsonSchemaSerializer
 >>> order = {"type": "object", "properties": {"cups": {"type": "integer"}}}
@@ -15,12 +15,17 @@ b'\\x00\\x00\\x00\\x00\\x07{"cups":2}'
 
 from __future__ import annotations
 
-import importlib
+import base64
 import io
 import json
-import struct
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
+from functools import cache
 from typing import Any
+
+from pabal.libraries import library
+from pabal.registry_client import References, RegisteredSchema, RegistryClient, is_json_text
+from pabal.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
+from pabal.schema_imports import add_protobuf_file, is_well_known, json_resources, protobuf_pool
 
 __all__ = [
     "AvroDeserializer",
@@ -31,13 +36,8 @@ __all__ = [
     "ProtobufSerializer",
 ]
 
-Schemas = Mapping[int, Any] | Callable[[int], Any]
 
-_MAGIC = 0
-_HEAD = struct.Struct(">BI")
-
-
-class AvroSerializer:
+class AvroSerializer(SchemaSerializer):
     """Encodes objects by an Avro schema.
 
     Parameters
@@ -46,6 +46,14 @@ class AvroSerializer:
         The schema, or its JSON text.
     schema_id : int, optional
         Its id, for Confluent's wire format; by default plain Avro is written.
+    registry : str or RegistryClient, optional
+        The schema registry that provides the id, instead of ``schema_id``.
+    subject : str, optional
+        The schema's subject; by default ``TOPIC-key`` or ``TOPIC-value``.
+    auto_register : bool
+        Whether to add the schema to the subject; otherwise it has to be there.
+    references : mapping of str to (str, int), optional
+        The subject and version of each registered schema that this one refers to, by name.
 
     Examples
     --------
@@ -55,22 +63,29 @@ class AvroSerializer:
     b'\\x00\\x00\\x00\\x00\\x01\\x0e'
     """
 
-    def __init__(self, schema: object, schema_id: int | None = None) -> None:
-        self._avro = _library("fastavro", "fastavro")
-        self._schema = _parsed_avro(self._avro, schema)
-        self._head = _head(schema_id)
+    _schema_type = "AVRO"
 
-    def __call__(self, data: object) -> bytes | None:
-        """Return ``data`` as bytes; None is a tombstone."""
-        if data is None:
-            return None
+    def __init__(
+        self,
+        schema: object,
+        schema_id: int | None = None,
+        *,
+        registry: str | RegistryClient | None = None,
+        subject: str | None = None,
+        auto_register: bool = True,
+        references: References | None = None,
+    ) -> None:
+        super().__init__(schema, schema_id, registry, subject, auto_register, references)
+        self._avro = library("fastavro", "fastavro")
+        self._schema = _parsed_avro(schema, self._imports)
+
+    def _encode(self, data: Any) -> bytes:
         out = io.BytesIO()
-        out.write(self._head)
         self._avro.schemaless_writer(out, self._schema, data, strict=True)
         return out.getvalue()
 
 
-class AvroDeserializer:
+class AvroDeserializer(SchemaDeserializer):
     """Decodes objects by an Avro schema.
 
     Parameters
@@ -79,6 +94,8 @@ class AvroDeserializer:
         The reader's schema; without ``schemas`` also the writer's.
     schemas : mapping of int to schema, or callable, optional
         The writers' schemas by their ids in Confluent's wire format.
+    registry : str or RegistryClient, optional
+        The schema registry to ask, instead of ``schemas``.
 
     Examples
     --------
@@ -88,28 +105,34 @@ class AvroDeserializer:
     7
     """
 
-    def __init__(self, schema: object = None, *, schemas: Schemas | None = None) -> None:
-        if schema is None and schemas is None:
-            raise TypeError("AvroDeserializer() needs schema, schemas or both")
-        self._avro = _library("fastavro", "fastavro")
-        self._schema = None if schema is None else _parsed_avro(self._avro, schema)
-        self._schemas = _Source(schemas, lambda found: _parsed_avro(self._avro, found))
+    _schema_type = "AVRO"
 
-    def __call__(self, data: bytes) -> object:
-        """Return the object that ``data`` encodes."""
-        if self._schemas.is_framed:
-            written, data = self._schemas.of(data)
-            reader = self._schema
-        else:
-            written, reader = self._schema, None
+    def __init__(
+        self,
+        schema: object = None,
+        *,
+        schemas: Schemas | None = None,
+        registry: str | RegistryClient | None = None,
+    ) -> None:
+        super().__init__(schemas, registry)
+        if schema is None and not self._has_ids:
+            raise TypeError("AvroDeserializer() needs schema, schemas or registry")
+        self._avro = library("fastavro", "fastavro")
+        self._schema = None if schema is None else _parsed_avro(schema, {})
+
+    def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
+        return _parsed_avro(schema, imports)
+
+    def _decode(self, written: Any, data: bytes) -> Any:
+        writer, reader = (self._schema, None) if written is None else (written, self._schema)
         source = io.BytesIO(data)
-        value: object = self._avro.schemaless_reader(source, written, reader)
+        value = self._avro.schemaless_reader(source, writer, reader)
         if source.tell() != len(data):
             raise ValueError(f"{len(data) - source.tell()} bytes follow the value")
         return value
 
 
-class JsonSchemaSerializer:
+class JsonSchemaSerializer(SchemaSerializer):
     """Encodes objects as JSON, and checks them against a JSON Schema.
 
     Parameters
@@ -118,6 +141,8 @@ class JsonSchemaSerializer:
         The schema, or its text.
     schema_id : int, optional
         Its id, for Confluent's wire format; by default plain JSON is written.
+    registry, subject, auto_register, references
+        As for `AvroSerializer`. A ``$ref`` to a URL is not fetched, and needs a reference.
 
     Examples
     --------
@@ -126,20 +151,27 @@ class JsonSchemaSerializer:
     ValueError: 'two' is not of type 'integer'
     """
 
-    def __init__(self, schema: object, schema_id: int | None = None) -> None:
-        self._validator = _validator(schema)
-        self._head = _head(schema_id)
+    _schema_type = "JSON"
 
-    def __call__(self, data: object) -> bytes | None:
-        """Return ``data`` as bytes; None is a tombstone."""
-        if data is None:
-            return None
+    def __init__(
+        self,
+        schema: object,
+        schema_id: int | None = None,
+        *,
+        registry: str | RegistryClient | None = None,
+        subject: str | None = None,
+        auto_register: bool = True,
+        references: References | None = None,
+    ) -> None:
+        super().__init__(schema, schema_id, registry, subject, auto_register, references)
+        self._validator = _validator(schema, self._imports)
+
+    def _encode(self, data: Any) -> bytes:
         _validate(self._validator, data)
-        text = json.dumps(data, ensure_ascii=False, separators=(",", ":"))
-        return self._head + text.encode()
+        return json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode()
 
 
-class JsonSchemaDeserializer:
+class JsonSchemaDeserializer(SchemaDeserializer):
     """Decodes JSON, and checks it against a JSON Schema.
 
     Parameters
@@ -148,6 +180,8 @@ class JsonSchemaDeserializer:
         The schema of all records, in addition to ``schemas``.
     schemas : mapping of int to schema, or callable, optional
         The records' schemas by their ids in Confluent's wire format.
+    registry : str or RegistryClient, optional
+        The schema registry to ask, instead of ``schemas``.
 
     Examples
     --------
@@ -155,17 +189,25 @@ class JsonSchemaDeserializer:
     2
     """
 
-    def __init__(self, schema: object = None, *, schemas: Schemas | None = None) -> None:
-        if schema is None and schemas is None:
-            raise TypeError("JsonSchemaDeserializer() needs schema, schemas or both")
-        self._validator = None if schema is None else _validator(schema)
-        self._schemas = _Source(schemas, _validator)
+    _schema_type = "JSON"
 
-    def __call__(self, data: bytes) -> object:
-        """Return the object that ``data`` encodes."""
-        written = None
-        if self._schemas.is_framed:
-            written, data = self._schemas.of(data)
+    def __init__(
+        self,
+        schema: object = None,
+        *,
+        schemas: Schemas | None = None,
+        registry: str | RegistryClient | None = None,
+    ) -> None:
+        super().__init__(schemas, registry)
+        if schema is None and not self._has_ids:
+            raise TypeError("JsonSchemaDeserializer() needs schema, schemas or registry")
+        library("jsonschema", "jsonschema")
+        self._validator = None if schema is None else _validator(schema, {})
+
+    def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
+        return _validator(schema, imports)
+
+    def _decode(self, written: Any, data: bytes) -> Any:
         value = json.loads(data)
         for validator in (written, self._validator):
             if validator is not None:
@@ -173,7 +215,7 @@ class JsonSchemaDeserializer:
         return value
 
 
-class ProtobufSerializer:
+class ProtobufSerializer(SchemaSerializer):
     """Encodes messages of one type.
 
     Parameters
@@ -183,6 +225,8 @@ class ProtobufSerializer:
     schema_id : int, optional
         The id of its file's schema, for Confluent's wire format; by default plain Protobuf is
         written.
+    registry, subject, auto_register
+        As for `AvroSerializer`. Each imported file is registered with its name as the subject.
 
     Examples
     --------
@@ -191,24 +235,46 @@ class ProtobufSerializer:
     b'\\x08\\x07'
     """
 
-    def __init__(self, message_type: type, schema_id: int | None = None) -> None:
-        _library("google.protobuf", "protobuf")
-        self._type = message_type
-        self._head = _head(schema_id)
-        if schema_id is not None:
-            self._head += _indexes_of(_descriptor(message_type))
+    _schema_type = "PROTOBUF"
 
-    def __call__(self, data: object) -> bytes | None:
-        """Return ``data`` as bytes; None is a tombstone."""
-        if data is None:
-            return None
+    def __init__(
+        self,
+        message_type: type,
+        schema_id: int | None = None,
+        *,
+        registry: str | RegistryClient | None = None,
+        subject: str | None = None,
+        auto_register: bool = True,
+    ) -> None:
+        library("google.protobuf", "protobuf")
+        self._type = message_type
+        if schema_id is not None or registry is not None:
+            self._indexes = _indexes_of(_descriptor(message_type))
+        super().__init__(message_type, schema_id, registry, subject, auto_register, None)
+
+    def _encode(self, data: Any) -> bytes:
         if not isinstance(data, self._type):
             raise TypeError(f"expected a {self._type.__name__}, not {type(data).__name__}")
         message: Any = data
-        return self._head + bytes(message.SerializeToString())
+        return bytes(message.SerializeToString())
+
+    def _register(self, registry: RegistryClient, subject: str) -> RegisteredSchema:
+        @cache
+        def register(file: Any, name: str) -> RegisteredSchema:
+            references = {
+                imported.name: (imported.name, register(imported, imported.name).version or -1)
+                for imported in file.dependencies
+                if not is_well_known(imported.name)
+            }
+            schema = base64.b64encode(file.serialized_pb).decode()
+            if self._auto_register:  # Not every registry responds with the version.
+                registry.register(name, schema, schema_type="PROTOBUF", references=references)
+            return registry.look_up(name, schema, schema_type="PROTOBUF", references=references)
+
+        return register(_descriptor(self._type).file, subject)
 
 
-class ProtobufDeserializer:
+class ProtobufDeserializer(SchemaDeserializer):
     """Decodes messages.
 
     Parameters
@@ -218,6 +284,9 @@ class ProtobufDeserializer:
     schemas : mapping of int to module or type, or callable, optional
         By the id in Confluent's wire format, the module that protoc generated from the schema, or
         the class of its only message.
+    registry : str or RegistryClient, optional
+        The schema registry to ask, instead of ``schemas``. Without ``message_type``, classes are
+        built from its schemas.
 
     Examples
     --------
@@ -226,95 +295,94 @@ class ProtobufDeserializer:
     7
     """
 
-    def __init__(self, message_type: type | None = None, *, schemas: Schemas | None = None) -> None:
-        if message_type is None and schemas is None:
-            raise TypeError("ProtobufDeserializer() needs message_type, schemas or both")
-        _library("google.protobuf", "protobuf")
-        self._type = message_type
-        self._schemas = _Source(schemas, lambda found: found)
+    _schema_type = "PROTOBUF"
 
-    def __call__(self, data: bytes) -> Any:
-        """Return the object that ``data`` encodes."""
-        kind: Any = self._type
-        if self._schemas.is_framed:
-            schema, data = self._schemas.of(data)
-            path, data = _read_indexes(data)
-            kind = _message_at(schema, path)
-            if self._type is not None and kind is not self._type:
-                raise ValueError(f"expected a {self._type.__name__}, not {kind.__name__}")
-        return kind.FromString(data)
+    def __init__(
+        self,
+        message_type: type | None = None,
+        *,
+        schemas: Schemas | None = None,
+        registry: str | RegistryClient | None = None,
+    ) -> None:
+        super().__init__(schemas, registry)
+        if message_type is None and not self._has_ids:
+            raise TypeError("ProtobufDeserializer() needs message_type, schemas or registry")
+        self._factory = library("google.protobuf.message_factory", "protobuf")
+        self._type: Any = message_type
 
+    def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
+        if self._registry is not None:
+            return _protobuf_file(schema, imports)
+        return schema if isinstance(schema, type) else schema.DESCRIPTOR
 
-class _Source:
-    """Schemas by their ids, each prepared once."""
-
-    def __init__(self, schemas: Schemas | None, prepare: Callable[[Any], Any]) -> None:
-        self.is_framed = schemas is not None
-        self._schemas = schemas
-        self._prepare = prepare
-        self._known: dict[int, Any] = {}
-
-    def of(self, data: bytes) -> tuple[Any, bytes]:
-        """The schema of a record in Confluent's wire format, and the bytes after its id."""
-        if len(data) < _HEAD.size:
-            raise ValueError(
-                f"not in Confluent's wire format: it needs {_HEAD.size} bytes, got {len(data)}"
-            )
-        magic, schema_id = _HEAD.unpack_from(data)
-        if magic != _MAGIC:
-            raise ValueError(f"not in Confluent's wire format: the first byte is {magic}, not 0")
-        if schema_id not in self._known:
-            self._known[schema_id] = self._prepare(self._look_up(schema_id))
-        return self._known[schema_id], data[_HEAD.size :]
-
-    def _look_up(self, schema_id: int) -> Any:
-        try:
-            if callable(self._schemas):
-                found = self._schemas(schema_id)
-            else:
-                found = None if self._schemas is None else self._schemas[schema_id]
-        except LookupError:
-            found = None
-        if found is None:
-            raise ValueError(f"no schema has the id {schema_id}")
-        return found
+    def _decode(self, written: Any, data: bytes) -> Any:
+        if written is None:
+            return self._type.FromString(data)
+        path, data = _read_indexes(data)
+        kind: Any = written
+        if not isinstance(written, type):
+            kind = self._factory.GetMessageClass(_message_at(written, path))
+        wanted = self._type or kind
+        if wanted is not kind and wanted.DESCRIPTOR.full_name != kind.DESCRIPTOR.full_name:
+            raise ValueError(f"expected a {wanted.__name__}, not {kind.__name__}")
+        return wanted.FromString(data)
 
 
-def _library(name: str, package: str) -> Any:
-    try:
-        return importlib.import_module(name)
-    except ImportError:
-        raise ImportError(f"{name} is not installed: pip install {package}") from None
-
-
-def _head(schema_id: int | None) -> bytes:
-    if schema_id is None:
-        return b""
-    if isinstance(schema_id, bool) or not isinstance(schema_id, int) or not 0 <= schema_id < 2**32:
-        raise ValueError(f"schema_id must be an integer from 0 to 2**32 - 1, not {schema_id!r}")
-    return _HEAD.pack(_MAGIC, schema_id)
-
-
-def _parsed_avro(avro: Any, schema: object) -> Any:
-    if isinstance(schema, str) and schema.lstrip()[:1] in ('"', "{", "["):
+def _parsed_avro(schema: object, imports: Mapping[str, str]) -> Any:
+    avro = library("fastavro", "fastavro")
+    if isinstance(schema, str) and is_json_text(schema):
         schema = json.loads(schema)
-    return avro.parse_schema(schema)
+    imported: dict[str, Any] = {}
+    for text in imports.values():
+        avro.parse_schema(json.loads(text), imported)
+    parsed = avro.parse_schema(schema, imported)
+    return avro.parse_schema(_inlined(parsed, imported)) if imports else parsed
 
 
-def _validator(schema: object) -> Any:
-    library = _library("jsonschema", "jsonschema")
+def _inlined(node: Any, unused: dict[str, Any]) -> Any:
+    """Define each named type where it is first used: fastavro resolves names only in records."""
+    if isinstance(node, list):
+        return [_inlined(branch, unused) for branch in node]
+    if isinstance(node, str):
+        return _inlined(unused[node], unused) if node in unused else node
+    if node["type"] in ("record", "enum", "fixed") and unused.pop(node["name"], None) is None:
+        return node["name"]
+    copy = {key: value for key, value in node.items() if not key.startswith("__")}
+    for key in copy.keys() & {"items", "values"}:
+        copy[key] = _inlined(node[key], unused)
+    if "fields" in node:
+        copy["fields"] = [{**one, "type": _inlined(one["type"], unused)} for one in node["fields"]]
+    return copy
+
+
+def _validator(schema: object, imports: Mapping[str, str]) -> Any:
+    jsonschema = library("jsonschema", "jsonschema")
     given = json.loads(schema) if isinstance(schema, str) else schema
-    kind = library.validators.validator_for(given)
-    kind.check_schema(given)
-    return kind(given)
+    draft = jsonschema.validators.validator_for(given)
+    try:
+        draft.check_schema(given)
+    except jsonschema.SchemaError:  # Registries take a schema without $schema for draft 7.
+        draft = jsonschema.validators.validator_for(given, default=jsonschema.Draft7Validator)
+        draft.check_schema(given)
+    documents = {name: json.loads(text) for name, text in imports.items()}
+    _, resources = json_resources(given, documents, draft)
+    return draft(given, registry=resources)
 
 
 def _validate(validator: Any, data: object) -> None:
-    library = importlib.import_module("jsonschema")
-    error = library.exceptions.best_match(validator.iter_errors(data))
+    error = library("jsonschema", "jsonschema").exceptions.best_match(validator.iter_errors(data))
     if error is not None:
         path = f"{error.json_path}: " if error.absolute_path else ""
         raise ValueError(f"{path}{error.message}")
+
+
+def _protobuf_file(schema: str, imports: Mapping[str, str]) -> Any:
+    """Return the ``FileDescriptor`` of a schema in base64, in a pool of its own."""
+    parse = library("google.protobuf.descriptor_pb2", "protobuf").FileDescriptorProto.FromString
+    files: dict[str, Any] = {}
+    for name, text in (*imports.items(), ("the schema", schema)):
+        add_protobuf_file(files, name, parse(base64.b64decode(text, validate=True)))
+    return protobuf_pool(files).FindFileByName("the schema")
 
 
 def _descriptor(message_type: Any) -> Any:
@@ -379,15 +447,11 @@ def _read_varint(data: bytes, at: int) -> tuple[int, int]:
     raise ValueError("the path of the message is truncated")
 
 
-def _message_at(schema: Any, path: list[int]) -> Any:
-    if isinstance(schema, type):
-        return schema
-    messages = _messages_in(schema.DESCRIPTOR)
-    found = None
+def _message_at(file: Any, path: list[int]) -> Any:
+    found = file
     for index in path:
-        if not 0 <= index < len(messages):
-            raise ValueError(f"{schema.DESCRIPTOR.name} has no message at {path}")
-        found = messages[index]
         messages = _messages_in(found)
-    factory = importlib.import_module("google.protobuf.message_factory")
-    return factory.GetMessageClass(found)
+        if not 0 <= index < len(messages):
+            raise ValueError(f"{file.name} has no message at {path}")
+        found = messages[index]
+    return found

@@ -1,7 +1,8 @@
 """Serializers turn objects into the bytes of keys and values; deserializers turn them back.
 
 A serializer is any callable that takes an object and returns bytes, or None for a tombstone. A
-deserializer takes bytes and returns an object. This module has Kafka's own, and JSON.
+deserializer takes bytes and returns an object. This module has Kafka's own, and JSON. If a
+serializer has a method ``for_topic(data, topic, field)``, producers call that instead.
 
 >>> long_serializer(7)
 b'\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x07'
@@ -14,12 +15,14 @@ from __future__ import annotations
 import json
 import struct
 from collections.abc import Callable
+from types import MethodType
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import uuid
 
 __all__ = [
+    "RegistryUnavailableError",
     "SerializationError",
     "bytes_deserializer",
     "bytes_serializer",
@@ -42,6 +45,13 @@ __all__ = [
 # Any, so that a serializer may declare the type that it takes.
 Serializer = Callable[[Any], "bytes | None"]
 Deserializer = Callable[[bytes], object]
+
+
+class RegistryUnavailableError(ConnectionError):
+    """A schema registry that does not answer, or refuses the credentials.
+
+    It never becomes a `SerializationError`: the record may be fine, so retry it and do not skip it.
+    """
 
 
 class SerializationError(ValueError):
@@ -88,7 +98,11 @@ def serialized(serializer: Serializer, data: object, topic: str, field: str) -> 
     b'{"cups":2}'
     """
     try:
-        return serializer(data)
+        for_topic = getattr(serializer, "for_topic", None)
+        # A mock has every attribute, but not as a method.
+        return for_topic(data, topic, field) if type(for_topic) is MethodType else serializer(data)
+    except RegistryUnavailableError:
+        raise
     except Exception as error:
         raise SerializationError(
             topic, field, f"cannot be serialized: {_reason(error)}", None, None
@@ -113,6 +127,8 @@ def record_deserializer(
             return None
         try:
             return deserializer(data)
+        except RegistryUnavailableError:
+            raise
         except Exception as error:
             raise SerializationError(
                 topic, field, f"cannot be deserialized: {_reason(error)}", partition, offset

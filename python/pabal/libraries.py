@@ -1,0 +1,23 @@
+"""Imports optional libraries when they are first needed."""
+
+from __future__ import annotations
+
+import importlib
+from typing import Any
+
+__all__ = ["library"]
+
+
+def library(module: str, package: str) -> Any:
+    """Return a module, or raise an ImportError that names the package to install.
+
+    Examples
+    --------
+    >>> library("tea.green", "teapot")
+    Traceback (most recent call last):
+    ImportError: tea.green is not installed: pip install teapot
+    """
+    try:
+        return importlib.import_module(module)
+    except ImportError:
+        raise ImportError(f"{module} is not installed: pip install {package}") from None

@@ -1,0 +1,242 @@
+"""A client of a schema registry: pabal's, Confluent's, Karapace or another with their interface."""
+
+from __future__ import annotations
+
+import base64
+import json
+import uuid
+from collections.abc import Mapping, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from typing import TYPE_CHECKING, Any, Literal
+from urllib.parse import SplitResult, quote, unquote, urlsplit
+
+from pabal.arguments import items, text, whole
+from pabal.duration import Duration, seconds
+from pabal.errors import PabalError
+from pabal.serializers import RegistryUnavailableError
+
+if TYPE_CHECKING:
+    from ssl import SSLContext
+
+__all__ = ["RegisteredSchema", "RegistryClient", "RegistryError", "RegistryUnavailableError"]
+
+SchemaType = Literal["AVRO", "JSON", "PROTOBUF"]
+References = Mapping[str, tuple[str, int]]  # Subject and version, by the name that is imported.
+
+_MAX_RESPONSE_BYTES = 2**26
+# Like 5xx, these statuses say nothing about the schema.
+_UNAVAILABLE = (401, 403, 408, 429)
+
+
+class RegistryError(PabalError):
+    """A request that the registry refused.
+
+    Attributes
+    ----------
+    status : int
+        The HTTP status: 404 if something is not found, 409 for an incompatible schema.
+    code : int
+        The registry's own code, such as 40401 for an unknown subject.
+    """
+
+    def __init__(self, message: str, status: int = 0, code: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
+        self.code = code
+
+
+@dataclass(frozen=True)
+class RegisteredSchema:
+    """A schema in a registry. Registries differ in which of id, guid and version they return."""
+
+    text: str
+    schema_type: SchemaType
+    references: References
+    id: int | None
+    guid: uuid.UUID | None
+    version: int | None
+
+
+class RegistryClient:
+    """Sends requests to a schema registry. It keeps no connection, and is thread-safe.
+
+    Methods raise `RegistryError` for a refusal, and `RegistryUnavailableError` without an answer.
+
+    Parameters
+    ----------
+    urls : str or sequence of str
+        Addresses such as ``https://user:password@host:8081``, which are tried in turn. A str may
+        list several, with commas between them.
+    timeout : float or timedelta
+        How long to wait for each address.
+    ssl_context : ssl.SSLContext, optional
+        The certificates for ``https``; by default those of the system.
+
+    Examples
+    --------
+    >>> from pabal.registry import Registry
+    >>> with Registry(cluster.bootstrap_servers) as registry:
+    ...     client = RegistryClient(registry.url)
+    ...     client.register("cups-value", "int").id
+    ...     client.version("cups-value").text
+    ...     client.request("GET", "/subjects")
+    1
+    '"int"'
+    ['cups-value']
+    """
+
+    def __init__(
+        self,
+        urls: str | Sequence[str],
+        *,
+        timeout: Duration = 60.0,
+        ssl_context: SSLContext | None = None,
+    ) -> None:
+        listed = urls.split(",") if isinstance(urls, str) else items(urls, "urls")
+        self._addresses = [_address(text(url, "a URL")) for url in listed or [""]]
+        self._timeout = seconds(timeout, "timeout")
+        self._ssl_context = ssl_context
+
+    def register(
+        self,
+        subject: str,
+        schema: object,
+        *,
+        schema_type: SchemaType = "AVRO",
+        references: References | None = None,
+    ) -> RegisteredSchema:
+        """Add a schema, as text or parsed JSON, to a subject that does not have it yet."""
+        body = _body(schema, schema_type, references)
+        return _registered(body | self.request("POST", f"{_path(subject)}/versions", body))
+
+    def look_up(
+        self,
+        subject: str,
+        schema: object,
+        *,
+        schema_type: SchemaType = "AVRO",
+        references: References | None = None,
+    ) -> RegisteredSchema:
+        """Return the version of a subject that has this schema."""
+        body = _body(schema, schema_type, references)
+        return _registered(self.request("POST", _path(subject), body))
+
+    def schema(self, schema_id: int | uuid.UUID, *, serialized: bool = False) -> RegisteredSchema:
+        """Return a schema by id or GUID; with ``serialized``, Protobuf as a base64 descriptor."""
+        query = "?format=serialized" if serialized else ""
+        if isinstance(schema_id, uuid.UUID):
+            return _registered(self.request("GET", f"/schemas/guids/{schema_id}{query}"))
+        return _registered(self.request("GET", f"/schemas/ids/{whole(schema_id, 'an id')}{query}"))
+
+    def version(
+        self, subject: str, version: int | None = None, *, serialized: bool = False
+    ) -> RegisteredSchema:
+        """Return the latest version of a subject, or the given one even if it is soft-deleted."""
+        which = "latest" if version is None else whole(version, "version", 1)
+        query = f"deleted={json.dumps(version is not None)}"
+        query += "&format=serialized" if serialized else ""
+        return _registered(self.request("GET", f"{_path(subject)}/versions/{which}?{query}"))
+
+    def imports(self, references: References, *, serialized: bool = False) -> dict[str, str]:
+        """Return the texts of referenced schemas by name, each after those that it refers to."""
+        texts: dict[str, str] = {}
+
+        def collect(wanted: References) -> None:
+            for name, (subject, version) in wanted.items():
+                if name not in texts:
+                    schema = self.version(subject, version, serialized=serialized)
+                    collect(schema.references)
+                    texts[name] = schema.text
+
+        collect(references)
+        return texts
+
+    def request(self, method: str, path: str, body: object = None) -> Any:
+        """Send any request of the REST interface, and return the JSON of its response."""
+        data = None if body is None else json.dumps(body).encode()
+        failures = []
+        for address in self._addresses:
+            try:
+                return self._exchange(address, method, path, data)
+            except (OSError, HTTPException) as error:
+                failures.append(f"{address.netloc.rpartition('@')[2]}: {error}")
+        raise RegistryUnavailableError(f"cannot use the schema registry at {'; '.join(failures)}")
+
+    def _exchange(self, address: SplitResult, method: str, path: str, data: bytes | None) -> Any:
+        headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
+        credentials, _, host = address.netloc.rpartition("@")
+        if credentials:
+            token = base64.b64encode(unquote(credentials).encode()).decode()
+            headers["Authorization"] = f"Basic {token}"
+        connection = (
+            HTTPSConnection(host, timeout=self._timeout, context=self._ssl_context)
+            if address.scheme == "https"
+            else HTTPConnection(host, timeout=self._timeout)
+        )
+        with closing(connection):
+            connection.request(method, address.path.rstrip("/") + path, data, headers)
+            with connection.getresponse() as response:
+                status, content = response.status, response.read(_MAX_RESPONSE_BYTES)
+        try:
+            answer = json.loads(content)
+            if status == 200:
+                return answer
+            message, code = answer["message"], answer["error_code"]
+        except (ValueError, TypeError, KeyError):
+            raise ConnectionError(f"HTTP {status} without a schema registry's JSON") from None
+        if status >= 500 or status in _UNAVAILABLE:
+            raise ConnectionError(f"HTTP {status}: {message}")
+        raise RegistryError(message, status, code)
+
+
+def _address(url: str) -> SplitResult:
+    with suppress(ValueError):  # Its text could quote a password.
+        address = urlsplit(url.strip())
+        is_whole = "@" not in address.path + address.query + address.fragment
+        if (
+            address.scheme in ("http", "https")
+            and address.hostname
+            and address.port != 0
+            and is_whole
+        ):
+            return address
+    raise ValueError(
+        "invalid URL of a schema registry: expected http[s]://[USER:PASSWORD@]HOST[:PORT], with "
+        "special characters in the password percent-encoded"
+    )
+
+
+def _path(subject: str) -> str:
+    if not text(subject, "subject"):
+        raise ValueError("subject must not be empty")
+    return f"/subjects/{quote(subject, safe='')}"
+
+
+def _body(schema: object, schema_type: SchemaType, references: References | None) -> dict[str, Any]:
+    is_text = isinstance(schema, str) and (schema_type != "AVRO" or is_json_text(schema))
+    body: dict[str, Any] = {"schema": schema if is_text else json.dumps(schema)}
+    body["schemaType"] = schema_type
+    if references:
+        body["references"] = [
+            {"name": name, "subject": subject, "version": version}
+            for name, (subject, version) in references.items()
+        ]
+    return body
+
+
+def is_json_text(avro_schema: str) -> bool:
+    """Return whether a str is the JSON of an Avro schema, rather than the name of a type."""
+    return avro_schema.lstrip().startswith(('"', "{", "["))
+
+
+def _registered(fields: Mapping[str, Any]) -> RegisteredSchema:
+    return RegisteredSchema(
+        fields["schema"],
+        fields.get("schemaType") or "AVRO",
+        {one["name"]: (one["subject"], one["version"]) for one in fields.get("references") or ()},
+        fields.get("id"),
+        uuid.UUID(fields["guid"]) if fields.get("guid") else None,
+        fields.get("version"),
+    )
