@@ -79,6 +79,7 @@ SUBPACKAGES: dict[str, set[str]] = {
     "command": {"cluster", "connect", "files", "registry"},
     "connect": set(),
     "files": set(),
+    "registry": set(),
 }
 ENTRY_MODULES = {"__init__", "__main__", "data_files", "pytest_plugin"}
 BANNED_NAMES = re.compile(r"(^|[_/])(util|utils|common|helper|helpers|manager|misc)([_./]|$)")

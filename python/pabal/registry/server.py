@@ -1,0 +1,99 @@
+"""A running schema registry: its topic and its HTTP server."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import ExitStack, closing
+from typing import TYPE_CHECKING, Any
+
+from pabal.arguments import Connected, text, topic_name
+from pabal.duration import Duration, seconds
+from pabal.http_server import HttpServer
+from pabal.registry.catalog import LEVELS, Catalog
+from pabal.registry.routes import routes
+from pabal.registry.store import Store
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+__all__ = ["Registry"]
+
+
+class Registry(Connected):
+    """A schema registry, which serves in the background until it is closed.
+
+    Any number of registries can share a topic, and each of them accepts writes.
+
+    Parameters
+    ----------
+    bootstrap_servers : str or sequence of str
+        The cluster that stores the schemas.
+    host, port : str, int
+        Where to listen; by default a free port on loopback.
+    topic : str
+        The topic with the schemas. It is created if it does not exist.
+    compatibility : str
+        The compatibility level that applies until one is set with ``PUT /config``.
+    allowed_hosts : iterable of str
+        The names that clients may use, besides ``host``, ``localhost`` and IP addresses.
+    timeout : float or timedelta
+        How long the start, and later each write, waits for the cluster.
+    **settings
+        Settings that all of pabal's clients take, such as ``security_protocol``.
+
+    Examples
+    --------
+    >>> from pabal.registry_client import RegistryClient
+    >>> with Registry(cluster.bootstrap_servers) as registry:
+    ...     RegistryClient(registry.url).register("cups-value", "long").id
+    1
+    """
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        *,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        topic: str = "_schemas",
+        compatibility: str = "BACKWARD",
+        allowed_hosts: Iterable[str] = (),
+        timeout: Duration = 30.0,
+        **settings: Any,
+    ) -> None:
+        level = text(compatibility, "compatibility").upper()
+        if level not in LEVELS:
+            raise ValueError(
+                f"compatibility must be one of {', '.join(LEVELS)}, not {compatibility!r}"
+            )
+        limit = seconds(timeout, "timeout")
+        with ExitStack() as parts:
+            store = Store(bootstrap_servers, topic_name(topic), Catalog(level), limit, settings)
+            parts.enter_context(closing(store))
+            server = HttpServer(
+                routes(store),
+                host=host,
+                port=port,
+                allowed_hosts=allowed_hosts,
+                content_type="application/vnd.schemaregistry.v1+json",
+            )
+            self._url = parts.enter_context(server).url
+            self._parts = parts.pop_all()
+
+    @property
+    def url(self) -> str:
+        """The address for clients, such as ``http://127.0.0.1:8081``."""
+        return self._url
+
+    def close(self) -> None:
+        """Answer the requests that are being served, and stop. The schemas stay in the topic."""
+        self._parts.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<pabal.registry.Registry {self._url}>"
