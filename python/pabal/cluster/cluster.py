@@ -10,39 +10,34 @@ from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
 from pabal import _core, ending
-from pabal.arguments import INT32, Connected, items, mapping_of, text, topic_count, whole
+from pabal.arguments import INT32, items, mapping_of, text, topic_count, whole
 from pabal.cluster.broker import Broker, BrokerRun, Isolation
+from pabal.cluster.clients import ClusterClients
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
 from pabal.cluster.network import BrokerNetwork
+from pabal.cluster.overview import overview_html
 from pabal.cluster.process import ServerProcess
 from pabal.cluster.quorum import MetadataQuorum
 from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
-from pabal.display import html_table
 from pabal.duration import Duration, seconds
-from pabal.group import Group
 from pabal.properties import broker_properties, property_texts
 from pabal.real_time import monotonic, time_until
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from typing_extensions import Self, Unpack
-
-    from pabal.admin import Admin
-    from pabal.consumer import Consumer
-    from pabal.producer import Producer
-    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
+    from typing_extensions import Self
 
 __all__ = ["Cluster"]
 
 T = TypeVar("T")
 
 
-class Cluster(Connected):
+class Cluster(ClusterClients):
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
     Parameters
@@ -622,60 +617,6 @@ class Cluster(Connected):
     def _topic(self, name: str, topic_id: str) -> Topic:
         return Topic(self._admin, self.broker, name, topic_id)
 
-    def producer(self, **config: Unpack[ProducerArguments]) -> Producer:
-        """A `pabal.Producer` that is connected to this cluster. It takes the same settings.
-
-        Examples
-        --------
-        >>> with cluster.producer(acks="all") as producer:
-        ...     producer.send("orders", b"tea").result().partition
-        0
-        """
-        from pabal.producer import Producer
-
-        return Producer(self.bootstrap_servers, **config)
-
-    def consumer(self, *topics: str, **config: Unpack[ConsumerArguments]) -> Consumer:
-        """A `pabal.Consumer` that is connected to this cluster. It takes the same settings.
-
-        Examples
-        --------
-        >>> _ = producer.send("orders", b"tea").result()
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
-        ...     consumer.poll(timeout=10)[0].value
-        b'tea'
-        """
-        from pabal.consumer import Consumer
-
-        return Consumer(*topics, bootstrap_servers=self.bootstrap_servers, **config)
-
-    def admin(self, **config: Unpack[AdminSettings]) -> Admin:
-        """A `pabal.Admin` that is connected to this cluster. It takes the same settings.
-
-        Examples
-        --------
-        >>> with cluster.admin() as admin:
-        ...     admin.list_topics()
-        []
-        """
-        from pabal.admin import Admin
-
-        return Admin(self.bootstrap_servers, **config)
-
-    def group(self, group_id: str) -> Group:
-        """The consumer group with this id, which need not exist yet.
-
-        Examples
-        --------
-        >>> cluster.group("readers")
-        <pabal.Group 'readers'>
-        """
-        return Group(self._admin, group_id)
-
-    def groups(self) -> dict[str, Group]:
-        """All groups by id."""
-        return {listed[0]: self.group(listed[0]) for listed in self._admin().list_groups()}
-
     def close(self) -> None:
         """Stop all brokers, and remove the directory if it is temporary.
 
@@ -754,24 +695,7 @@ class Cluster(Connected):
         return f"<pabal.Cluster of {len(self._brokers)}: {state}>"
 
     def _repr_html_(self) -> str:
-        controller, topics = self._summary()
-        shown = html_table(
-            "pabal cluster",
-            ("broker", "address", "state", "controller"),
-            [
-                (one.id, one.address, one._state(), "active" if one.id == controller else "")
-                for one in self._brokers
-            ],
-        )
-        partitions = [
-            (topic.name, index, leader, ", ".join(map(str, replicas)), ", ".join(map(str, isr)))
-            for topic in topics
-            for index, leader, _, replicas, isr in topic.partitions
-        ]
-        if partitions:
-            columns = ("topic", "partition", "leader", "replicas", "in sync")
-            shown += html_table("", columns, partitions)
-        return shown
+        return overview_html(self._brokers, *self._summary())
 
     def _summary(self) -> tuple[int, list[_core.TopicDescription]]:
         """The active controller and the topics, as far as brokers answer within a second."""

@@ -1,0 +1,84 @@
+"""The clients and services that connect to a `pabal.Cluster`."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from typing import TYPE_CHECKING
+
+from pabal import _core
+from pabal.arguments import Connected
+from pabal.group import Group
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from pabal.admin import Admin
+    from pabal.consumer import Consumer
+    from pabal.producer import Producer
+    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
+
+
+class ClusterClients(Connected, ABC):
+    """The methods of `pabal.Cluster` that connect something to it."""
+
+    @property
+    @abstractmethod
+    def bootstrap_servers(self) -> str:
+        """The addresses of the brokers."""
+
+    @abstractmethod
+    def _admin(self) -> _core.Admin: ...
+
+    def producer(self, **config: Unpack[ProducerArguments]) -> Producer:
+        """A `pabal.Producer` that is connected to this cluster. It takes the same settings.
+
+        Examples
+        --------
+        >>> with cluster.producer(acks="all") as producer:
+        ...     producer.send("orders", b"tea").result().partition
+        0
+        """
+        from pabal.producer import Producer
+
+        return Producer(self.bootstrap_servers, **config)
+
+    def consumer(self, *topics: str, **config: Unpack[ConsumerArguments]) -> Consumer:
+        """A `pabal.Consumer` that is connected to this cluster. It takes the same settings.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        ...     consumer.poll(timeout=10)[0].value
+        b'tea'
+        """
+        from pabal.consumer import Consumer
+
+        return Consumer(*topics, bootstrap_servers=self.bootstrap_servers, **config)
+
+    def admin(self, **config: Unpack[AdminSettings]) -> Admin:
+        """A `pabal.Admin` that is connected to this cluster. It takes the same settings.
+
+        Examples
+        --------
+        >>> with cluster.admin() as admin:
+        ...     admin.list_topics()
+        []
+        """
+        from pabal.admin import Admin
+
+        return Admin(self.bootstrap_servers, **config)
+
+    def group(self, group_id: str) -> Group:
+        """The consumer group with this id, which need not exist yet.
+
+        Examples
+        --------
+        >>> cluster.group("readers")
+        <pabal.Group 'readers'>
+        """
+        return Group(self._admin, group_id)
+
+    def groups(self) -> dict[str, Group]:
+        """All groups by id."""
+        return {listed[0]: self.group(listed[0]) for listed in self._admin().list_groups()}
