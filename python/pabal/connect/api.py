@@ -61,7 +61,7 @@ class SourceRecord(Generic[OffsetT]):
     """A record that a source has read, and the offset that stands after it.
 
     Keys and values that are bytes, str or None are sent as they are, all others as JSON. An offset
-    is a value that JSON can hold; do not change it after yielding it.
+    is a value that JSON can hold; do not change it after yielding it. None keeps the last offset.
 
     Examples
     --------
@@ -127,7 +127,7 @@ class Context:
         The topics that a sink reads; empty if it subscribes by a pattern.
     stopping : threading.Event
         Set when the task has to end. Use ``stopping.wait(seconds)`` instead of sleeping.
-    log : logging.Logger or logging.LoggerAdapter
+    log : logging.Logger
         A logger that hides the connector's secrets.
     reject : callable
         ``reject(record, reason)`` sends a record to the dead letter topic and returns, so that
@@ -138,9 +138,7 @@ class Context:
     part: Part = field(default_factory=dict)
     topics: Sequence[str] = ()
     stopping: threading.Event = field(default_factory=threading.Event)
-    log: logging.Logger | logging.LoggerAdapter[logging.Logger] = field(
-        default_factory=lambda: logging.getLogger("pabal.connect")
-    )
+    log: logging.Logger = field(default_factory=lambda: logging.getLogger("pabal.connect"))
     reject: Callable[[RecordOrPlace, str], None] = _raise_rejected
 
 
@@ -182,7 +180,10 @@ class Connector:
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
-        """Return this class's settings for a configuration of the Java connector it replaces."""
+        """Return this class's settings for a configuration of the Java connector it replaces.
+
+        They may include `ConnectorOptions`, and ``"class"`` to choose another class.
+        """
         raise ConfigError(f"{cls.__name__} does not take the settings of {config.class_name}")
 
 
@@ -193,6 +194,8 @@ class Source(Connector, ABC, Generic[OffsetT]):
     ----------
     poll_interval : float
         Seconds that the worker waits when there is nothing new; 0 if `read` waits itself.
+    is_text : bool
+        Whether converters take all keys and values as text, even those that look like JSON.
 
     Examples
     --------
@@ -208,6 +211,7 @@ class Source(Connector, ABC, Generic[OffsetT]):
     """
 
     poll_interval: float = 0.05
+    is_text: ClassVar[bool] = False
 
     @abstractmethod
     def read(
@@ -216,8 +220,8 @@ class Source(Connector, ABC, Generic[OffsetT]):
         """Yield what comes after ``offset``, which is None at the very beginning.
 
         When there is nothing new, either return, and `read` is called again with the last offset,
-        or yield None. Both commit at once. The worker can only commit, pause or stop at a
-        ``yield``, so yield None before waiting, and wait for less than a second.
+        or yield None. Both commit at once. The worker can only pause or stop at a ``yield``, so
+        yield None before waiting, and wait for less than a second.
         """
 
     def partitions(self) -> Sequence[Part] | Awaitable[Sequence[Part]]:
@@ -247,6 +251,13 @@ class Source(Connector, ABC, Generic[OffsetT]):
         """Return whether `read` has yielded everything before a mark of `end`."""
         return False
 
+    def release(self) -> Awaitable[None] | None:
+        """Remove what the source keeps in the other system, such as a replication slot.
+
+        ``pabal connect delete --release`` calls it without `open`, after all tasks have stopped.
+        """
+        return None
+
     def topic_config(self, topic: str) -> Mapping[str, object]:
         """Return the settings of a topic that the worker creates for this source."""
         return {}
@@ -255,7 +266,7 @@ class Source(Connector, ABC, Generic[OffsetT]):
 class Sink(Connector):
     """Writes topics into another system: at least once, and with `offsets` exactly once.
 
-    A sink defines either `write` or `write_arrow`.
+    A sink defines `write` or `write_arrow`. With both, `write` gets the results of transforms.
 
     Attributes
     ----------

@@ -1,0 +1,253 @@
+"""A connector with its name and options, made from an object or from a configuration."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, cast
+
+from pabal.connect import catalog, fields
+from pabal.connect.api import ConfigError, Connector, Context, Sink, Source
+from pabal.connect.calls import Caller
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.options import MAX_TASKS, Options, take_options
+from pabal.connect.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
+from pabal.properties import property_text
+
+_LONGEST_SETTING = 50_000
+_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,199}")
+
+
+@dataclass(frozen=True, repr=False)
+class Definition:
+    """Everything that a worker needs to run a connector."""
+
+    name: str
+    connector: Connector  # Never opened: tasks use copies.
+    options: Options
+    properties: dict[str, Any]  # What is stored and shown: JSON without secrets.
+    opaque: list[str]  # The objects that `properties` can only hint at.
+    secrets: Secrets
+    config: Mapping[str, Any]  # As it was given, with its secrets.
+
+    @property
+    def dead_letter_topic(self) -> str | None:
+        """The topic of rejected records, if there is one."""
+        topic = self.options.dead_letters
+        return f"connect-{self.name}-dead-letters" if topic is True else topic or None
+
+    def defines(self, method: str) -> bool:
+        """Return whether the connector's class overrides an optional method."""
+        base = Sink if isinstance(self.connector, Sink) else Source
+        return getattr(type(self.connector), method) is not getattr(base, method)
+
+    def instance(self, **context: Any) -> Any:
+        """Return a new copy of the connector, with these fields of its `Context`."""
+        made = _copy(self.connector)
+        context.setdefault("log", ScrubbingLogger(self.name, self.secrets.scrub))
+        # The dataclass may be frozen.
+        vars(made)["context"] = Context(self.name, topics=self.options.topics, **context)
+        return made
+
+    def check(self) -> list[str]:
+        """Return what the connector says that it would do."""
+        with _explained(self.name, self.secrets), Caller() as call:
+            return [self.secrets.scrub(line) for line in call(self.instance().check())]
+
+    def release(self) -> None:
+        """Let a source remove what it keeps in the other system."""
+        with _explained(self.name, self.secrets), Caller() as call:
+            call(self.instance().release())
+
+    def check_shareable(self) -> None:
+        """Raise a `ConfigError` unless other workers can run the connector from `properties`."""
+        if hidden := _hidden(self.properties):
+            reason = (
+                f"{hidden} holds a secret, which is never stored in a topic; "
+                "write ${env:NAME} or ${file:PATH} in its place"
+            )
+        elif self.connector.is_local():
+            reason = "it uses local files, which other workers lack; run it without a group"
+        elif self.opaque:
+            reason = (
+                f"other workers cannot import {self.opaque[0]}; use plain values, and dataclasses "
+                "and functions at the top level of a module"
+            )
+        else:
+            return
+        raise ConfigError(f"connector {self.name} cannot run in a group: {reason}")
+
+
+def checked_name(name: object, what: str) -> str:
+    """Return the name of a connector or group, which becomes part of topic names."""
+    if not isinstance(name, str) or not _NAME.fullmatch(name):
+        raise ConfigError(
+            f"invalid {what} name {name!r}: use 1 to 200 letters, digits, '.', '_' and '-'"
+        )
+    return name
+
+
+def define(
+    name: str,
+    given: Connector | Mapping[str, Any],
+    options: Mapping[str, Any],
+    secrets: Secrets,
+) -> Definition:
+    """Check a connector or a configuration, and resolve its references. Nothing connects."""
+    checked_name(name, "connector")
+    with _explained(name, secrets):
+        if isinstance(given, Mapping):
+            definition = _from_config(name, {**given, **options}, secrets)
+        elif isinstance(given, Source | Sink):
+            definition = _from_object(name, given, options, secrets)
+        else:
+            raise ConfigError(
+                f"expected an instance of Source or Sink, or a mapping, not {type(given).__name__}"
+            )
+        _check_options(definition)
+        return definition
+
+
+def configured(config: Mapping[str, Any]) -> Connector:
+    """Return the connector of a configuration in pabal's names or in Kafka Connect's.
+
+    Examples
+    --------
+    >>> configured({"class": "sqlite", "path": "shop.db", "tables": "orders"}).tables
+    ['orders']
+    """
+    name, secrets = config.get("name", "connector"), Secrets()
+    with _explained(name, secrets):
+        return _from_config(name, config, secrets).connector
+
+
+def _from_object(
+    name: str, connector: Connector, options: Mapping[str, Any], secrets: Secrets
+) -> Definition:
+    kind, settings = type(connector), fields.given_settings(connector)
+    opaque = [] if _is_dataclass(kind) or not vars(connector) else [f"the {kind.__name__} object"]
+    config = {"class": catalog.name_of(kind) or kind, **settings, **options}
+    properties = _properties(kind, config, secrets, opaque)
+    resolved = {
+        setting: fields.converted(kind, setting, secrets.resolve(value))
+        for setting, value in settings.items()
+        if has_reference(value)
+    }
+    checked = fields.build(Options, secrets.resolve(options))
+    connector = _copy(connector, **resolved)
+    config["class"] = properties["class"]
+    return Definition(name, connector, checked, properties, opaque, secrets, config)
+
+
+def _from_config(name: str, config: Mapping[str, Any], secrets: Secrets) -> Definition:
+    if hidden := _hidden(config):
+        raise ConfigError(f"{hidden} contains {HIDDEN} instead of a secret: give the secret again")
+    class_name = config.get("class", config.get("connector.class"))
+    if not isinstance(class_name, str):
+        raise ConfigError('the setting class is missing; "pabal connect plugins" lists the classes')
+    is_sink = not config.keys().isdisjoint(("topics", "topics_pattern", "topics.regex"))
+    kind = catalog.find(class_name, is_sink=is_sink)
+    opaque: list[str] = []
+    properties = _properties(kind, config, secrets, opaque)
+    settings = dict(secrets.resolve(config))
+    if catalog.is_java(class_name):
+        kind, settings = _translate(kind, settings)
+        secrets.conceal(settings, fields.secret_names(kind))
+    elif "connector.class" in settings:
+        # One of pabal's classes in Kafka Connect's format: only the names with dots are Kafka's.
+        java = _java_config({key: settings.pop(key) for key in list(settings) if "." in key})
+        defaults = take_options(java, is_sink=is_sink)
+        if "errors.tolerance" not in config:
+            del defaults["dead_letters"]
+        settings = {**defaults, **settings}
+        java.refuse_the_rest()
+    settings.pop("class", None)
+    settings.pop("name", None)
+    names = [key for key in fields.settings_of(Options) if key not in fields.settings_of(kind)]
+    options = fields.build(Options, {key: settings.pop(key) for key in names if key in settings})
+    if "tasks.max" in config:  # An upper limit, unlike tasks.
+        limit = getattr(kind, "max_tasks", None) or MAX_TASKS
+        options = dataclasses.replace(options, tasks=min(options.tasks, limit))
+    connector = fields.build(kind, settings, names)
+    return Definition(name, connector, options, properties, opaque, secrets, config)
+
+
+def _properties(
+    kind: type, config: Mapping[str, Any], secrets: Secrets, opaque: list[str]
+) -> dict[str, Any]:
+    values = fields.as_json(config, opaque)
+    for name, value in values.items():
+        if len(str(value)) > _LONGEST_SETTING:
+            values[name] = f"<{name} of more than {_LONGEST_SETTING} characters>"
+            opaque.append(values[name])
+    return secrets.conceal(values, fields.secret_names(kind))
+
+
+def _java_config(values: Mapping[str, object]) -> KafkaConnectConfig:
+    return KafkaConnectConfig(
+        {key: property_text(key, value) for key, value in values.items() if value is not None}
+    )
+
+
+def _translate(
+    kind: type[Connector], values: Mapping[str, object]
+) -> tuple[type[Connector], dict[str, Any]]:
+    config, is_sink = _java_config(values), issubclass(kind, Sink)
+    settings = {**take_options(config, is_sink=is_sink), **kind.from_kafka_connect(config)}
+    config.refuse_the_rest()
+    if "class" in settings:
+        kind = catalog.find(str(settings["class"]), is_sink=is_sink)
+    return kind, settings
+
+
+def _check_options(definition: Definition) -> None:
+    connector, options = definition.connector, definition.options
+    kind = type(connector).__name__
+    if not isinstance(connector, Sink):
+        if options.topics or options.topics_pattern or options.tasks != 1:
+            raise ConfigError(f"{kind} is a source: topics, topics_pattern and tasks are for sinks")
+        return
+    if bool(options.topics) == bool(options.topics_pattern):
+        raise ConfigError("a sink needs either topics or topics_pattern")
+    if not (definition.defines("write") or definition.defines("write_arrow")):
+        raise ConfigError(f"{kind} must define write or write_arrow")
+    if options.tasks > (connector.max_tasks or MAX_TASKS):
+        raise ConfigError(f"tasks is {options.tasks}, but {kind} allows {connector.max_tasks}")
+    if connector.batch_records < 1 or connector.batch_bytes < 1:
+        raise ConfigError("batch_records and batch_bytes must be 1 or more")
+    if definition.dead_letter_topic in options.topics:
+        raise ConfigError(
+            f"a sink cannot read its own dead letters, {definition.dead_letter_topic}"
+        )
+
+
+def _hidden(config: Mapping[str, object]) -> str | None:
+    return next((name for name, value in config.items() if HIDDEN in str(value)), None)
+
+
+def _is_dataclass(kind: type) -> bool:
+    """Whether the constructor takes the fields; a subclass may have one of its own."""
+    owner = next(base for base in kind.__mro__ if "__init__" in vars(base))
+    return "__dataclass_fields__" in vars(owner)
+
+
+def _copy(connector: Connector, **changes: object) -> Connector:
+    if _is_dataclass(type(connector)):
+        return cast(Connector, dataclasses.replace(cast(Any, connector), **changes))
+    made = copy.copy(connector)
+    vars(made).update(changes)
+    return made
+
+
+@contextmanager
+def _explained(name: str, secrets: Secrets) -> Iterator[None]:
+    """Within this, every error is a `ConfigError` that names the connector and shows no secret."""
+    try:
+        yield
+    except Exception as error:  # noqa: BLE001 - a connector's code may raise anything
+        message = secrets.describe(error).removeprefix("ValueError: ")
+        raise ConfigError(f"connector {name}: {message}") from None
