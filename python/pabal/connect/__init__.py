@@ -1,4 +1,9 @@
-"""Connectors: tables, files and services to topics, and back."""
+"""Connectors: tables, files and services to topics, and back.
+
+A `Worker` runs them. Write one of your own as a `Source` or a `Sink`.
+"""
+
+from typing import TYPE_CHECKING
 
 from pabal.connect.api import (
     ConfigError,
@@ -12,18 +17,80 @@ from pabal.connect.api import (
     SourceRecord,
     secret,
 )
+from pabal.connect.control import Connectors
+from pabal.connect.definition import configured
 from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.options import ConnectorOptions
+from pabal.connect.status import ConnectorFailed, ConnectorStatus, TaskStatus, UnknownConnector
+from pabal.connect.transforms import ConnectRecord
+from pabal.connect.worker import Worker
+
+if TYPE_CHECKING:
+    from pabal.connect.sinks.delta import DeltaSink
+    from pabal.connect.sinks.duckdb import DuckdbSink
+    from pabal.connect.sinks.http import HttpSink
+    from pabal.connect.sinks.iceberg import IcebergSink
+    from pabal.connect.sinks.lines import LinesSink
+    from pabal.connect.sinks.mysql import MysqlSink
+    from pabal.connect.sinks.parquet import ParquetSink
+    from pabal.connect.sinks.postgres import PostgresSink
+    from pabal.connect.sinks.sqlite import SqliteSink
+    from pabal.connect.sinks.text_files import CsvSink, JsonLinesSink
+    from pabal.connect.sources.lines import LinesSource
+    from pabal.connect.sources.mysql import MysqlSource
+    from pabal.connect.sources.postgres import PostgresSource
+    from pabal.connect.sources.sqlite import SqliteSource
+    from pabal.connect.sources.table import TableSource
 
 __all__ = [
     "ConfigError",
+    "ConnectRecord",
+    "ConnectorFailed",
+    "ConnectorOptions",
+    "ConnectorStatus",
+    "Connectors",
     "Context",
+    "CsvSink",
+    "DeltaSink",
+    "DuckdbSink",
+    "HttpSink",
+    "IcebergSink",
+    "JsonLinesSink",
     "KafkaConnectConfig",
+    "LinesSink",
+    "LinesSource",
+    "MysqlSink",
+    "MysqlSource",
     "Offset",
+    "ParquetSink",
+    "PostgresSink",
+    "PostgresSource",
     "Rejected",
     "Sink",
     "Source",
     "SourceBatch",
     "SourceItem",
     "SourceRecord",
+    "SqliteSink",
+    "SqliteSource",
+    "TableSource",
+    "TaskStatus",
+    "UnknownConnector",
+    "Worker",
+    "configured",
     "secret",
 ]
+
+
+def __getattr__(name: str) -> object:
+    """Import a built-in connector when it is first used."""
+    from pabal.connect.catalog import BUILT_IN, find
+
+    for short_name, location in BUILT_IN.items():
+        if location.endswith(f":{name}"):
+            return find(short_name)
+    raise AttributeError(f"module 'pabal.connect' has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

@@ -1,0 +1,98 @@
+"""The records that a sink is about to write, as objects or as an Arrow table."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Protocol
+
+from pabal.connect.api import RecordOrPlace, require
+from pabal.connect.transforms import ConnectRecord
+from pabal.records import ArrowBatch, Record
+
+Place = tuple[str, int, int]
+
+
+def place_of(record: RecordOrPlace) -> Place:
+    """Return the topic, partition and offset of a record."""
+    return record if isinstance(record, tuple) else (record.topic, record.partition, record.offset)
+
+
+class Batch(Protocol):
+    """Records in the order in which they were polled."""
+
+    def __len__(self) -> int: ...
+
+    def content(self, indexes: Sequence[int]) -> Any:
+        """Return some of the records as the sink takes them."""
+
+    def find(self, record: RecordOrPlace) -> int | None:
+        """Return the index of a record that the sink has got."""
+
+    def original(self, index: int) -> Record | ConnectRecord:
+        """Return a record as it is in its topic."""
+
+
+class RecordBatch:
+    """Records as objects, each with what the transforms made of it.
+
+    With an Arrow ``schema``, the sink gets the results as a table.
+    """
+
+    def __init__(
+        self, records: list[Record], results: list[list[ConnectRecord]] | None, schema: Any = None
+    ) -> None:
+        self._records = records
+        self._results = results
+        self._schema = schema
+        self._indexes: dict[object, int] = {}
+
+    def __len__(self) -> int:
+        return len(self._records)
+
+    def content(self, indexes: Sequence[int]) -> Any:
+        if self._results is None:
+            return [self._records[index] for index in indexes]
+        results = [result for index in indexes for result in self._results[index]]
+        if self._schema is None:
+            return results
+        columns = {name: [getattr(one, name) for one in results] for name in self._schema.names}
+        return require("pyarrow", "pyarrow").table(columns, schema=self._schema)
+
+    def find(self, record: RecordOrPlace) -> int | None:
+        if not self._indexes:
+            self._indexes = {place_of(one): index for index, one in enumerate(self._records)}
+            # A transform may have changed the topic, so that only the object identifies a result.
+            for index, results in enumerate(self._results or ()):
+                self._indexes.update((id(result), index) for result in results)
+        return self._indexes.get(id(record), self._indexes.get(place_of(record)))
+
+    def original(self, index: int) -> Record:
+        return self._records[index]
+
+
+class TableBatch:
+    """Records as an Arrow table. Objects are only made when a record is rejected."""
+
+    def __init__(self, batches: Sequence[ArrowBatch]) -> None:
+        arrow = require("pyarrow", "pyarrow")
+        self._table = arrow.Table.from_batches(map(arrow.record_batch, batches))
+        self._indexes: dict[object, int] = {}
+
+    def __len__(self) -> int:
+        return len(self._table)
+
+    def content(self, indexes: Sequence[int]) -> Any:
+        if isinstance(indexes, range):
+            return self._table.slice(indexes.start, len(indexes))
+        return self._table.take(indexes)
+
+    def find(self, record: RecordOrPlace) -> int | None:
+        if not self._indexes:
+            columns = [self._table[name].to_pylist() for name in ("topic", "partition", "offset")]
+            self._indexes = {place: at for at, place in enumerate(zip(*columns, strict=True))}
+        return self._indexes.get(place_of(record))
+
+    def original(self, index: int) -> ConnectRecord:
+        (row,) = self._table.slice(index, 1).drop_columns("timestamp").to_pylist()
+        row["headers"] = [tuple(header.values()) for header in row["headers"] or ()]
+        return ConnectRecord(**row, timestamp=self._table["timestamp"][index].value)

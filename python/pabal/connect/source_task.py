@@ -1,0 +1,290 @@
+"""The tasks of a source. Records and the offset after them are committed in one transaction."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import threading
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from pabal import errors
+from pabal.connect.api import ConfigError, Offset, Rejected, Source, SourceBatch, SourceRecord
+from pabal.connect.calls import Caller
+from pabal.connect.options import MAX_TASKS
+from pabal.connect.storage import Entry, OwnedPart, plan
+from pabal.connect.task import Task
+from pabal.connect.transforms import ConnectRecord, Transform, encoded, header_list, transformed
+from pabal.duration import seconds
+from pabal.real_time import monotonic, since_1970
+
+_COMMIT_SECONDS = 0.1
+_BYTES = {bytes, type(None)}
+
+
+class PlanningTask(Task):
+    """Asks a source for its parts, and replaces itself by a task for each."""
+
+    def attempt(self, call: Caller) -> None:
+        source = self.definition.instance(stopping=self.stopping, log=self.log)
+        parts = list(call(source.partitions()))
+        if len(parts) > MAX_TASKS:
+            raise ConfigError(f"partitions() returned {len(parts)} parts; the limit is {MAX_TASKS}")
+        if not all(isinstance(part, Mapping) and parts.count(part) == 1 for part in parts):
+            raise ConfigError('partitions() must return distinct mappings, e.g. [{"table": "a"}]')
+
+        def replace(entries: dict[str, Entry]) -> None:
+            if self.name in entries and entries[self.name].tasks == [self.planned]:
+                plan(entries, self.name, json.loads(json.dumps(parts, default=dict)))
+
+        self.storage.change(replace)
+        self.stopping.wait()
+
+
+class SourceTask(Task):
+    """Runs one part of a source."""
+
+    def attempt(self, call: Caller) -> None:
+        part = self.planned.part or {}
+        with (
+            self.storage.own(self.name, part) as owned,
+            self.opened(call, part=part) as source,
+            _Sender(self, source, owned).running() as sender,
+        ):
+            reader = _Reader(self, call, source, sender)
+            while not self.stopping.is_set():
+                if self.should_run:
+                    reader.read(owned.offset)
+                else:
+                    self.rest(call, source)
+
+
+class _Reader:
+    """Drives a source's generator, and finds out when it has caught up."""
+
+    def __init__(self, task: Task, call: Caller, source: Source[Any], sender: _Sender) -> None:
+        self._task = task
+        self._call = call
+        self._source = source
+        self._sender = sender
+        self._acknowledged = 0  # The commits that the source has been told of.
+        self._request = task.status.caught_up
+        self._end: object = None  # The source's mark for that request.
+        self._was_idle = False  # At the last commit.
+
+    def read(self, offset: object) -> None:
+        """Run `Source.read` until it returns, or the task has to pause or stop."""
+        task, add = self._task, self._sender.add
+        items = self._call.iterate(self._source.read(offset), lambda: task.should_run)
+        due = monotonic() + _COMMIT_SECONDS
+        with contextlib.closing(items):
+            for item in items:
+                if item is not None:
+                    add(item)
+                    if monotonic() < due:
+                        continue
+                self._settle(is_idle=item is None)
+                if not task.should_run:
+                    return
+                due = monotonic() + _COMMIT_SECONDS
+        self._settle(is_idle=task.should_run)
+
+    def _settle(self, *, is_idle: bool) -> None:
+        task, source, sender = self._task, self._source, self._sender
+        sender.commit()
+        has_moved, self._acknowledged = sender.commits > self._acknowledged, sender.commits
+        if has_moved and sender.offset is not None:
+            self._call(source.committed(sender.offset))
+        if task.should_run:
+            task.mark_progress()
+        task.measure(self._call, source)
+        # Only a whole round without a record shows that there is nothing new.
+        is_empty = is_idle and self._was_idle and not has_moved
+        self._was_idle = is_idle
+        if self._request < task.entry.catch_up:
+            # This round does not count yet: the source may have looked before the request.
+            self._request = task.entry.catch_up
+            self._end = self._call(source.end())
+            return
+        if task.status.caught_up < self._request and self._has_caught_up(is_empty):
+            task.measure(self._call, source, now=True)
+            task.mark_caught_up(self._request)
+        if is_idle and not has_moved and task.should_run:
+            task.sleep(seconds(source.poll_interval, "poll_interval"))
+
+    def _has_caught_up(self, is_empty: bool) -> bool:
+        return is_empty if self._end is None else self._source.has_reached(self._end)
+
+
+class _Sender:
+    """Sends what a source yields, and commits it.
+
+    A second thread commits while the source blocks. Otherwise its last records would stay
+    invisible, and hold up all readers of their partitions.
+    """
+
+    def __init__(self, task: Task, source: Source[Any], owned: OwnedPart) -> None:
+        self.offset: object = owned.offset  # After the last item that was sent.
+        self.commits = 0
+        self._task = task
+        self._source = source
+        self._owned = owned
+        self._producer = owned.producer
+        self._send_natively = owned.producer._send  # Skips the check for an open transaction.
+        self._options = task.definition.options
+        self._transforms = [*self._options.transforms, *self._encoders()]
+        self._existing_topics: set[str] = set()
+        self._lock = threading.Lock()  # Keeps an item and its offset in one transaction.
+        self._failure: BaseException | None = None  # After it, nothing may be committed.
+        # Of the open transaction:
+        self._has_items = False
+        self._records = self._bytes = 0
+        self._topics: set[str] = set()
+        self._timestamp: int | None = None
+
+    def _encoders(self) -> Iterator[Transform]:
+        for side, converter in self._options.converters.items():
+            if converter != "json":
+                from pabal.connect.converters import Encoder
+
+                yield Encoder(side, converter, self._options.registry, is_text=self._source.is_text)
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[_Sender]:
+        """Run the second thread. If the source fails, commit what it has yielded before."""
+        done = threading.Event()
+        thread = threading.Thread(target=self._commit_overdue, args=[done], daemon=True)
+        thread.start()
+        try:
+            yield self
+        finally:
+            done.set()
+            thread.join()
+            if self._failure is None:
+                self.commit()
+
+    def _commit_overdue(self, done: threading.Event) -> None:
+        seen = self.commits
+        with contextlib.suppress(Exception):  # The task's thread raises `_failure`.
+            while not done.wait(2 * _COMMIT_SECONDS):
+                if self.commits == seen:
+                    self.commit()
+                seen = self.commits
+
+    def commit(self) -> None:
+        """Commit the open transaction, unless it would change nothing."""
+        with self._lock:
+            if self._failure is not None:
+                raise self._failure
+            if not self._has_items:
+                return
+            try:
+                self._owned.commit(self.offset)
+            except BaseException as error:
+                self._failure = error
+                raise
+            if self._records:
+                timestamp = self._timestamp or int(since_1970() * 1000)
+                self._task.count(self._records, self._bytes, timestamp, self._topics)
+            self.commits += 1
+            self._has_items, self._records, self._bytes, self._topics = False, 0, 0, set()
+
+    def add(self, item: object) -> None:
+        """Send an item of the source."""
+        with self._lock:
+            if self._failure is not None:
+                raise self._failure
+            try:
+                if isinstance(item, SourceRecord):
+                    self._add_record(item)
+                elif isinstance(item, SourceBatch):
+                    self._add_batch(item)
+                elif not isinstance(item, Offset):
+                    raise ConfigError(
+                        "read() must yield SourceRecord, SourceBatch, Offset or None, "
+                        f"not {type(item).__name__}"
+                    )
+            except BaseException as error:
+                self._failure = error
+                raise
+            if not self._has_items:
+                is_empty = isinstance(item, Offset) or (
+                    isinstance(item, SourceBatch) and len(item.values) == 0
+                )
+                self._has_items = not is_empty or item.offset not in (None, self.offset)
+            if item.offset is not None:
+                self.offset = item.offset
+
+    def _add_record(self, item: SourceRecord[Any]) -> None:
+        value, key = encoded(item.value), encoded(item.key)
+        if not self._transforms:
+            self._send(item, value, key)
+            return
+        headers = header_list(item.headers)
+        record = ConnectRecord(item.topic, value, key, headers, item.timestamp, item.partition)
+        try:
+            results = transformed(record, self._transforms)
+        except Rejected as rejected:
+            self._task.send_dead_letter(self._producer, record, rejected.reason, "TRANSFORMATION")
+            return
+        for result in results:
+            self._send(result, result.value, result.key)
+
+    def _send(
+        self, record: SourceRecord[Any] | ConnectRecord, value: bytes | None, key: bytes | None
+    ) -> None:
+        if record.topic not in self._topics:
+            self._use(record.topic)
+        self._send_natively(
+            record.topic,
+            value,
+            key=key,
+            headers=record.headers,
+            timestamp=record.timestamp,
+            partition=record.partition,
+        )
+        self._records += 1
+        self._bytes += len(value or b"") + len(key or b"")
+        self._timestamp = record.timestamp
+
+    def _add_batch(self, batch: SourceBatch[Any]) -> None:
+        topic, headers, values = batch.topic, header_list(batch.headers), _all_encoded(batch.values)
+        keys = [None] * len(values) if batch.keys is None else _all_encoded(batch.keys)
+        if len(keys) != len(values):
+            raise ConfigError(f"a SourceBatch has {len(values)} values, but {len(keys)} keys")
+        if self._transforms:
+            for value, key in zip(values, keys, strict=True):
+                self._add_record(SourceRecord(topic, value, key, offset=None, headers=headers))
+            return
+        self._use(topic)
+        if headers:
+            send = self._send_natively
+            for value, key in zip(values, keys, strict=True):
+                send(topic, value, key=key, headers=headers)
+        elif values:
+            self._producer.send_many(topic, values, keys=keys)
+        self._records += len(values)
+        self._bytes += sum(map(len, filter(None, values))) + sum(map(len, filter(None, keys)))
+
+    def _use(self, topic: str) -> None:
+        self._topics.add(topic)
+        if topic in self._existing_topics:
+            return
+        options = self._options
+        config = {**self._source.topic_config(topic), **(options.topic_settings or {})}
+        try:
+            self._task.storage.clients.ensure_topic(
+                topic, options.topic_partitions, options.topic_replicas, config
+            )
+        except (
+            errors.InvalidTopicError,
+            errors.InvalidConfigError,
+            errors.InvalidPartitionsError,
+        ) as error:
+            raise ConfigError(f"cannot create topic {topic!r}: {error}") from None
+        self._existing_topics.add(topic)
+
+
+def _all_encoded(items: Sequence[Any]) -> Sequence[bytes | None]:
+    kinds = set(map(type, items))
+    return items if kinds <= _BYTES else list(map(str.encode if kinds == {str} else encoded, items))

@@ -1,0 +1,269 @@
+"""The worker, which runs connectors in threads of this process."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import os
+import signal
+import socket
+import threading
+import time
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any
+
+from pabal import errors
+from pabal.connect.api import ConfigError, Connector, Sink
+from pabal.connect.control import Connectors
+from pabal.connect.definition import Definition, define
+from pabal.connect.secrets import Secrets
+from pabal.connect.status import ConnectorExists, ConnectorFailed, State, TaskStatus
+from pabal.connect.storage import Entry, plan, sink_group
+from pabal.connect.supervisor import Supervisor
+from pabal.connect.task import Host
+from pabal.duration import Duration
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from pabal.connect.options import ConnectorOptions
+    from pabal.http_server import HttpServer
+
+
+class Worker(Connectors):
+    """Runs connectors in the background until it is closed. It has all methods of `Connectors`.
+
+    Parameters
+    ----------
+    bootstrap_servers : str or list of str
+        ``host:port`` of some brokers of the cluster.
+    group : str, optional
+        Workers of one group share all its connectors. Without a group, the worker runs only those
+        that are created on it.
+    secret_folders, offsets_topic, timeout, **settings
+        As for `Connectors`.
+
+    Examples
+    --------
+    >>> from pabal.connect import Sink
+    >>> class Print(Sink):
+    ...     def write(self, records):
+    ...         print([record.value for record in records])
+    >>> producer.send("orders", b"tea").result().offset
+    0
+    >>> with Worker(cluster.bootstrap_servers) as worker:
+    ...     worker.create("print", Print(), topics=["orders"])
+    ...     worker.wait_until_caught_up()
+    [b'tea']
+    """
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        *,
+        group: str | None = None,
+        secret_folders: Iterable[str | os.PathLike[str]] = (),
+        offsets_topic: str | None = None,
+        timeout: Duration = 30.0,
+        **settings: Any,
+    ) -> None:
+        super().__init__(
+            bootstrap_servers,
+            group=group,
+            secret_folders=secret_folders,
+            offsets_topic=offsets_topic,
+            timeout=timeout,
+            **settings,
+        )
+        self._pid = os.getpid()
+        self.id = f"{socket.gethostname()}-{self._pid}-{uuid.uuid4().hex[:4]}"
+        self._owner = self.id if group is None else None
+        self._definitions: dict[str, Definition] = {}  # Only of a worker alone.
+        self._creating = threading.Lock()  # Keeps a definition and its entry together.
+        self._servers: list[HttpServer] = []
+        try:
+            self._storage.create()
+        except BaseException:
+            super().close()
+            raise
+        host = Host(self.id, self._storage, self._define, threading.Event())
+        self._supervisor = Supervisor(host, in_group=group is not None)
+        atexit.register(self.close)
+
+    def create(
+        self,
+        name: str,
+        connector: Connector | Mapping[str, Any],
+        **options: Unpack[ConnectorOptions],
+    ) -> None:
+        """Start a connector, or replace the one of this name and go on from its offsets.
+
+        A connector that was paused or stopped stays so.
+
+        Parameters
+        ----------
+        name : str
+            Offsets are stored under this name.
+        connector : Source, Sink or mapping
+            A mapping is a table of a TOML file, or the ``config`` of Kafka Connect.
+        **options
+            See `ConnectorOptions`; a sink needs ``topics``.
+
+        Raises
+        ------
+        ConfigError
+            If a setting is invalid, or the other workers of the group could not run the connector.
+        """
+        self._store(self._checked(name, connector, options))
+
+    def check(
+        self,
+        name: str,
+        connector: Connector | Mapping[str, Any],
+        **options: Unpack[ConnectorOptions],
+    ) -> list[str]:
+        """Return what a connector would do after `create`, or raise a `ConfigError`."""
+        with ThreadPoolExecutor(1) as pool:  # This thread may have a running event loop.
+            return pool.submit(self._checked(name, connector, options).check).result()
+
+    def serve(
+        self, host: str = "127.0.0.1", port: int = 0, *, allowed_hosts: Iterable[str] = ()
+    ) -> str:
+        """Serve Kafka Connect's REST interface and ``/metrics``, and return the URL.
+
+        There is no password. Clients may use ``allowed_hosts`` as names of this machine.
+
+        Examples
+        --------
+        >>> with cluster.worker() as worker:
+        ...     worker.serve()
+        'http://127.0.0.1:...'
+        """
+        from pabal.connect.rest import RestInterface
+        from pabal.http_server import HttpServer
+
+        self._check_open()
+        routes = RestInterface(self).routes()
+        self._servers.append(HttpServer(routes, host=host, port=port, allowed_hosts=allowed_hosts))
+        return self._servers[-1].url
+
+    def run(self) -> None:
+        """Wait for Ctrl-C, SIGTERM or `close`.
+
+        Raises
+        ------
+        ConnectorFailed
+            If all tasks have failed, in a worker alone that serves no REST interface.
+        """
+        with contextlib.suppress(KeyboardInterrupt), interrupted_by_sigterm():
+            while self._has_work():
+                time.sleep(0.1)
+
+    def close(self) -> None:
+        """Let the tasks commit and end, and hand them over to the other workers of the group."""
+        if self._closed or self._pid != os.getpid():
+            return
+        self._closed = True
+        atexit.unregister(self.close)
+        try:
+            for server in self._servers:
+                server.close()
+            self._supervisor.close()
+        finally:
+            super().close()
+
+    def _has_work(self) -> bool:
+        tasks = list(self._local_reports().values())
+        can_get_more = self.group is not None or self._servers
+        if tasks and not can_get_more and all(task.state == "FAILED" for task in tasks):
+            raise ConnectorFailed(f"all connectors have failed: {tasks[0].error}")
+        return not self._closed
+
+    def _checked(
+        self, name: str, connector: Connector | Mapping[str, Any], options: Mapping[str, Any]
+    ) -> Definition:
+        definition = define(name, connector, options, Secrets(self._folders))
+        if self.group is not None:
+            definition.check_shareable()
+            define(name, definition.properties, {}, Secrets(self._folders))
+        return definition
+
+    def _store(
+        self, definition: Definition, *, target: State | None = None, must_be_new: bool = False
+    ) -> None:
+        name, defines = definition.name, definition.defines
+        is_sink = isinstance(definition.connector, Sink)
+        kind = "sink" if is_sink else "source"
+
+        def put(entries: dict[str, Entry]) -> None:
+            old = entries.get(name)
+            if old is not None and old.owner == self._owner:
+                if must_be_new:
+                    raise ConnectorExists(f"connector {name} already exists")
+                is_same = old.properties == definition.properties
+                if is_same and self.group is not None:
+                    return  # Every worker of the group may be started with the same file.
+            if old is not None and old.type != kind:
+                raise ConfigError(f"connector {name} is a {old.type}: delete it, or use a new name")
+            entry = entries[name] = Entry(
+                definition.properties,
+                kind,
+                self._owner,
+                has_parts=not is_sink and defines("partitions"),
+                can_set_offsets=not is_sink or not defines("offsets") or defines("set_offsets"),
+                topics=definition.options.pattern,
+                target=target or (old.target if old else "RUNNING"),
+                catch_up=old.catch_up if old else 0,
+            )
+            plan(entries, name, [None] if entry.has_parts else [{}] * definition.options.tasks)
+
+        with self._creating:
+            super()._change(put)
+            if self.group is None:
+                self._definitions[name] = definition
+        self._supervisor.settle()
+
+    def _given_config(self, name: str) -> Mapping[str, Any]:
+        entry = self._entry(name)
+        return self._define(name, entry).config if entry.owner == self.id else entry.properties
+
+    def _erase(self) -> None:
+        """Close a worker alone, and delete its connectors with their groups and topics."""
+        with Connectors(self._clients.servers, **self._clients.settings) as connectors:
+            self.close()
+            admin = connectors._clients.admin
+            connectors._change(lambda stored: [stored.pop(one, None) for one in self._definitions])
+            for name in self._definitions:
+                with contextlib.suppress(errors.GroupIdNotFoundError):
+                    admin.delete_group(sink_group(name))
+            for topic in self._clients.created_topics - set(connectors._storage.topics):
+                with contextlib.suppress(errors.UnknownTopicOrPartitionError):
+                    admin.delete_topic(topic)
+
+    def _change(self, edit: Callable[[dict[str, Entry]], object]) -> None:
+        super()._change(edit)
+        self._supervisor.settle()
+
+    def _define(self, name: str, entry: Entry) -> Definition:
+        if entry.owner != self.id:
+            return super()._define(name, entry)
+        with self._creating:
+            return self._definitions[name]
+
+    def _local_reports(self) -> dict[str, TaskStatus]:
+        return self._supervisor.statuses()
+
+    def _own(self, entries: Mapping[str, Entry]) -> list[str]:
+        return [name for name in entries if self.group is not None or name in self._definitions]
+
+
+@contextlib.contextmanager
+def interrupted_by_sigterm() -> Iterator[None]:
+    """Within this, SIGTERM raises `KeyboardInterrupt`, if this is the main thread."""
+    with contextlib.ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
+            stack.callback(signal.signal, signal.SIGTERM, previous)
+        yield
