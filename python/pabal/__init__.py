@@ -15,7 +15,7 @@ The other examples of this reference start with ``cluster = pabal.Cluster()``,
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from pabal import aio, errors, explore, schemas, serializers, simulation
+    from pabal import aio, connect, errors, explore, registry, schemas, serializers, simulation
     from pabal.admin import Admin
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Topic
     from pabal.consumer import Consumer
@@ -43,8 +43,10 @@ __all__ = [
     "TopicPartition",
     "__version__",
     "aio",
+    "connect",
     "errors",
     "explore",
+    "registry",
     "schemas",
     "serializers",
     "simulation",
@@ -70,7 +72,9 @@ _ORIGINS = {
     "TopicPartition": "pabal.records",
     "__version__": "pabal.version",
 }
-_MODULES = frozenset(("aio", "errors", "explore", "schemas", "serializers", "simulation"))
+_MODULES = frozenset(
+    ("aio", "connect", "errors", "explore", "registry", "schemas", "serializers", "simulation")
+)
 
 
 def __getattr__(name: str) -> object:

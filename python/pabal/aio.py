@@ -34,6 +34,7 @@ from pabal import ending
 from pabal import producer as blocking_producer
 from pabal._core import ArrowBatch, DeliveryFuture, Record, RecordMetadata
 from pabal.arguments import Connected
+from pabal.connect import worker as blocking_worker
 from pabal.descriptions import OffsetAndMetadata
 from pabal.duration import Duration, seconds
 from pabal.producer import Headers
@@ -44,7 +45,7 @@ if TYPE_CHECKING:
 
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
 
-__all__ = ["Admin", "Consumer", "Producer"]
+__all__ = ["Admin", "Consumer", "Producer", "Worker"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -536,3 +537,77 @@ class Admin(_Client[blocking_admin.Admin]):
     remove_raft_voter = _awaited(blocking_admin.Admin.remove_raft_voter)
     describe_features = _awaited(blocking_admin.Admin.describe_features)
     update_features = _awaited(blocking_admin.Admin.update_features)
+
+
+def _in_thread(
+    method: Callable[Concatenate[Any, P], T],
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """Like `_awaited`, for a worker, which serves several calls at a time."""
+
+    @functools.wraps(method)
+    async def call(self: Worker, /, *arguments: P.args, **options: P.kwargs) -> T:
+        return await asyncio.to_thread(method, await self._started(), *arguments, **options)
+
+    call.__doc__ = _without_examples(method)
+    return call
+
+
+class Worker(Connected):
+    """`pabal.connect.Worker` for asyncio: its methods are coroutines with the same arguments.
+
+    Connectors still run in threads and event loops of their own, not in the program's loop.
+
+    Examples
+    --------
+    >>> async def main(servers):
+    ...     async with Worker(servers) as worker:
+    ...         return await worker.statuses()
+    >>> asyncio.run(main(cluster.bootstrap_servers))
+    {}
+    """
+
+    def __init__(
+        self, bootstrap_servers: str | Sequence[str] = "localhost:9092", **options: Any
+    ) -> None:
+        pool = ThreadPoolExecutor(1, "pabal-aio")
+        self._starting = pool.submit(blocking_worker.Worker, bootstrap_servers, **options)
+        pool.shutdown(wait=False)
+
+    async def _started(self) -> blocking_worker.Worker:
+        return await asyncio.shield(asyncio.wrap_future(self._starting))
+
+    async def run(self) -> None:
+        """Wait until this is cancelled or the worker is closed. Signals are left to the program."""
+        worker = await self._started()
+        while worker._has_work():
+            await asyncio.sleep(_SLICE_SECONDS)
+
+    async def __aenter__(self) -> Self:
+        try:
+            await self._started()
+        except asyncio.CancelledError:
+            self._starting.add_done_callback(lambda done: done.exception() or done.result().close())
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    create = _in_thread(blocking_worker.Worker.create)
+    check = _in_thread(blocking_worker.Worker.check)
+    serve = _in_thread(blocking_worker.Worker.serve)
+    statuses = _in_thread(blocking_worker.Worker.statuses)
+    status = _in_thread(blocking_worker.Worker.status)
+    config = _in_thread(blocking_worker.Worker.config)
+    metrics = _in_thread(blocking_worker.Worker.metrics)
+    pause = _in_thread(blocking_worker.Worker.pause)
+    stop = _in_thread(blocking_worker.Worker.stop)
+    resume = _in_thread(blocking_worker.Worker.resume)
+    restart = _in_thread(blocking_worker.Worker.restart)
+    delete = _in_thread(blocking_worker.Worker.delete)
+    reset_topics = _in_thread(blocking_worker.Worker.reset_topics)
+    offsets = _in_thread(blocking_worker.Worker.offsets)
+    set_offsets = _in_thread(blocking_worker.Worker.set_offsets)
+    reset_offsets = _in_thread(blocking_worker.Worker.reset_offsets)
+    wait_until_caught_up = _in_thread(blocking_worker.Worker.wait_until_caught_up)
+    close = _in_thread(blocking_worker.Worker.close)

@@ -7,6 +7,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_topic``                   a topic for one test, deleted after it
 ``pabal_topic_factory``           creates more such topics, with a name if the test needs one
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
+``pabal_worker``                  runs connectors for one test
 ``pabal_async_topic_factory``     the same as a coroutine, for async tests
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests
 ================================  ==========================================================
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 
     from pabal.cluster import Cluster, Topic
     from pabal.cluster.broker import Isolation
+    from pabal.connect.worker import Worker
 
 __all__ = [
     "AsyncClusterFactory",
@@ -50,6 +52,7 @@ __all__ = [
     "pabal_cluster_factory",
     "pabal_topic",
     "pabal_topic_factory",
+    "pabal_worker",
 ]
 
 
@@ -383,6 +386,19 @@ def pabal_topic(request: pytest.FixtureRequest, pabal_topic_factory: Callable[..
         _refuse_unknown(marker, ("partitions", "replication_factor", "config"))
         options.update(marker.kwargs)
     return pabal_topic_factory(**options)
+
+
+@pytest.fixture
+def pabal_worker(pabal_cluster: Cluster, pabal_topic_factory: TopicFactory) -> Iterator[Worker]:
+    """A `pabal.connect.Worker` for one test.
+
+    Its connectors, their offsets and the topics that they created are deleted after the test.
+    """
+    # Depending on the topic factory ends the connectors before the test's topics are deleted.
+    worker = pabal_cluster.worker(offsets_topic=_unique_name("connect-offsets"))
+    yield worker
+    pabal_cluster.start()  # The test may have killed brokers.
+    worker._erase()
 
 
 @pytest.fixture

@@ -81,7 +81,7 @@ SUBPACKAGES: dict[str, set[str]] = {
     "files": set(),
     "registry": set(),
 }
-ENTRY_MODULES = {"__init__", "__main__", "data_files", "pytest_plugin"}
+ENTRY_MODULES = {"__init__", "__main__", "aio", "data_files", "pytest_plugin"}
 BANNED_NAMES = re.compile(r"(^|[_/])(util|utils|common|helper|helpers|manager|misc)([_./]|$)")
 # The brackets keep this line from matching itself.
 UNFINISHED = re.compile(r"\b([T]ODO|[F]IXME|[X]XX|[H]ACK)\b")

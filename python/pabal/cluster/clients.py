@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING
+from contextlib import ExitStack
+from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal.arguments import Connected
@@ -13,18 +14,26 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
     from pabal.admin import Admin
+    from pabal.connect.worker import Worker
     from pabal.consumer import Consumer
     from pabal.producer import Producer
+    from pabal.registry import Registry
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
 
 
 class ClusterClients(Connected, ABC):
     """The methods of `pabal.Cluster` that connect something to it."""
 
+    def __init__(self) -> None:
+        self._services = ExitStack()  # Closed before the brokers stop.
+
     @property
     @abstractmethod
     def bootstrap_servers(self) -> str:
         """The addresses of the brokers."""
+
+    @abstractmethod
+    def _check_open(self) -> None: ...
 
     @abstractmethod
     def _admin(self) -> _core.Admin: ...
@@ -68,6 +77,34 @@ class ClusterClients(Connected, ABC):
         from pabal.admin import Admin
 
         return Admin(self.bootstrap_servers, **config)
+
+    def worker(self, **options: Any) -> Worker:
+        """A `pabal.connect.Worker` with these options. It is closed with the cluster.
+
+        Examples
+        --------
+        >>> with cluster.worker() as worker:
+        ...     worker.statuses()
+        {}
+        """
+        from pabal.connect.worker import Worker
+
+        self._check_open()
+        return self._services.enter_context(Worker(self.bootstrap_servers, **options))
+
+    def registry(self, **options: Any) -> Registry:
+        """A `pabal.registry.Registry` of schemas on a free port. It is closed with the cluster.
+
+        Examples
+        --------
+        >>> with cluster.registry() as registry:
+        ...     registry.url
+        'http://127.0.0.1:...'
+        """
+        from pabal.registry import Registry
+
+        self._check_open()
+        return self._services.enter_context(Registry(self.bootstrap_servers, **options))
 
     def group(self, group_id: str) -> Group:
         """The consumer group with this id, which need not exist yet.

@@ -100,6 +100,7 @@ class Cluster(ClusterClients):
         if data_dir is not None and "\0" in os.fspath(data_dir):
             raise ValueError(f"data_dir contains a NUL character: {data_dir!r}")
         limit = seconds(timeout, "timeout")
+        super().__init__()
         self._pid = os.getpid()
         self._isolation = isolation
         self._directory = ClusterDirectory(data_dir)
@@ -630,6 +631,7 @@ class Cluster(ClusterClients):
         self._close_admin()
         self._network.heal()
         try:
+            self._services.close()
             for broker in self._brokers:
                 broker.stop()
         finally:
@@ -644,6 +646,7 @@ class Cluster(ClusterClients):
         if self._pid != os.getpid():
             return
         self._closed = True
+        self._services.close()
         self._close_admin()
         for broker in self._brokers:
             broker.kill()

@@ -1,0 +1,46 @@
+"""Fixtures of the tests of connectors."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from typing import TypeVar
+
+import pytest
+
+import pabal
+from connect.databases import DatabaseMissing, Mariadb, Postgres, Server
+from connect.samples import QUICK_BROKERS
+
+S = TypeVar("S", bound=Server)
+
+
+def running(kind: type[S]) -> Iterator[S]:
+    with contextlib.ExitStack() as stack:
+        try:
+            server = stack.enter_context(kind())
+        except DatabaseMissing as missing:
+            pytest.skip(f"NOT TESTED WITH {kind.__name__.upper()}: {missing}")
+        yield server
+
+
+@pytest.fixture(scope="session")
+def postgres() -> Iterator[Postgres]:
+    yield from running(Postgres)
+
+
+@pytest.fixture(scope="session")
+def mariadb() -> Iterator[Mariadb]:
+    yield from running(Mariadb)
+
+
+@pytest.fixture
+def cluster() -> Iterator[pabal.Cluster]:
+    """A broker for one test."""
+    with pabal.Cluster(config=QUICK_BROKERS) as started:
+        yield started
+
+
+@pytest.fixture
+def worker(cluster: pabal.Cluster) -> pabal.connect.Worker:
+    return cluster.worker()
