@@ -24,6 +24,8 @@ _COMMANDS = {
     "group": ("groups", "list, describe, reset and delete consumer groups"),
     "config": ("configs", "read and change the settings of topics, brokers and groups"),
     "cluster": ("clusters", "start and stop clusters in the background"),
+    "connect": ("connect", "run and control connectors to databases, files and services"),
+    "registry": ("registry", "run a schema registry until SIGTERM"),
     "perf": ("perf", "measure how fast records are sent and read"),
     "dump": ("dump", "print the contents of a broker's files"),
 }

@@ -1,0 +1,112 @@
+"""Files that describe connectors: pabal's TOML, and Kafka Connect's JSON and properties."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from pabal.connect import fields
+from pabal.connect.api import ConfigError, require
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.properties import read_properties, read_text
+from pabal.settings import ClientSettings, ConsumerSettings, ProducerSettings, table_of
+
+
+@dataclass
+class Setup:
+    """The settings of a worker and its connectors, as the top level of a TOML file has them."""
+
+    bootstrap_servers: str | list[str] | None = None
+    group: str | None = None
+    offsets_topic: str | None = None
+    secret_folders: list[str] = field(default_factory=list)
+    client: dict[str, Any] = field(default_factory=dict, repr=False)
+    connectors: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)
+
+
+def read_files(paths: Iterable[str | Path]) -> Setup:
+    """Return what the files say together. No two may name one connector, or contradict."""
+    merged: dict[str, Any] = {}
+    connectors: dict[str, dict[str, Any]] = {}
+    converters: dict[str, str] = {}  # The defaults in the file of a Kafka Connect worker.
+    for path in map(Path, paths):
+        try:
+            document = _read(path, converters)
+            for name, config in _tables(document.pop("connectors", {})).items():
+                if connectors.setdefault(name, config) is not config:
+                    raise ConfigError(f"connector {name} is also in another file")
+            fields.build(Setup, document)
+            for name, value in document.items():
+                if merged.setdefault(name, value) != value:
+                    raise ConfigError(f"{name} differs from that of another file")
+        except (ValueError, RecursionError) as error:
+            raise ConfigError(f"{path}: {error}") from None
+    for config in connectors.values():
+        for prefix in ("key.converter", "value.converter"):
+            if "connector.class" in config and prefix not in config:
+                config |= {key: converters[key] for key in converters if key.startswith(prefix)}
+    return fields.build(Setup, {**merged, "connectors": connectors})
+
+
+def _tables(connectors: Any) -> dict[str, dict[str, Any]]:
+    if isinstance(connectors, dict) and all(isinstance(one, dict) for one in connectors.values()):
+        return connectors
+    raise ConfigError("each connector must be a table of its own, such as [connectors.shop]")
+
+
+def _read(path: Path, converters: dict[str, str]) -> dict[str, Any]:
+    if path.suffix == ".toml":
+        toml = require("tomllib" if sys.version_info >= (3, 11) else "tomli", "tomli")
+        return dict(toml.loads(read_text(path)))
+    if path.suffix == ".json":
+        return _connector(json.loads(read_text(path)), path)
+    if path.suffix != ".properties":
+        raise ConfigError("unknown kind of file: expected .toml, .json or .properties")
+    properties = read_properties(path)
+    if "connector.class" in properties or "name" in properties:
+        return _connector(properties, path)
+    converters |= {key: value for key, value in properties.items() if ".converter" in key}
+    return _worker(properties)
+
+
+def _connector(document: Any, path: Path) -> dict[str, Any]:
+    """The body of Kafka Connect's POST /connectors, or only its ``config``."""
+    config = document.get("config", document) if isinstance(document, dict) else None
+    if not isinstance(config, dict):
+        raise ConfigError('expected {"name": ..., "config": {"connector.class": ...}}')
+    if document.get("initial_state", "RUNNING") != "RUNNING":
+        raise ConfigError("initial_state works only in the REST interface")
+    return {"connectors": {str(document.get("name", config.get("name", path.stem))): config}}
+
+
+def _worker(properties: Mapping[str, str]) -> dict[str, Any]:
+    """Kafka's connect-standalone.properties or connect-distributed.properties."""
+    config = KafkaConnectConfig(properties)
+    config.class_name = "a worker"
+    config.ignore("*.converter*", "*.storage.*", "offset.flush.*", "plugin.*", "config.providers*")
+    config.ignore("listeners", "rest.*", "exactly.once.source.support", "scheduled.rebalance.*")
+    client: dict[str, object] = {}
+    kinds = {"": ClientSettings, "producer.": ProducerSettings, "consumer.": ConsumerSettings}
+    for prefix, kind in kinds.items():
+        for name, setting in table_of(kind).items():
+            key = prefix + name.replace("_", ".")
+            if (value := config.take(key)) is None:
+                continue
+            if setting.kind == "bool":
+                client[name] = config.take_flag(key, False)
+            else:
+                is_number = setting.kind in ("int", "ms") and value.strip().isdecimal()
+                client[name] = int(value) if is_number else value
+    settings = {
+        "bootstrap_servers": config.take("bootstrap.servers"),
+        "group": config.take("group.id"),
+        "offsets_topic": config.take("offset.storage.topic"),
+        "secret_folders": config.take_list("config.providers.file.param.allowed.paths"),
+        "client": client,
+    }
+    config.refuse_the_rest()
+    return {name: value for name, value in settings.items() if value}
