@@ -11,6 +11,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
+DATABASES = postgresql mariadb-server
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 
@@ -21,7 +22,7 @@ export CCACHE_NOHASHDIR := true
 CONFIGURE_TESTS = cmake -S . -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" -DPython3_EXECUTABLE=$(CURDIR)/$(BIN)/python
 
-.PHONY: demo test build wheel docs sanitize sanitize-build check-all bench bench-short clean
+.PHONY: demo test databases build wheel docs sanitize sanitize-build check-all bench bench-short clean
 
 # The demonstration can do without pabal-sim, which takes a third of the compile time: the first
 # `make build` or `make test` adds it.
@@ -33,7 +34,7 @@ build: $(VENV)/.installed
 wheel: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
-test: $(VENV)/.test $(VENV)/.installed build/test/.built
+test: databases $(VENV)/.test $(VENV)/.installed build/test/.built
 	ctest --test-dir build/test --output-on-failure -j $(JOBS)
 	PABAL_BUILD=build/test $(BIN)/python -m pytest $(PYTEST_FLAGS)
 
@@ -79,6 +80,11 @@ build/.system-clang: build/.system
 	sh cmake/system_packages.sh clang-19 libclang-rt-19-dev
 	touch $@
 
+# The tests of connectors start these servers themselves, and are skipped if they are missing.
+databases: build/.system
+	@sh cmake/system_packages.sh $(DATABASES) || \
+	    echo "pabal: going on; the tests that need PostgreSQL or MariaDB will be SKIPPED" >&2
+
 $(VENV)/.created: build/.system
 	@echo "Creating the Python environment $(VENV)"
 	@$(PYTHON) -m venv $(VENV)
@@ -89,7 +95,7 @@ $(VENV)/.created: build/.system
 $(VENV)/.demo: EXTRAS = demo
 # The flights come with pandas, which the demonstration does not import.
 $(VENV)/.demo: PIP_FLAGS = --no-compile
-$(VENV)/.test: EXTRAS = avro demo jsonschema plot protobuf test
+$(VENV)/.test: EXTRAS = test
 $(VENV)/.wheel: EXTRAS = wheel
 $(VENV)/.demo $(VENV)/.test $(VENV)/.wheel: $(VENV)/.created pyproject.toml Makefile
 	@echo "Installing the Python packages for: $(EXTRAS)"

@@ -9,11 +9,17 @@ from pathlib import Path
 
 
 def requirements(text: str, extra: str) -> list[str]:
-    """The quoted requirements of ``extra = [...]``, other extras of pabal left out."""
+    """The quoted requirements of ``extra = [...]``, and of the extras that it names."""
     found = re.search(rf"^{re.escape(extra)} = \[(.*?)\]\s*$", text, re.DOTALL | re.MULTILINE)
     if found is None:
         raise SystemExit(f"pyproject.toml has no extra called {extra}")
-    return [name for name in re.findall(r'"([^"]+)"', found[1]) if not name.startswith("pabal[")]
+    names = []
+    for name in re.findall(r'"([^"]+)"', found[1]):
+        if others := re.fullmatch(r"pabal\[(.*)\]", name):
+            names += [one for other in others[1].split(",") for one in requirements(text, other)]
+        else:
+            names.append(name)
+    return names
 
 
 if __name__ == "__main__":
