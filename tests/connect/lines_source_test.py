@@ -1,0 +1,64 @@
+"""`LinesSource` on files that grow, are rotated and are truncated."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from connect.reading import Reader
+from pabal.connect import ConfigError, LinesSource, configured
+
+
+@pytest.fixture
+def path(tmp_path: Path) -> Path:
+    return tmp_path / "access.log"
+
+
+def lines(reader: Reader) -> list[bytes]:
+    return [record.raw_value for record in reader.read()]
+
+
+def test_a_line_is_sent_once_when_it_is_complete(path: Path) -> None:
+    reader = Reader(LinesSource(path, "visits"))
+    path.write_bytes(b"a\r\n\n\xff\nhal")
+    assert lines(reader) == [b"a", b"", b"\xff"]
+    with path.open("ab") as file:
+        file.write(b"f\n" + b"x" * 500_000 + b"\n")
+    assert lines(reader) == [b"half", b"x" * 500_000]
+
+
+@pytest.mark.parametrize("new", [b"a", b"a longer line"])
+def test_a_rewritten_file_is_read_from_its_start(path: Path, new: bytes) -> None:
+    reader = Reader(LinesSource(path, "visits"))
+    for line in (b"first", new):
+        path.write_bytes(line + b"\n")
+        assert lines(reader) == [line]
+
+
+def test_a_rotated_file_is_read_to_its_end_first(path: Path) -> None:
+    path.write_bytes(b"a\n")
+    items = Reader(LinesSource(path, "visits")).items()
+    next(items)
+    path.rename(path.with_suffix(".1")).write_bytes(b"a\nb\nunfinished")
+    path.write_bytes(b"c\n")
+    assert [r.raw_value for rest in items for r in rest] == [b"b", b"unfinished", b"c"]
+
+
+def test_configuration_and_offset_of_kafka_connect_are_taken_over(path: Path) -> None:
+    path.write_bytes(b"a\nb\n")
+    config = {"connector.class": "FileStreamSource", "file": str(path), "topic": "visits"}
+    reader = Reader(configured(config))
+    reader.offset = {"position": 2}
+    assert lines(reader) == [b"b"]
+
+
+def test_a_missing_file_is_retried_and_an_unreadable_one_refused(path: Path) -> None:
+    reader = Reader(LinesSource(path, "visits", max_line_bytes=4))
+    with pytest.raises(FileNotFoundError):
+        reader.read()
+    path.write_bytes(b"four\nlonger\n")
+    with pytest.raises(ConfigError, match="line at byte 5 .* more than 4 bytes"):
+        reader.read()
+    with pytest.raises(ConfigError, match="not a regular file"):
+        LinesSource(path.parent, "visits").check()
