@@ -1,0 +1,1 @@
+"""Debezium's settings and its format of records."""

@@ -1,0 +1,156 @@
+"""The translation of Debezium's configurations into the settings of pabal's sources."""
+
+from __future__ import annotations
+
+import re
+from fnmatch import fnmatchcase
+from urllib.parse import quote, urlencode
+
+from pabal.connect.api import ConfigError
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.sources.debezium.options import Options, pattern
+
+# Settings that `Options` reads.
+_FORMAT = """
+    decimal.handling.mode time.precision.mode binary.handling.mode interval.handling.mode
+    bigint.unsigned.handling.mode tombstones.on.delete topic.delimiter skipped.operations
+    unavailable.value.placeholder message.key.columns transforms
+""".split()  # noqa: SIM905
+# Settings that do not change the records of a table. They tune Debezium's machinery, or serve a
+# need that pabal does not have: it keeps no history of schemas, and needs no heartbeats.
+_WITHOUT_EFFECT = """
+    max.batch.size max.queue.* poll.interval.ms query.fetch.size binlog.buffer.size
+    snapshot.fetch.size snapshot.delay.ms snapshot.lock* snapshot.isolation.mode
+    snapshot.max.threads snapshot.new.tables incremental.snapshot.* min.row.count.to.stream.results
+    schema.history.* database.history database.history.* include.schema.changes schema.refresh.mode
+    heartbeat.* topic.heartbeat.prefix status.update.interval.ms slot.max.retries
+    slot.retry.delay.ms slot.failover retriable.restart.* errors.max.retries connect.timeout.ms
+    connect.keep.alive* database.tcpKeepAlive database.allowPublicKeyRetrieval database.server.id
+    database.connectionTimeZone database.serverTimezone database.characterEncoding
+    database.protocol database.jdbc.driver connector.adapter plugin.name include.unknown.datatypes
+    event.*.failure.handling.mode inconsistent.schema.handling.mode schema.name.adjustment.mode
+    custom.metric.tags internal.advanced.metrics.enable
+""".split()  # noqa: SIM905
+# Settings of which only the default is supported.
+_FIXED = {
+    "provide.transaction.metadata": "false",
+    "slot.drop.on.stop": "false",
+    "include.query": "false",
+    "include.schema.comments": "false",
+    "skip.messages.without.change": "false",
+    "extended.headers.enabled": "false",
+    "flush.lsn.source": "true",
+    "table.ignore.builtin": "true",
+    "hstore.handling.mode": "json",
+    "field.name.adjustment.mode": "none",
+}
+_WITH_SNAPSHOT = ("initial", "exported", "when_needed")
+_WITHOUT_SNAPSHOT = ("no_data", "never", "schema_only")
+
+
+def postgres_settings(config: KafkaConnectConfig) -> dict[str, object]:
+    """Return the settings of `PostgresSource` for those of Debezium's PostgresConnector."""
+    tls = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslpassword")
+    query = {name: value for name in tls if (value := config.take(f"database.{name}"))}
+    mode = config.take_choice("publication.autocreate.mode", "all_tables", "filtered", "disabled")
+    config.ignore("database.include.list", "database.whitelist")  # Debezium ignores them, too.
+    return _settings(config, "schema", {}) | {
+        "dsn": _url(config, "postgresql", "5432", config.require("database.dbname"), query),
+        "slot": config.take("slot.name", "debezium"),
+        "publication": config.take("publication.name", "dbz_publication"),
+        "alter_publication": mode != "disabled",
+        "outbox_pattern": f"(?is){_filter(config, 'message.prefix', '$')}.*",
+    }
+
+
+def mysql_settings(config: KafkaConnectConfig) -> dict[str, object]:
+    """Return the settings of `MysqlSource` for those of Debezium's MySQL and MariaDB connectors."""
+    modes = ("preferred", "disabled", "required", "verify_ca", "verify_identity")
+    mariadb_modes = dict(zip(("disable", "trust", "verify-ca", "verify-full"), modes[1:]))
+    mode = config.take_choice("database.ssl.mode", *modes, *mariadb_modes)
+    config.take_choice("database.useSSL", "false")
+    config.ignore("database.dbname", "schema.include.list")  # Debezium ignores them, too.
+    settings = _settings(config, "database", {"time.precision.mode": "adaptive_time_microseconds"})
+    settings["dsn"] = _url(config, "mysql", "3306", "", {"ssl-mode": mariadb_modes.get(mode, mode)})
+    if server_id := config.take("database.server.id"):
+        settings["server_id"] = _number("database.server.id", server_id)
+    return settings
+
+
+def _settings(
+    config: KafkaConnectConfig, namespace: str, defaults: dict[str, str]
+) -> dict[str, object]:
+    config.ignore(*_WITHOUT_EFFECT)
+    for name, value in _FIXED.items():
+        config.take_choice(name, value)
+    old_prefix = config.take("database.server.name")
+    snapshot = config.take_choice("snapshot.mode", *_WITH_SNAPSHOT, *_WITHOUT_SNAPSHOT)
+    tables = _filter(config, namespace, r"\.") + _filter(config, "table", "$")
+    return {
+        "topic_prefix": config.take("topic.prefix") or old_prefix or config.require("topic.prefix"),
+        "table_pattern": f"(?is){tables}.*",
+        "column_pattern": f"(?is){_filter(config, 'column', '$')}.*",
+        "snapshot": snapshot in _WITH_SNAPSHOT,
+        "format": "debezium",
+        "debezium": defaults | _format(config),
+    }
+
+
+def _format(config: KafkaConnectConfig) -> dict[str, str]:
+    Options(config)  # Takes and checks the settings.
+    config.ignore("transforms.*")  # Kafka Connect ignores those whose alias is not listed.
+    names = [*_FORMAT, *(f"transforms.{alias}.*" for alias in config.take_list("transforms"))]
+    settings = {
+        name: value
+        for name, value in config.values.items()
+        if any(fnmatchcase(name, each) for each in names)
+    }
+    for side in ("key", "value"):
+        converter = config.values.get(f"{side}.converter", "").strip()
+        flag = f"{side}.converter.schemas.enable"
+        if converter.endswith("StringConverter"):
+            if side == "value":
+                raise ConfigError(
+                    f"value.converter={converter} is not supported: use JsonConverter"
+                )
+            settings["key.converter"] = converter
+        elif converter.endswith("AvroConverter") or config.take_flag(flag, bool(converter)):
+            settings[flag] = "true"
+    return settings
+
+
+def _filter(config: KafkaConnectConfig, subject: str, end: str) -> str:
+    """Return lookaheads for the include and exclude lists of a name that is followed by ``end``."""
+    lookaheads = ""
+    lists = {"include.list": "=", "whitelist": "=", "exclude.list": "!", "blacklist": "!"}
+    for suffix, sign in lists.items():
+        setting = f"{subject}.{suffix}"
+        entries = re.split(r",(?![^{]*\})", config.take(setting, ""))  # Not within {1,2}.
+        choices = [
+            pattern(setting, entry).pattern.removesuffix("$")
+            for entry in map(str.strip, entries)
+            if entry
+        ]
+        if choices:
+            lookaheads += f"(?{sign}(?:{'|'.join(choices)}){end})"
+    return lookaheads
+
+
+def _url(
+    config: KafkaConnectConfig, scheme: str, port: str, database: str, query: dict[str, str]
+) -> str:
+    login = quote(config.take("database.user", ""), safe="")
+    if password := config.take("database.password"):
+        login += f":{quote(password, safe='')}"
+    host = config.require("database.hostname").strip("[] ")
+    number = _number("database.port", config.take("database.port", port))
+    address = f"[{host}]:{number}" if ":" in host else f"{host}:{number}"
+    url = f"{scheme}://{login}@{address}/{quote(database, safe='')}"
+    return f"{url}?{urlencode(query, quote_via=quote)}" if query else url
+
+
+def _number(setting: str, text: str) -> int:
+    try:
+        return int(text)
+    except ValueError:
+        raise ConfigError(f"{setting} must be a number, not {text!r}") from None
