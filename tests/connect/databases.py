@@ -132,6 +132,14 @@ class Server(ABC):
             self.process.wait()
             self.process = None
 
+    def copy(self, **settings: object) -> Self:
+        """Returns another server with a backup of this one's files. This one is restarted."""
+        other = type(self)(**self.settings | settings)
+        self.stop()
+        self.run("cp", "-a", f"{self.directory}/.", other.directory)
+        self.start()
+        return other
+
     def kill(self) -> None:
         """Sends SIGKILL to all processes of the server."""
         assert self.process is not None
@@ -158,7 +166,13 @@ class Postgres(Server):
         password = self.directory / "password"
         password.write_text(PASSWORD)
         password.chmod(0o644)
-        options = "--username=postgres --auth=md5 --encoding=UTF8 --locale=C --no-sync".split()
+        options = [
+            "--username=postgres",
+            "--auth=md5",
+            "--encoding=UTF8",
+            "--locale=C",
+            "--no-sync",
+        ]
         self.run(program("initdb", "postgresql"), *options, f"--pwfile={password}", self.data)
 
     def command(self) -> list[str]:
@@ -180,6 +194,14 @@ class Postgres(Server):
 
     def connect(self, database: str = "postgres") -> psycopg.Connection[Any]:
         return psycopg.connect(self.dsn(database), autocommit=True)
+
+    def standby(self) -> Postgres:
+        """Returns another server that replicates this one."""
+        other = Postgres(**self.settings)
+        options = ["--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest"]
+        backup = program("pg_basebackup", "postgresql")
+        self.run(backup, *options, "--dbname", self.dsn("postgres"), "--pgdata", other.data)
+        return other
 
 
 class Mariadb(Server):

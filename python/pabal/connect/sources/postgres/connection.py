@@ -1,0 +1,99 @@
+"""Connections to PostgreSQL, and commands that yield to the worker while they wait.
+
+psycopg has no interface for replication, so the commands use its binding of libpq.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Generator
+from typing import Any
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+from psycopg.pq import ExecStatus
+
+from pabal import real_time
+from pabal.connect.api import ConfigError
+from pabal.connect.sources.log_source import WAIT
+
+Connection = psycopg.Connection[Any]
+
+# With these, a server that vanishes without closing the connection is noticed within a minute.
+_DEFAULTS = {
+    "fallback_application_name": "pabal",
+    "connect_timeout": 10,
+    "keepalives_idle": 20,
+    "keepalives_interval": 10,
+    "tcp_user_timeout": 60_000,
+}
+# The text of a value must not depend on the settings of the database or the role.
+_SESSION = """
+    set datestyle = iso; set intervalstyle = iso_8601; set timezone = utc; set bytea_output = hex;
+    set extra_float_digits = 3; set row_security = off; set statement_timeout = 0;
+    set idle_in_transaction_session_timeout = 0
+"""
+# libpq reports no error code for a failed connection.
+_REFUSALS = re.compile(
+    "authentication failed|no password supplied|no pg_hba.conf entry"
+    "|to start (walsender|WAL sender)"
+)
+
+
+def parse_dsn(dsn: str) -> dict[str, Any]:
+    """Return the parameters of a URL or a connection string."""
+    try:
+        return conninfo_to_dict(dsn)
+    except psycopg.ProgrammingError:  # Its message may quote the password.
+        raise ConfigError("invalid dsn: expected postgresql://USER@HOST:PORT/DATABASE") from None
+
+
+def connect(dsn: str, **parameters: str) -> Connection:
+    """Open a connection that commits each statement."""
+    settings: dict[str, Any] = _DEFAULTS | parse_dsn(dsn) | parameters | {"client_encoding": "UTF8"}
+    if "," in settings.get("host", ""):
+        settings.setdefault("target_session_attrs", "primary")
+    try:
+        connection = psycopg.connect(autocommit=True, **settings)
+    except psycopg.OperationalError as error:
+        if _REFUSALS.search(str(error)):
+            raise ConfigError(f"PostgreSQL refused the login: {error}") from None
+        raise
+    try:
+        connection.execute(_SESSION)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+def receive(connection: Connection, timeout: float = WAIT) -> bool:
+    """Wait for data from the server, and return whether there was any."""
+    if not real_time.is_readable_by(real_time.monotonic() + timeout, connection.pgconn.socket):
+        return False
+    connection.pgconn.consume_input()
+    return True
+
+
+def run(connection: Connection, command: str) -> Generator[None, None, list[str]]:
+    """Run a command until it ends or starts to copy, and return its first row."""
+    connection.pgconn.send_query(command.encode())
+    while connection.pgconn.flush():
+        yield None
+    return (yield from finish(connection))
+
+
+def finish(connection: Connection) -> Generator[None, None, list[str]]:
+    """Wait for the result of the current command, and return its first row or raise its error."""
+    row: list[str] = []
+    while True:
+        while connection.pgconn.is_busy():
+            if not receive(connection):
+                yield None
+        result = connection.pgconn.get_result()
+        if result is None or result.status in (ExecStatus.COPY_OUT, ExecStatus.COPY_BOTH):
+            return row
+        if result.status == ExecStatus.FATAL_ERROR:
+            raise psycopg.errors.error_from_result(result)
+        if result.ntuples:
+            row = [(result.get_value(0, i) or b"").decode() for i in range(result.nfields)]

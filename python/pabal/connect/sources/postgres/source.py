@@ -1,0 +1,484 @@
+"""`PostgresSource`: the slot, the publication, and the way from the log to records.
+
+An offset has these fields besides those of `LogSource`:
+
+- ``system``: the identifier of the database cluster.
+- ``commit`` and ``time``: the last transaction that was read, which ``row`` counts in. The LSNs of
+  rows cannot serve, because they repeat.
+- ``lsn``: every transaction that commits before it is sent. The slot is acknowledged up to here.
+"""
+
+from __future__ import annotations
+
+import re
+import zlib
+from collections.abc import Generator, Mapping, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+
+import psycopg
+from psycopg import sql
+
+from pabal import real_time
+from pabal.connect.api import ConfigError
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.sources import changes
+from pabal.connect.sources.debezium.config import postgres_settings
+from pabal.connect.sources.debezium.encoder import logical_message
+from pabal.connect.sources.log_source import (
+    RESNAPSHOT,
+    Items,
+    LogOffset,
+    LogSource,
+    Snapshot,
+    TableId,
+    check_pattern,
+)
+from pabal.connect.sources.postgres import pgoutput
+from pabal.connect.sources.postgres.catalog import LOG_END, Catalog, Listing, Slot
+from pabal.connect.sources.postgres.connection import connect
+from pabal.connect.sources.postgres.pgoutput import format_lsn, parse_lsn
+from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
+from pabal.connect.sources.postgres.stream import Stream
+from pabal.connect.sources.rows import (
+    Encoder,
+    HeaderList,
+    Message,
+    Row,
+    Table,
+    Transaction,
+    quoted,
+    topic_name,
+)
+
+_RELEASE_TIMEOUT = 2.0  # Seconds for the server to notice that a slot's last reader has left.
+_ROW_CHANGES = {pgoutput.INSERT, pgoutput.UPDATE, pgoutput.DELETE}
+
+
+@dataclass(kw_only=True)
+class PostgresSource(LogSource):
+    """Sends the rows of tables in PostgreSQL 14 or newer, and then each change, exactly once.
+
+    Parameters
+    ----------
+    dsn : str
+        A URL or a connection string of libpq. The role needs the attribute REPLICATION.
+    tables : sequence of str
+        Names such as ``orders`` or ``sales.orders``, without quotes. By default, all tables.
+    table_pattern, column_pattern : str, optional
+        Regular expressions that select ``schema.table`` and ``schema.table.column``.
+    topic_prefix : str, optional
+        Topics are named ``prefix.schema.table``. The default is the connector's name.
+    snapshot : bool
+        Whether to send the rows that exist at the first start.
+    format : {"row", "debezium"}
+        A value is the row itself, or Debezium's envelope.
+    debezium : mapping
+        Debezium's settings that shape its records, e.g. ``{"decimal.handling.mode": "string"}``.
+    slot, publication : str, optional
+        The default of both is ``pabal_`` and the connector's name.
+    alter_publication : bool
+        Whether to create the publication and add tables to it, which only their owner may do.
+    snapshot_connections : int
+        The most connections that copy one large table.
+    outbox_pattern : str
+        The prefixes of ``pg_logical_emit_message`` that become records of the topic of that name.
+        By default all, except for the names of internal topics.
+
+    Examples
+    --------
+    >>> PostgresSource("postgresql:///shop", tables=["orders"]).tables
+    ['orders']
+    """
+
+    slot: str | None = None
+    publication: str | None = None
+    alter_publication: bool = True
+    snapshot_connections: int = 4
+    outbox_pattern: str = "(?!_|connect-).+"
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        check_pattern("outbox_pattern", self.outbox_pattern)
+        if self.slot is not None and not re.fullmatch("[a-z0-9_]{1,63}", self.slot):
+            raise ConfigError(f"invalid slot {self.slot!r}: use up to 63 of a-z, 0-9 and _")
+        if self.snapshot_connections < 1:
+            raise ConfigError("snapshot_connections must be 1 or more")
+        self._resources = ExitStack()
+        self._stream: Stream | None = None
+
+    @classmethod
+    def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
+        return postgres_settings(config)
+
+    def open(self) -> None:
+        connection = self._resources.enter_context(closing(connect(self.dsn)))
+        connection.execute("set lock_timeout = '5s'")
+        self._catalog = Catalog(connection)
+        if connection.info.server_version < 14_0000:
+            raise ConfigError("the server is too old: PostgresSource needs PostgreSQL 14 or newer")
+        if (level := self._catalog.value("current_setting('wal_level')")) != "logical":
+            raise ConfigError(
+                f"wal_level is {level}: run ALTER SYSTEM SET wal_level = logical, "
+                "and restart PostgreSQL"
+            )
+        self._system = self._catalog.value("system_identifier::text from pg_control_system()")
+        self._slot = self.slot or _default_name(self.context.name)
+        self._publication = self.publication or _default_name(self.context.name)
+
+    def close(self) -> None:
+        if self._stream:
+            self._stream.close()
+        self._resources.close()
+
+    def check(self) -> Sequence[str]:
+        with closing(self):
+            self.open()
+            Stream(self.dsn).close()
+            slot, publication = self._own_slot(), self._has_publication()
+            return [
+                *self._plan(),
+                f"{'uses' if slot else 'creates'} replication slot {self._slot}",
+                f"{'uses' if publication else 'creates'} publication {self._publication}",
+                *(f"warning: {warning}" for warning in self._disk_warnings()),
+            ]
+
+    def status(self) -> Mapping[str, object]:
+        facts: dict[str, object] = {"slot": self._slot}
+        if slot := self._catalog.slot(self._slot):
+            facts["held_log_bytes"] = slot.held_bytes
+        if self._offset:
+            facts["lag_bytes"] = max(0, parse_lsn(self._log_end()) - self._offset["lsn"])
+        return self._status(facts, *self._disk_warnings())
+
+    def committed(self, offset: LogOffset) -> None:
+        if self._stream:
+            self._stream.acknowledge(offset["lsn"])
+
+    def release(self) -> None:
+        """Drop the slot, which holds the log, and the publication unless the settings name it."""
+        with closing(self):
+            self.open()
+            self._drop_slot()
+            if self.publication is None and self.alter_publication:
+                name = quoted(self._publication)
+                self._catalog.connection.execute(f"drop publication if exists {name}")
+
+    def _disk_warnings(self) -> list[str]:
+        if self._catalog.value("current_setting('max_slot_wal_keep_size')") != "-1":
+            return []
+        return [
+            (
+                f"slot {self._slot} can fill the database's disk while the connector does not run: "
+                "set max_slot_wal_keep_size"
+            )
+        ]
+
+    def _log_end(self) -> str:
+        return str(self._catalog.value(f"({LOG_END})::text"))
+
+    def _includes(self, offset: LogOffset, position: str) -> bool:
+        return bool(offset["lsn"] >= parse_lsn(position))
+
+    def _origin(self, table: Table) -> dict[str, object]:
+        database = self._catalog.connection.info.dbname
+        return {
+            "connector": "postgresql",
+            "db": database,
+            "schema": table.schema,
+            "table": table.name,
+        }
+
+    # Tables and the publication.
+
+    def _find_tables(self) -> Mapping[TableId, Table]:
+        listings = self._catalog.listings(self._publication)
+        if not self.alter_publication and not self.tables:
+            listings = [listing for listing in listings if listing.is_published]
+        schema = self._catalog.value("current_schema()")
+        selected = self._select(((one.schema, one.name) for one in listings), schema)
+        usable = []
+        for listing in listings:
+            if (listing.schema, listing.name) not in selected:
+                continue
+            if obstacle := self._obstacle(listing):
+                self._refuse_table(f"table {listing.schema}.{listing.name} {obstacle}")
+            else:
+                usable.append(listing)
+        return self._catalog.tables(usable)
+
+    def _obstacle(self, listing: Listing) -> str | None:
+        """Return why a table cannot be captured."""
+        if not listing.is_readable and listing.oid not in self._offset.get("tables", ()):
+            return "cannot be read by this role: GRANT SELECT on it"
+        if listing.is_published:
+            return None
+        name = quoted(listing.schema, listing.name)
+        if not listing.has_identity:
+            return (
+                "has no primary key that identifies its rows, so PostgreSQL would refuse to update "
+                f"it once it is published: add one, or run ALTER TABLE {name} REPLICA IDENTITY FULL"
+            )
+        is_owner = "pg_has_role(relowner, 'usage') from pg_class where oid = %s"
+        if not (self.alter_publication and self._catalog.value(is_owner, listing.oid)):
+            verb, word = ("ALTER", "ADD") if self._has_publication() else ("CREATE", "FOR")
+            command = f"{verb} PUBLICATION {quoted(self._publication)} {word} TABLE {name}"
+            return f"is not published: as its owner, run {command}"
+        return None
+
+    def _has_publication(self) -> bool:
+        count = "count(*) from pg_publication where pubname = %s"
+        return bool(self._catalog.value(count, self._publication))
+
+    def _unpublished(self) -> set[int]:
+        return {
+            one.oid for one in self._catalog.listings(self._publication) if not one.is_published
+        }
+
+    def _publish(self, tables: Mapping[TableId, Table]) -> None:
+        execute, name = self._catalog.connection.execute, quoted(self._publication)
+        try:
+            if not self._has_publication():
+                if not self.alter_publication:
+                    raise ConfigError(f"publication {self._publication} does not exist: create it")
+                execute(f"create publication {name} with (publish_via_partition_root)")
+            for oid in self._unpublished().intersection(tables):
+                table = quoted(tables[oid].schema, tables[oid].name)
+                execute(f"alter publication {name} add table only {table}")
+        except psycopg.errors.InsufficientPrivilege as error:
+            raise ConfigError(
+                f"cannot set up publication {self._publication} ({error}): "
+                "have an administrator create it for the tables"
+            ) from None
+
+    # The slot and the offset.
+
+    def _own_slot(self) -> Slot | None:
+        slot = self._catalog.slot(self._slot)
+        if slot and not slot.is_suitable:
+            raise ConfigError(
+                f"replication slot {self._slot} belongs to another database or plugin: "
+                "choose another name for the slot"
+            )
+        return slot
+
+    def _await_release(self) -> None:
+        real_time.is_true_by(
+            real_time.monotonic() + _RELEASE_TIMEOUT,
+            lambda: not ((slot := self._own_slot()) and slot.is_active),
+        )
+
+    def _drop_slot(self) -> None:
+        self._await_release()
+        if self._own_slot():
+            self._catalog.value("pg_drop_replication_slot(%s)", self._slot)
+
+    def _intact_slot(self) -> Slot:
+        slot = self._own_slot()
+        if slot is None:
+            raise ConfigError(
+                f"replication slot {self._slot} does not exist any more, so changes may be lost: "
+                f"it was dropped, or the database failed over or was restored; {RESNAPSHOT}"
+            )
+        if slot.is_lost:
+            raise ConfigError(
+                f"replication slot {self._slot} has lost its log, which grew beyond "
+                f"max_slot_wal_keep_size; {RESNAPSHOT}"
+            )
+        return slot
+
+    def _offset_at(self, lsn: int) -> LogOffset:
+        return {
+            "system": self._system,
+            "lsn": lsn,
+            "commit": lsn,
+            "time": None,
+            "row": 0,
+            "record": 0,
+        }
+
+    def _resume(self, offset: LogOffset) -> LogOffset:
+        if not isinstance(offset, dict) or not isinstance(offset.get("lsn"), int):
+            raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"lsn": 24023128}}')
+        if offset.get("system", self._system) != self._system:
+            raise ConfigError(
+                f"the offset belongs to database system {offset['system']}, but this is "
+                f"{self._system}: correct the dsn, or {RESNAPSHOT}"
+            )
+        if "ts_usec" in offset:  # Debezium wrote it.
+            if offset.get("snapshot") and not offset.get("last_snapshot_record"):
+                return {}
+            offset = {"lsn": max(offset.get("lsn_commit", 0), self._intact_slot().confirmed)}
+        self._intact_slot()
+        if not self._has_publication():
+            raise ConfigError(f"publication {self._publication} was dropped; {RESNAPSHOT}")
+        offset = self._offset_at(offset["lsn"]) | offset
+        end = parse_lsn(self._log_end())
+        if offset["commit"] > end or (offset["time"] and offset["commit"] == end):
+            raise _diverged(offset)
+        if "tables" in offset:  # A table that has left the publication needs a new snapshot.
+            unpublished = self._unpublished()
+            offset["tables"] = [oid for oid in offset["tables"] if oid not in unpublished]
+        return offset
+
+    def _open_snapshot(
+        self, tables: Mapping[TableId, Table], stack: ExitStack
+    ) -> Generator[None, None, Snapshot]:
+        is_first = not self._offset
+        # Without a snapshot, a slot that an administrator has prepared says where to start.
+        prepared = is_first and not self.snapshot and self._has_publication() and self._own_slot()
+        if prepared and not prepared.is_lost:
+            self._offset, is_first = self._offset_at(prepared.confirmed), False
+        with closing(Stream(self.dsn)) as exporter:
+            if is_first:
+                self._drop_slot()
+            self._publish(tables)
+            lsn, name = yield from exporter.create_slot(self._slot if is_first else None)
+            snapshot = PostgresSnapshot(self.dsn, lsn, stack)
+            yield from snapshot.attach(name, self._publication, tables, self.snapshot_connections)
+        if is_first:
+            self._offset = self._offset_at(lsn)
+        return snapshot
+
+    # The log.
+
+    def _follow(self, until: str | None) -> Items:
+        offset = self._offset
+        self._await_release()
+        yield None  # Commits the offset, which must not be acknowledged on the new connection.
+        with closing(Stream(self.dsn)) as self._stream:
+            yield from self._stream.start(self._slot, self._publication, offset["commit"])
+            # PostgreSQL starts at the slot's position if that is later, and does not say so.
+            confirmed = self._intact_slot().confirmed
+            if confirmed > offset["lsn"]:
+                raise ConfigError(
+                    f"replication slot {self._slot} is at {format_lsn(confirmed)}, after the "
+                    f"offset {format_lsn(offset['lsn'])}, so changes are lost: it was created "
+                    f"anew, or another program has read it; {RESNAPSHOT}"
+                )
+            offset["lsn"] = max(offset["commit"], confirmed)
+            yield from self._decode(self._stream, parse_lsn(until) if until else 1 << 64)
+
+    def _decode(self, stream: Stream, until: int) -> Items:
+        offset = self._offset
+        # Unless the slot has passed it, the last transaction comes again. That proves that the
+        # database still has the history that the topics have.
+        expects_repeat = offset["time"] is not None and offset["lsn"] == offset["commit"]
+        tables: dict[int, tuple[Table, Encoder | None]] = {}
+        transaction: Transaction | None = None
+        row = 0
+        for message in stream.messages():
+            if message is None:
+                yield None
+                continue
+            kind = message[0] if message[0] == pgoutput.KEEPALIVE else message[pgoutput.KIND]
+            if kind in _ROW_CHANGES and transaction:
+                table, encoder = tables[pgoutput.table_oid(message)]
+                if encoder:
+                    before, after, unchanged = pgoutput.change(message)
+                    if unchanged and before and after:
+                        unchanged = self._complete(table, before, after, unchanged)
+                    messages = encoder.change(before, after, transaction, unchanged)
+                    yield from self._records(row, encoder.topic, messages)
+                row += 1
+            elif kind == pgoutput.BEGIN:
+                lsn, time, xid = pgoutput.begin(message)
+                if expects_repeat:
+                    if (lsn, time) != (offset["commit"], offset["time"]):
+                        raise _diverged(offset)
+                    expects_repeat = False
+                elif lsn >= until:
+                    break
+                else:
+                    offset.update(lsn=lsn, commit=lsn, time=time, row=0, record=0)
+                transaction, row = Transaction(format_lsn(lsn), time, {"txId": xid, "lsn": lsn}), 0
+            elif kind == pgoutput.COMMIT:
+                offset["lsn"], offset["row"], transaction = pgoutput.commit(message), row, None
+                if self._is_report_due():
+                    yield self._report()
+            elif kind == pgoutput.KEEPALIVE:
+                lsn, wants_reply = pgoutput.keepalive(message)
+                if wants_reply:
+                    stream.acknowledge()
+                if transaction is None:
+                    if expects_repeat and lsn > offset["commit"]:
+                        raise _diverged(offset)
+                    if lsn >= until:
+                        break
+                    offset["lsn"] = max(offset["lsn"], lsn)
+                    if self._is_report_due():
+                        yield self._report()
+            elif kind == pgoutput.RELATION:
+                relation = pgoutput.relation(message)
+                table = self._catalog.table_of(relation)
+                tables[relation.oid] = table, self._log_encoder(relation.oid, table)
+            elif kind == pgoutput.MESSAGE and transaction:
+                prefix, content = pgoutput.logical_message(message)
+                if prefix and re.fullmatch(self.outbox_pattern, prefix):
+                    topic, record = self._outbox(prefix, content, transaction)
+                    yield from self._records(row, topic, [record])
+                row += 1
+            elif kind == pgoutput.TRUNCATE:
+                for table, encoder in (tables[oid] for oid in pgoutput.truncated(message)):
+                    if encoder:
+                        self._warn(f"table {table} was truncated: its rows remain in the topic")
+        offset["lsn"] = until
+
+    def _complete(self, table: Table, before: Row, after: Row, unchanged: list[int]) -> list[int]:
+        """Fill in the large values of a row whose key has changed; return what is still missing.
+
+        The row is new to a sink, which has no old values to keep. If the table has newer values by
+        now, the changes that wrote them follow. The old key finds a change that is not visible yet.
+        """
+
+        def has_key_of(row: Row) -> sql.Composable:
+            return sql.SQL(" and ").join(
+                sql.SQL("{} = {}").format(sql.Identifier(column.name), value)
+                for column, value in zip(table.columns, row, strict=True)
+                if column.name in table.key
+            )
+
+        names = (sql.Identifier(table.columns[index].name) for index in unchanged)
+        query = sql.SQL("select {values} from {table} where {new} or {old} order by {new} desc")
+        try:
+            values = self._catalog.connection.execute(
+                query.format(
+                    values=sql.SQL(", ").join(name + sql.SQL("::text") for name in names),
+                    table=sql.Identifier(table.schema, table.name),
+                    new=has_key_of(after),
+                    old=has_key_of(before),
+                )
+            ).fetchone()
+        except (psycopg.ProgrammingError, psycopg.DataError):  # The table was altered since.
+            values = None
+        if values is None:
+            return unchanged
+        for index, value in zip(unchanged, values, strict=True):
+            after[index] = value
+        return []
+
+    def _outbox(self, prefix: str, content: bytes, transaction: Transaction) -> tuple[str, Message]:
+        if self.format == "debezium":
+            server, origin = (
+                self.topic_prefix or self.context.name,
+                self._origin(Table("", "", (), ())),
+            )
+            return logical_message(server, origin, prefix, content, transaction)
+        headers: HeaderList = [
+            (changes.POSITION, transaction.position),
+            (changes.TIME, str(transaction.time // 1000)),
+        ]
+        return topic_name(prefix), (None, content, headers)
+
+
+def _default_name(connector: str) -> str:
+    legal = re.sub("[^a-z0-9_]", "_", connector.lower())[:48]
+    suffix = "" if legal == connector else f"_{zlib.crc32(connector.encode()):08x}"
+    return f"pabal_{legal}{suffix}"
+
+
+def _diverged(offset: LogOffset) -> ConfigError:
+    return ConfigError(
+        f"the database lacks the changes up to {format_lsn(offset['commit'])}, which were sent: it "
+        f"was restored from a backup, or failed over to a standby that was behind; {RESNAPSHOT}"
+    )

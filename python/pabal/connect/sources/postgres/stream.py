@@ -1,0 +1,74 @@
+"""The connection on which PostgreSQL sends the changes of a replication slot."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterator
+
+from pabal.connect.sources.postgres import pgoutput
+from pabal.connect.sources.postgres.connection import connect, finish, receive, run
+from pabal.connect.sources.rows import quoted
+
+
+class Stream:
+    """A replication connection."""
+
+    def __init__(self, dsn: str) -> None:
+        self._connection = connect(dsn, replication="database")
+        self._acknowledged = 0
+        self._is_started = False
+
+    def close(self) -> None:
+        """Close the connection, which drops its temporary slot."""
+        self._is_started = False
+        self._connection.close()
+
+    def create_slot(self, name: str | None) -> Generator[None, None, tuple[int, str]]:
+        """Create a slot, without a name a temporary one. Return its LSN and its snapshot's name.
+
+        PostgreSQL first waits for all transactions that are under way.
+        """
+        info = self._connection.info
+        slot = quoted(name) if name else f"pabal_snapshot_{info.backend_pid} TEMPORARY"
+        fails_over = (
+            name
+            and info.server_version >= 17_0000
+            and info.parameter_status("in_hot_standby") != "on"
+        )
+        options = "(SNAPSHOT 'export', FAILOVER)" if fails_over else "EXPORT_SNAPSHOT"
+        command = f"CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput {options}"
+        _, lsn, snapshot, _ = yield from run(self._connection, command)
+        return pgoutput.parse_lsn(lsn), snapshot
+
+    def start(self, slot: str, publication: str, lsn: int) -> Generator[None, None, None]:
+        """Ask for the transactions that commit at ``lsn`` or later."""
+        names = quoted(publication).replace("'", "''")
+        yield from run(
+            self._connection,
+            f"START_REPLICATION SLOT {quoted(slot)} LOGICAL {pgoutput.format_lsn(lsn)} "
+            f"(proto_version '1', publication_names '{names}', messages 'true')",
+        )
+        self._is_started = True
+
+    def messages(self) -> Iterator[bytes | None]:
+        """Yield the server's messages, and None before each wait."""
+        pgconn = self._connection.pgconn
+        next_message = pgconn.get_copy_data
+        while True:
+            size, message = next_message(1)
+            if size > 0:
+                yield bytes(message)
+            elif size < 0:
+                yield from finish(self._connection)
+                raise ConnectionError("PostgreSQL ended the replication stream")
+            elif not receive(self._connection, 0):
+                yield None
+                if not receive(self._connection):
+                    self.acknowledge(wants_reply=True)
+
+    def acknowledge(self, lsn: int = 0, *, wants_reply: bool = False) -> None:
+        """Let the server discard the log before ``lsn``. Also shows that this end is alive."""
+        if self._is_started:
+            self._acknowledged = max(self._acknowledged, lsn)
+            update = pgoutput.status_update(self._acknowledged, wants_reply)
+            self._connection.pgconn.put_copy_data(update)
+            self._connection.pgconn.flush()
