@@ -1,0 +1,200 @@
+"""Connections to MySQL and MariaDB: for queries, and for the stream of the binary log."""
+
+from __future__ import annotations
+
+import ssl
+import struct
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+import pymysql
+from pymysql.constants import COMMAND, ER
+
+from pabal import real_time
+from pabal.connect.api import ConfigError
+from pabal.connect.sources.log_source import RESNAPSHOT, WAIT
+from pabal.connect.sources.mysql.gtids import MysqlPosition, Position
+
+_SILENCE_LIMIT = 60  # Seconds after which a server counts as gone.
+_HEARTBEAT_NANOSECONDS = 5 * 10**9
+_LARGEST_PACKET = 0xFFFFFF  # A packet of this size is continued in the next one.
+_FIRST_EVENT = 4  # Its position in a file of the log.
+_THROUGH_GTID = 4
+_OK, _ERROR = 0x00, 0xFF
+_CANNOT_READ_LOG = 1236
+_DENIED = {
+    ER.ACCESS_DENIED_ERROR,
+    ER.DBACCESS_DENIED_ERROR,
+    ER.SPECIFIC_ACCESS_DENIED_ERROR,
+    ER.TABLEACCESS_DENIED_ERROR,
+}
+_SSL_MODES = ("disabled", "preferred", "required", "verify_ca", "verify_identity")
+_OPTIONS = ("ssl-mode", "ssl-ca", "ssl-cert", "ssl-key", "socket")
+_SESSION = """
+    set time_zone = '+00:00', sql_mode = 'ANSI_QUOTES', lock_wait_timeout = 5,
+    net_write_timeout = 3600
+"""
+
+
+class Connection:
+    """A connection whose queries return text, bytes and None."""
+
+    def __init__(self, dsn: str) -> None:
+        settings = parse_dsn(dsn)
+        self.database: str = settings["database"] or ""
+        try:
+            self._driver: Any = pymysql.connect(
+                **settings,
+                charset="utf8mb4",
+                conv={},
+                autocommit=True,
+                read_timeout=_SILENCE_LIMIT,
+                init_command=_SESSION,
+            )
+        except pymysql.OperationalError as error:
+            if error.args[0] in _DENIED:
+                raise ConfigError(f"the database refused the login: {error.args[1]}") from None
+            raise
+        self.is_mariadb = "MariaDB" in self._driver.get_server_info()
+
+    def close(self) -> None:
+        """Close the connection, also in the middle of a result."""
+        if self._driver._result is not None:  # PyMySQL would read the rest, however large.
+            self._driver._result.unbuffered_active = False
+        if self._driver.open:
+            self._driver.close()
+
+    def rows(self, query: str) -> Iterator[tuple[Any, ...]]:
+        """Run a query, and return its rows as they arrive."""
+        cursor = self._driver.cursor(pymysql.cursors.SSCursor)
+        try:
+            cursor.execute(query)
+        except pymysql.OperationalError as error:
+            if error.args[0] in _DENIED:
+                raise ConfigError(error.args[1]) from None
+            raise
+        return iter(cursor.fetchone, None)
+
+    def query(self, query: str) -> list[tuple[Any, ...]]:
+        """Run a statement, and return all of its rows as text."""
+        return [
+            tuple(value.decode() if isinstance(value, bytes) else value for value in row)
+            for row in self.rows(query)
+        ]
+
+    def literal(self, text: str) -> str:
+        """Return a string for use in SQL."""
+        return f"'{pymysql.converters.escape_string(text)}'"
+
+    def log_end(self) -> str:
+        """Return the position after the last committed transaction."""
+        variable = "gtid_binlog_pos" if self.is_mariadb else "gtid_executed"
+        return str(self.query(f"select @@global.{variable}")[0][0]).replace("\n", "")
+
+    def events(self, position: Position, server_id: int) -> Iterator[bytes | None]:
+        """Yield the events of the log after a position, and None before each wait."""
+        self.query(
+            "set @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', "
+            f"@master_heartbeat_period = {_HEARTBEAT_NANOSECONDS}, "
+            f"@source_heartbeat_period = {_HEARTBEAT_NANOSECONDS}, "
+            "@mariadb_slave_capability = 4, @slave_gtid_strict_mode = 1, "
+            f"@slave_connect_state = {self.literal(str(position))}"
+        )
+        if isinstance(position, MysqlPosition):
+            gtids = position.encoded()
+            fields = (_THROUGH_GTID, server_id, 0, _FIRST_EVENT, len(gtids))
+            command = struct.pack("<BHIIQI", COMMAND.COM_BINLOG_DUMP_GTID, *fields) + gtids
+        else:
+            command = struct.pack("<BIHI", COMMAND.COM_BINLOG_DUMP, _FIRST_EVENT, 0, server_id)
+        self._driver._sock.sendall(struct.pack("<I", len(command)) + command)
+        for packet in self._packets():
+            if packet is None or packet[0] == _OK:
+                yield packet and packet[1:]
+            else:
+                raise _stream_error(packet, position)
+
+    def _packets(self) -> Iterator[bytes | None]:
+        """Read from the socket itself, because PyMySQL closes it after a time-out."""
+        buffer, packet = bytearray(), b""
+        while True:
+            size = int.from_bytes(buffer[:3], "little")
+            if len(buffer) >= 4 + size:
+                packet += buffer[4 : 4 + size]
+                del buffer[: 4 + size]
+                if size < _LARGEST_PACKET:
+                    yield packet
+                    packet = b""
+                continue
+            deadline = real_time.monotonic() + _SILENCE_LIMIT
+            data = self._receive(0)
+            while not data:
+                yield None
+                data = self._receive(WAIT)
+                if not data and real_time.monotonic() > deadline:
+                    raise TimeoutError(f"the database was silent for {_SILENCE_LIMIT} seconds")
+            buffer += data
+
+    def _receive(self, timeout: float) -> bytes:
+        self._driver._sock.settimeout(timeout)
+        try:
+            data: bytes = self._driver._sock.recv(1 << 16)
+        except (TimeoutError, BlockingIOError, ssl.SSLWantReadError):
+            return b""
+        if not data:
+            raise ConnectionError("the database closed the connection")
+        return data
+
+
+def _stream_error(packet: bytes, position: Position) -> Exception:
+    if packet[0] != _ERROR:
+        return ConnectionError("the database ended the stream of its binary log")
+    code, text = int.from_bytes(packet[1:3], "little"), packet[9:].decode(errors="replace")
+    if code in _DENIED:
+        return ConfigError(f"cannot read the binary log ({text}): GRANT REPLICATION SLAVE")
+    if code == _CANNOT_READ_LOG and "GTID" in text:
+        return ConfigError(f"the binary log does not continue at {position} ({text}); {RESNAPSHOT}")
+    return ConnectionError(f"cannot read the binary log: {text}")
+
+
+def parse_dsn(dsn: str) -> dict[str, Any]:
+    """Return the arguments of ``pymysql.connect`` for a URL."""
+    invalid = ConfigError(
+        "invalid dsn: expected mysql://USER@HOST:PORT/DATABASE, "
+        f"with the optional parameters {', '.join(_OPTIONS)}"
+    )
+    try:
+        url = urlsplit(dsn)
+        port = url.port
+    except ValueError:  # Its message may quote the password.
+        raise invalid from None
+    options = dict(parse_qsl(url.query))
+    if url.scheme not in ("mysql", "mariadb") or options.keys() - _OPTIONS or url.fragment:
+        raise invalid
+    return {
+        "host": url.hostname,
+        "port": port or 3306,
+        "unix_socket": options.get("socket"),
+        "user": unquote(url.username or ""),
+        "password": unquote(url.password or "").encode(),
+        "database": unquote(url.path[1:]) or None,
+        **_tls(options),
+    }
+
+
+def _tls(options: dict[str, str]) -> dict[str, Any]:
+    mode = options.get("ssl-mode", "verify_ca" if "ssl-ca" in options else "preferred").lower()
+    if mode not in _SSL_MODES:
+        raise ConfigError(f"invalid ssl-mode {mode}: use one of {', '.join(_SSL_MODES)}")
+    if mode == "disabled" or (mode == "preferred" and "ssl-cert" not in options):
+        return {"ssl_disabled": mode == "disabled"}
+    try:
+        context = ssl.create_default_context(cafile=options.get("ssl-ca"))
+        if "ssl-cert" in options:
+            context.load_cert_chain(options["ssl-cert"], options.get("ssl-key"))
+    except OSError as error:
+        raise ConfigError(f"cannot load ssl-ca, ssl-cert or ssl-key: {error}") from None
+    context.check_hostname = mode == "verify_identity"
+    if not mode.startswith("verify"):
+        context.verify_mode = ssl.CERT_NONE
+    return {"ssl": context}

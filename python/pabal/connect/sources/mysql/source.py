@@ -1,0 +1,223 @@
+"""`MysqlSource`: the way from the binary log to records.
+
+Besides the fields of `LogSource`, an offset has ``gtids``, the transactions that are sent in full,
+and ``transaction``, the one that ``row`` counts in. Reading always starts at the beginning of a
+transaction, because its rows cannot be read without the table maps before them.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+import secrets
+from collections.abc import Generator, Mapping, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+
+from pabal.connect.api import ConfigError
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.sources.debezium.config import mysql_settings
+from pabal.connect.sources.log_source import (
+    RESNAPSHOT,
+    Items,
+    LogOffset,
+    LogSource,
+    Snapshot,
+    TableId,
+)
+from pabal.connect.sources.mysql import binlog, catalog
+from pabal.connect.sources.mysql.connection import Connection
+from pabal.connect.sources.mysql.gtids import MariadbPosition, MysqlPosition, Position
+from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
+from pabal.connect.sources.mysql.table_map import TableMap, table_name
+from pabal.connect.sources.mysql.values import Reader
+from pabal.connect.sources.rows import Encoder, Table, Transaction
+
+# MariaDB lacks the last three, and always has GTIDs.
+_REQUIRED = {
+    "log_bin": "ON",
+    "binlog_format": "ROW",
+    "binlog_row_image": "FULL",
+    "binlog_row_metadata": "FULL",
+    "gtid_mode": "ON",
+    "binlog_row_value_options": "",
+    "binlog_transaction_compression": "OFF",
+}
+_WITHOUT_ROWS = re.compile(
+    r"\s*(?:/\*.*?\*/\s*)?(truncate|insert|update|delete|replace)\b", re.IGNORECASE
+)
+_CACHED_TABLE_MAPS = 4096
+
+
+@dataclass(kw_only=True)
+class MysqlSource(LogSource):
+    """Sends the rows of tables in MySQL or MariaDB, and then each change, exactly once.
+
+    Parameters
+    ----------
+    dsn : str
+        ``mysql://user:password@host:port/database``, with the optional parameters ``ssl-mode``,
+        ``ssl-ca``, ``ssl-cert``, ``ssl-key`` and ``socket``.
+    tables : sequence of str
+        Names such as ``orders`` or ``shop.orders``. By default, all tables of the dsn's database,
+        or of the server if it names none.
+    table_pattern, column_pattern, topic_prefix, snapshot, format, debezium
+        As for `PostgresSource`, with the database in place of the schema.
+    server_id : int, optional
+        The id of this reader among the server's replicas. By default it is random.
+
+    Examples
+    --------
+    >>> MysqlSource("mysql://reader@db/shop", tables=["orders"]).tables
+    ['orders']
+    """
+
+    server_id: int | None = None
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.server_id is not None and not 0 < self.server_id < 2**32:
+            raise ConfigError(f"server_id must be between 1 and {2**32 - 1}")
+        self._resources = ExitStack()
+        self._tables: dict[TableId, Table] = {}  # As they were when they were found.
+
+    @classmethod
+    def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
+        return mysql_settings(config)
+
+    def open(self) -> None:
+        self._connection = self._resources.enter_context(closing(Connection(self.dsn)))
+        query = f"show global variables where variable_name in {tuple(_REQUIRED)}"
+        actual = dict(self._connection.query(query))
+        if "binlog_row_metadata" not in actual:
+            raise ConfigError("the server is too old: MysqlSource needs MySQL 8 or MariaDB 10.5")
+        wrong = [f"{k}='{_REQUIRED[k]}' (is {v})" for k, v in actual.items() if v != _REQUIRED[k]]
+        if wrong:
+            raise ConfigError(f"the server needs the settings {', '.join(wrong)}")
+        self._charsets = catalog.charsets(self._connection)
+
+    def close(self) -> None:
+        self._resources.close()
+
+    def check(self) -> Sequence[str]:
+        with closing(self):
+            self.open()
+            with closing(Connection(self.dsn)) as stream:  # Fails without the privilege.
+                next(filter(None, stream.events(self._position(self._log_end()), _random_id())))
+            return [*self._plan(), *(f"warning: {warning}" for warning in self._warnings)]
+
+    def status(self) -> Mapping[str, object]:
+        return self._status({"gtids": self._offset.get("gtids", ""), "log_end": self._log_end()})
+
+    def _position(self, text: str) -> Position:
+        try:
+            return (MariadbPosition if self._connection.is_mariadb else MysqlPosition)(text)
+        except ValueError:
+            raise ConfigError(
+                f"GTIDs {text} have tags, or do not fit this kind of server"
+            ) from None
+
+    def _log_end(self) -> str:
+        return self._connection.log_end()
+
+    def _includes(self, offset: LogOffset, position: str) -> bool:
+        return self._position(offset["gtids"]).includes(position)
+
+    def _origin(self, table: Table) -> dict[str, object]:
+        connector = "mariadb" if self._connection.is_mariadb else "mysql"
+        return {"connector": connector, "db": table.schema, "table": table.name}
+
+    def _find_tables(self) -> Mapping[TableId, Table]:
+        connection, old = self._connection, self._tables
+        names = catalog.table_names(connection)
+        if connection.database and not self.tables and not self.table_pattern:
+            names = [pair for pair in names if pair[0] == connection.database]
+        self._tables = {
+            ".".join(pair): old.get(".".join(pair)) or catalog.describe(connection, *pair)
+            for pair in sorted(self._select(names, connection.database))
+        }
+        if new := self._tables.keys() - old.keys():
+            for name in sorted(catalog.cascading(connection) & new):
+                self._warn(f"a foreign key changes {name}, and the binary log lacks those changes")
+        return self._tables
+
+    def _resume(self, offset: LogOffset) -> LogOffset:
+        if not isinstance(offset, dict) or not isinstance(offset.get("gtids"), str):
+            raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"gtids": "0-1-100"}}')
+        if "file" in offset:  # Debezium wrote it.
+            if offset.get("snapshot"):
+                return {}
+            offset = {"gtids": offset["gtids"]}
+        offset = {"transaction": "", "row": 0, "record": 0} | offset
+        sent, end = self._position(f"{offset['gtids']},{offset['transaction']}"), self._log_end()
+        if not self._position(end).includes(str(sent)):
+            raise ConfigError(
+                f"the database is at {end or 'its beginning'}, but the changes up to {sent} were "
+                f"sent: it was restored, or failed over to a replica that is behind; {RESNAPSHOT}"
+            )
+        return offset
+
+    def _open_snapshot(
+        self, tables: Mapping[TableId, Table], stack: ExitStack
+    ) -> Generator[None, None, Snapshot]:
+        yield None  # The snapshot may have to wait for a lock.
+        snapshot = MysqlSnapshot(self.dsn, tables, stack)
+        self._offset = self._offset or self._resume({"gtids": snapshot.transaction.position})
+        return snapshot
+
+    def _follow(self, until: str | None) -> Items:
+        offset, position = self._offset, self._position(self._offset["gtids"])
+        if until is not None and position.includes(until):
+            return
+        table_of = functools.lru_cache(_CACHED_TABLE_MAPS)(self._table_of)
+        # After a fail-over, other transactions may come before the one that is sent in part.
+        started = {offset["transaction"]: (offset["row"], offset["record"])}
+        transaction, row = Transaction("", 0, {}), 0
+        with closing(Connection(self.dsn)) as stream:
+            for event in binlog.parse(stream.events(position, self.server_id or _random_id())):
+                match event:
+                    case Transaction(gtid):
+                        transaction, row, offset["transaction"] = event, 0, gtid
+                        offset["row"], offset["record"] = started.get(gtid, (0, 0))
+                    case binlog.Rows() if found := table_of(event.table_map):
+                        table_map, encoder = found
+                        for before, after in event.changes(table_map):
+                            messages = encoder.change(before, after, transaction)
+                            yield from self._records(row, encoder.topic, messages)
+                            row += 1  # noqa: SIM113 - it counts across events
+                    case binlog.Statement(text):
+                        self._notice(text)
+                    case binlog.Commit():
+                        position.add(transaction.position)
+                        offset.update(gtids=str(position), transaction="", row=0, record=0)
+                        if until is not None and position.includes(until):
+                            return
+                if self._is_report_due():
+                    yield self._report()
+                if event is None:
+                    yield None
+
+    def _table_of(self, data: bytes) -> tuple[TableMap, Encoder] | None:
+        reader = Reader(data)
+        schema, name = table_name(reader)
+        table_id = f"{schema}.{name}"
+        if table_id not in (*self._offset["tables"], self._offset.get("copying")):
+            return None
+        current = catalog.describe(self._connection, schema, name)
+        table_map = TableMap(reader, current, self._charsets, self._connection.is_mariadb)
+        encoder = self._log_encoder(table_id, table_map.table)
+        return (table_map, encoder) if encoder else None
+
+    def _notice(self, statement: str) -> None:
+        """Warn of a statement that changes a table in a way that the topic cannot follow."""
+        if statement.startswith("XA ROLLBACK"):
+            self._warn("a prepared XA transaction was rolled back: its rows remain in the topics")
+        elif match := _WITHOUT_ROWS.match(statement):
+            for table in self._tables.values():
+                if re.search(rf"(?<!\w){re.escape(table.name)}(?!\w)", statement):
+                    verb = match[1].upper()
+                    self._warn(f"{verb} on {table} was logged without its rows, and is not sent")
+
+
+def _random_id() -> int:
+    return 2**31 + secrets.randbelow(2**31)
