@@ -1,0 +1,83 @@
+"""What is particular to `SqliteSource`: loose types, its own tables, and files."""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from connect.reading import Reader, summary
+from pabal.connect import ConfigError, SqliteSource
+
+
+@pytest.fixture
+def database(tmp_path: Path) -> Iterator[sqlite3.Connection]:
+    with closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as connection:
+        connection.execute("create table orders (id integer primary key, item)")
+        yield connection
+
+
+@pytest.fixture
+def reader(tmp_path: Path) -> Reader:
+    return Reader(SqliteSource(tmp_path / "shop.db"))
+
+
+def add(database: sqlite3.Connection, *items: object) -> None:
+    database.executemany("insert into orders (item) values (?)", [(item,) for item in items])
+
+
+def test_values_are_exact(database: sqlite3.Connection, reader: Reader) -> None:
+    reader.read()
+    add(database, 0.1 + 0.2, -(2**63), "007", "a\0b", b"\0\xff", float("inf"))
+    items = [record.value["item"] for record in reader.read()]
+    assert items == [0.1 + 0.2, -(2**63), "007", "a\0b", "AP8=", "Infinity"]
+
+
+def test_an_interrupted_snapshot_goes_on(database: sqlite3.Connection, reader: Reader) -> None:
+    add(database, "tea", "milk")
+    assert summary(reader.read_singly()) == [("snapshot", 1, "tea"), ("snapshot", 2, "milk")]
+
+
+def test_two_connectors_clean_up_only_their_own(
+    database: sqlite3.Connection, reader: Reader
+) -> None:
+    readers = [reader, Reader(reader.source, "other")]
+    assert [each.read() for each in readers] == [[], []]
+    add(database, "tea", "milk", "soup")
+    assert [len(each.read()) for each in readers] == [3, 3]
+    assert database.execute("select count(*) from _pabal_changes").fetchall() == [(2,)]
+    for each in readers:
+        assert each.read() == []
+        each.instance().release()
+    assert (
+        database.execute("select * from sqlite_master where name like '_pabal%'").fetchall() == []
+    )
+
+
+def test_a_rebuilt_table_is_copied_again(database: sqlite3.Connection, reader: Reader) -> None:
+    reader.read()
+    database.executescript("drop table orders; create table orders (id integer primary key, item)")
+    add(database, "tea")
+    assert summary(reader.read()) == [("snapshot", 1, "tea")]
+
+
+def test_a_restored_file_is_noticed(database: sqlite3.Connection, reader: Reader) -> None:
+    reader.read()
+    backup = shutil.copy(reader.source.path, f"{reader.source.path}.backup")
+    add(database, "tea")
+    reader.read()
+    shutil.move(backup, reader.source.path)
+    with pytest.raises(ConfigError, match="replaced or restored.*--resnapshot"):
+        reader.read()
+
+
+def test_a_missing_file_is_retried_and_a_foreign_one_refused(reader: Reader) -> None:
+    with pytest.raises(FileNotFoundError):
+        reader.read()
+    reader.source.path.write_text("This is a letter, not a database.")
+    with pytest.raises(ConfigError, match="shop.db: file is not a database"):
+        reader.read()
