@@ -1,0 +1,255 @@
+"""`TableSource`: polls tables through any driver of the DB-API (PEP 249).
+
+Rows do not appear in the order of their ids or times, because a transaction that took a lower one
+may commit later. So the offset has a ``floor`` that only passes values which were already in the
+table ``delay`` seconds ago. The rows above it are read again at each poll, and ``sent`` has a
+digest of those that are sent. If they are too many to list, they wait for the floor.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import importlib
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import KW_ONLY, dataclass, field
+from datetime import date, datetime
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from pabal import real_time
+from pabal.connect.api import ConfigError, Offset, Part, SourceBatch, SourceItem, secret
+from pabal.connect.kafka_config import suggestion
+from pabal.connect.sources import changes
+from pabal.connect.sources.polling import PollingSource
+from pabal.connect.sources.python_values import row_json
+from pabal.connect.sources.rows import quoted, topic_name
+
+PollOffset = dict[str, list[Any]]
+
+PAGE_ROWS = 2000  # Also the most rows that an offset lists.
+_PLACEHOLDERS = {"qmark": "?", "format": "%s", "pyformat": "%s", "numeric": ":{}", "named": ":p{}"}
+# Drivers for databases that have the standard's FETCH, but no LIMIT.
+_WITHOUT_LIMIT = ("oracledb", "cx_Oracle", "pymssql", "mssql_python", "pyodbc", "firebird.driver")
+_PARSERS: dict[str, Callable[[str], object]] = {
+    "int": int,
+    "float": float,
+    "str": str,
+    "bytes": bytes.fromhex,
+    "Decimal": Decimal,
+    "UUID": UUID,
+    "date": date.fromisoformat,
+    "datetime": datetime.fromisoformat,
+}
+
+
+@dataclass
+class TableSource(PollingSource[PollOffset]):
+    """Sends the new and changed rows of tables or views, each state at most once, but no deletes.
+
+    Parameters
+    ----------
+    driver : str
+        The driver's module, e.g. ``psycopg``, ``pymysql`` or ``duckdb``.
+    dsn : str, optional
+        The first argument of the driver's ``connect``.
+    tables : sequence of str
+        Names such as ``orders`` or ``sales.orders``. Each table is a part with a task of its own.
+    key : sequence of str
+        The columns that identify a row.
+    column : str, optional
+        An indexed column that grows with each change, such as ``updated_at``. By default it is the
+        key's first column, which finds only inserts. Rows where it is null are not sent.
+    delay : float
+        The most seconds between a transaction's taking a value for ``column`` and its commit.
+    options : mapping
+        Keyword arguments of ``connect``.
+    password : str, optional
+        One more of them, which is kept secret.
+    topic_prefix : str, optional
+        Topics are named ``prefix.table``. The default is the connector's name.
+    poll_interval : float
+        Seconds between two polls.
+
+    Examples
+    --------
+    >>> TableSource("sqlite3", "shop.db", tables=["orders"], column="updated_at").partitions()
+    [{'table': 'orders'}]
+    """
+
+    driver: str
+    dsn: str | None = field(default=None, repr=False)
+    _: KW_ONLY
+    tables: Sequence[str]
+    key: Sequence[str] = ("id",)
+    column: str | None = None
+    delay: float = 10.0
+    options: Mapping[str, Any] = field(default_factory=dict)
+    password: str | None = secret(None)
+    topic_prefix: str | None = None
+    poll_interval: float = 1.0
+
+    def __post_init__(self) -> None:
+        for name, value in (("tables", self.tables), ("key", self.key)):
+            if isinstance(value, str) or not value:
+                raise ConfigError(f"{name} must be a list of at least one name")
+        if not self.delay >= 0:
+            raise ConfigError(f"delay must be 0 or more seconds, not {self.delay}")
+        if self.options.keys() & {"password", "passwd"}:
+            raise ConfigError("options are not kept secret: use the setting password")
+        self._order = list(dict.fromkeys([self.column or self.key[0], *self.key]))
+        self._resources = ExitStack()
+        self._maxima: deque[tuple[float, object]] = deque()  # When the column had which maximum.
+
+    def is_local(self) -> bool:
+        return self.driver in ("sqlite3", "duckdb")
+
+    def partitions(self) -> Sequence[Part]:
+        return [{"table": table} for table in dict.fromkeys(self.tables)]
+
+    def open(self) -> None:
+        try:
+            module = importlib.import_module(self.driver)
+        except ImportError as error:
+            raise ConfigError(f"cannot import driver {self.driver} ({error}): install it") from None
+        if getattr(module, "paramstyle", None) not in _PLACEHOLDERS:
+            raise ConfigError(f"module {self.driver} is not a driver of the DB-API")
+        self._style: str = module.paramstyle
+        options = {**self.options, **({"password": self.password} if self.password else {})}
+        try:
+            connection = module.connect(*([self.dsn] if self.dsn else []), **options)
+        except TypeError as error:
+            raise ConfigError(f"{self.driver} does not take this dsn or options: {error}") from None
+        self._connection = self._resources.enter_context(closing(connection))
+
+    def close(self) -> None:
+        self._resources.close()
+
+    def check(self) -> Sequence[str]:
+        with closing(self):
+            self.open()
+            for table in self.tables:
+                self._check_columns(table)
+        return [f"polls {t} by {self._order[0]} into topic {self._topic(t)}" for t in self.tables]
+
+    def read(self, offset: PollOffset | None) -> Iterator[SourceItem[PollOffset]]:
+        table = self.context.part["table"]
+        self._check_columns(table)
+        current: PollOffset = {"floor": [], "sent": [], **(offset or {})}
+        while True:
+            observed, settled = self._settled(table)
+            while settled is not None and (rows := self._page(table, current, settled)):
+                floor = [_stored(name, rows[-1][name]) for name in self._order]
+                item = self._unsent(table, rows, current, floor)
+                current = item.offset
+                yield item
+            self._complete_at = max(self._complete_at, observed)
+            now = real_time.monotonic()
+            rows = self._page(table, current, None)
+            if len(rows) < PAGE_ROWS:
+                item = self._unsent(table, rows, current, None)
+                if item.offset != current:
+                    current = item.offset
+                    yield item
+                self._complete_at = now
+            yield None
+
+    def _topic(self, table: str) -> str:
+        return topic_name(self.topic_prefix or self.context.name, table)
+
+    def _settled(self, table: str) -> tuple[float, object]:
+        """Return the latest maximum of the column that is ``delay`` old, and when it was seen."""
+        query = f"select max({self._quoted(self._order[0])}) from {self._quoted(*table.split('.'))}"
+        now = real_time.monotonic()
+        self._maxima.append((now, self._query(query)[1][0][0]))
+        settled: tuple[float, object] = (0.0, None)
+        while self._maxima and self._maxima[0][0] <= now - self.delay:
+            settled = self._maxima.popleft()
+        return settled
+
+    def _unsent(
+        self, table: str, rows: list[dict[str, Any]], old: PollOffset, floor: list[Any] | None
+    ) -> SourceBatch[PollOffset] | Offset[PollOffset]:
+        """Return the new ones of the rows up to a new ``floor``, or of all above the old one."""
+        sent, digests, keys, values = set(old["sent"]), set(), [], []
+        for row in rows:
+            value = row_json(row.items())
+            digest = hashlib.blake2b(value.encode(), digest_size=8).hexdigest()
+            digests.add(digest)
+            if digest not in sent:
+                keys.append(row_json((name, row[name]) for name in self.key))
+                values.append(value)
+        offset = {
+            "floor": floor or old["floor"],
+            "sent": sorted(sent - digests if floor else digests),
+        }
+        if not values:
+            return Offset(offset)
+        operation = changes.UPDATE if self.column else changes.INSERT
+        headers = {changes.OPERATION: operation, changes.TABLE: table.encode()}
+        return SourceBatch(self._topic(table), values, keys, offset=offset, headers=headers)
+
+    def _page(self, table: str, offset: PollOffset, limit: object) -> list[dict[str, Any]]:
+        """Return the first rows above the floor whose column is at most ``limit``."""
+        parameters: list[object] = []
+
+        def compare(name: str, operator: str, value: object) -> str:
+            parameters.append(value)
+            return f"{name} {operator} {_PLACEHOLDERS[self._style].format(len(parameters))}"
+
+        def above(pairs: list[tuple[str, object]]) -> str:  # Not every database compares tuples.
+            (name, value), *rest = pairs
+            if not rest:
+                return compare(name, ">", value)
+            return (
+                f"{compare(name, '>=', value)} and ({compare(name, '>', value)} or {above(rest)})"
+            )
+
+        order = [self._quoted(name) for name in self._order]
+        where = f"{order[0]} is not null" if limit is None else compare(order[0], "<=", limit)
+        if floor := offset["floor"]:
+            if [name for name, _, _ in floor] != self._order:
+                raise ConfigError("the offset belongs to another column or key: reset the offsets")
+            values = [_PARSERS[kind](text) for _, kind, text in floor]
+            where += f" and {above(list(zip(order, values, strict=True)))}"
+        first = (
+            "offset 0 rows fetch next {} rows only" if self.driver in _WITHOUT_LIMIT else "limit {}"
+        )
+        names, rows = self._query(
+            f"select * from {self._quoted(*table.split('.'))} where {where} "
+            f"order by {', '.join(order)} {first.format(PAGE_ROWS)}",
+            *parameters,
+        )
+        return [dict(zip(names, row, strict=True)) for row in rows]
+
+    def _check_columns(self, table: str) -> None:
+        names, _ = self._query(f"select * from {self._quoted(*table.split('.'))} where 1 = 0")
+        for name in self._order:
+            if name not in names:
+                raise ConfigError(
+                    f"table {table} has no column {name}{suggestion(name, names)}: "
+                    "correct the setting key or column"
+                )
+
+    def _quoted(self, *names: str) -> str:
+        is_mysql = "mysql" in self.driver.lower() or self.driver == "mariadb"
+        text = quoted(*names, mark="`" if is_mysql else '"')
+        return text.replace("%", "%%") if self._style.endswith("format") else text
+
+    def _query(self, query: str, *parameters: object) -> tuple[list[str], list[Any]]:
+        named = {f"p{number}": value for number, value in enumerate(parameters, 1)}
+        with closing(self._connection.cursor()) as cursor:
+            cursor.execute(query, named if self._style == "named" else parameters)
+            result = [column[0] for column in cursor.description], cursor.fetchall()
+        self._connection.commit()  # The next query has to see newer rows.
+        return result
+
+
+def _stored(column: str, value: object) -> list[str]:
+    """Return a value of the floor in a form that JSON keeps exactly."""
+    kind = type(value).__name__
+    if kind not in _PARSERS:
+        raise ConfigError(f"cannot poll by column {column}: it has a value of type {kind}")
+    return [column, kind, value.hex() if isinstance(value, bytes) else str(value)]

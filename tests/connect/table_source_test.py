@@ -1,0 +1,85 @@
+"""`TableSource`, with the drivers of PostgreSQL, MariaDB and SQLite."""
+
+from __future__ import annotations
+
+import dataclasses
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from connect.databases import PASSWORD
+from connect.reading import ODD_NAME, Reader
+from pabal.connect import ConfigError, TableSource
+from pabal.connect.sources import table
+from pabal.connect.sources.rows import quoted
+
+NAME = quoted(ODD_NAME)
+
+
+@dataclasses.dataclass
+class Polled:
+    cursor: Any
+    reader: Reader
+
+    def add(self, *ids: int) -> None:
+        for each in ids:
+            self.cursor.execute(f"insert into {NAME} values ({each}, '2026-01-31 12:00:00')")
+
+    def ids(self, limit: int | None = None, **settings: object) -> list[int]:
+        self.reader.source = dataclasses.replace(self.reader.source, **settings)
+        return [record.key["id"] for record in self.reader.read(limit)]
+
+
+@pytest.fixture(params=["sqlite3", "psycopg", "pymysql"])
+def polled(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Polled]:
+    if request.param == "sqlite3":
+        settings: dict[str, Any] = {"dsn": str(tmp_path / "shop.db")}
+        connection: Any = sqlite3.connect(settings["dsn"], isolation_level=None)
+    else:
+        server = request.getfixturevalue("postgres" if request.param == "psycopg" else "mariadb")
+        name = server.create_database()
+        connection, settings = server.connect(name), {"dsn": server.dsn(name)}
+    if request.param == "pymysql":
+        connection.query("set sql_mode = ansi_quotes")
+        options = {"host": "127.0.0.1", "port": server.port, "user": "admin", "database": name}
+        settings = {"options": options, "password": PASSWORD}
+    with closing(connection):
+        connection.cursor().execute(f"create table {NAME} (id integer primary key, at timestamp)")
+        source = TableSource(request.param, tables=[ODD_NAME], delay=3600, **settings)
+        yield Polled(connection.cursor(), Reader(source))
+
+
+def test_a_lower_id_that_commits_later_is_sent_and_no_row_twice(polled: Polled) -> None:
+    polled.add(1, 3)
+    assert polled.ids() == [1, 3]
+    polled.add(2)
+    assert polled.ids() == [2]
+    assert polled.ids(delay=0) == []
+    assert polled.reader.offset == {"floor": [["id", "int", "3"]], "sent": []}
+
+
+def test_pages_may_end_among_equal_times(polled: Polled, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(table, "PAGE_ROWS", 2)
+    polled.add(4)
+    assert polled.ids(column="at") == [4]
+    polled.add(1, 2, 3, 5)
+    assert polled.ids(1, delay=0.01) == [1, 2]
+    assert polled.ids() == [3, 5]
+    polled.cursor.execute(f"update {NAME} set at = '2026-01-31 12:00:01' where id = 1")
+    assert polled.ids() == [1]
+    with pytest.raises(ConfigError, match="offset belongs to another column"):
+        polled.ids(column=None)
+    with pytest.raises(ConfigError, match=r"no column att \(did you mean at"):
+        polled.ids(column="att")
+
+
+@pytest.mark.parametrize(
+    ("driver", "message"), [("absent", "install it"), ("json", "not a driver")]
+)
+def test_a_wrong_driver_is_refused(driver: str, message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
+        TableSource(driver, tables=["orders"]).check()
