@@ -1,0 +1,280 @@
+"""The SQL that table sinks send. Each database overrides what it does differently."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from pabal.connect.sinks.values import precision_and_scale
+from pabal.connect.sources.rows import quoted
+from pabal.records import TopicPartition
+
+Name = tuple[str, ...]  # The name of a table, after that of its schema if there is one.
+Rows = Sequence[Sequence[Any]]
+# Returns the SQL for a column's value in the row at hand. Call it in the order of the statement.
+Value = Callable[[str], str]
+
+OFFSETS = "_pabal_offsets"
+STAGED = "_pabal_rows"
+COMMENT = "Created by a pabal sink"
+_OFFSET_KEY = {"connector": "text", "topic": "text", "topic_partition": "int32"}
+
+
+@dataclass
+class Table:
+    """A table as the database describes it."""
+
+    name: Name
+    types: dict[str, str]  # By column, with the names of change records.
+    sql_types: dict[str, str]  # By column, with the names of the database.
+    key: Sequence[str]
+    is_ours: bool = False  # A sink created it, and so may widen its columns.
+    generated: Sequence[str] = ()  # Columns that the database computes.
+
+    def __str__(self) -> str:
+        return ".".join(self.name)
+
+
+class Database(ABC):
+    """A connection that commits each statement, except within `transaction`."""
+
+    SQL_TYPES: ClassVar[Mapping[str, str]]
+    PARAMETER = "?"
+    BEGIN = "BEGIN"
+    ROW_ID = "rowid"
+    INSERT_OPTIONS = ""
+    MAX_NAME_BYTES = 255
+    MAX_DECIMAL = (38, 38)  # Precision and scale. Larger decimals get SQL_TYPES["decimal"].
+    INTEGER_OR_FRACTION = "decimal(38,18)"
+    HAS_ARRAYS = True
+    IGNORES_CASE = True
+
+    def __init__(self, connection: Any) -> None:
+        self.connection = connection
+        self.cursor = connection.cursor()
+
+    @abstractmethod
+    def describe(self, name: Name) -> Table | None:
+        """Return a table; None if there is none."""
+
+    @abstractmethod
+    def refusal(self, error: Exception) -> str | None:
+        """Return the reason if a row has caused ``error``; None if the database has."""
+
+    def close(self) -> None:
+        """Close the connection."""
+        self.connection.close()
+
+    def execute(self, sql: str, *parameters: object) -> Any:
+        """Run a statement, and return the cursor."""
+        self.cursor.execute(sql, parameters)
+        return self.cursor
+
+    def changed_count(self) -> int:
+        """Return how many rows the last statement has changed."""
+        return int(self.cursor.rowcount)
+
+    @contextmanager
+    def transaction(self) -> Iterator[None]:
+        """Commit the statements of the block together, or none of them."""
+        self.execute(self.BEGIN)
+        try:
+            yield
+            self.execute("COMMIT")
+        except BaseException:
+            with suppress(Exception):  # The first error may have ended the transaction.
+                self.execute("ROLLBACK")
+            raise
+
+    def quote(self, *name: str) -> str:
+        """Return a name as `execute` takes it."""
+        # Drivers that take %s need every other percent sign doubled.
+        return quoted(*name).replace("%", "%%") if self.PARAMETER == "%s" else quoted(*name)
+
+    def listed(self, columns: Iterable[str]) -> str:
+        """Return names of columns, separated by commas."""
+        return ", ".join(map(self.quote, columns))
+
+    # Tables
+
+    def sql_type(self, kind: str, is_key: bool = False) -> str:
+        """Return the database's type for a type of change records."""
+        if kind.endswith("[]"):
+            return self.sql_type(kind[:-2]) + "[]" if self.HAS_ARRAYS else self.SQL_TYPES["json"]
+        if digits := precision_and_scale(kind):
+            fits = digits[0] <= self.MAX_DECIMAL[0] and digits[1] <= self.MAX_DECIMAL[1]
+            return kind if fits else self.SQL_TYPES["decimal"]
+        return self.SQL_TYPES[kind]
+
+    def kind_of(self, sql_type: str) -> str:
+        """Return the type of change records for a type of the database; text if there is none."""
+        if sql_type.endswith("[]"):
+            return self.kind_of(sql_type[:-2]) + "[]"
+        decimal = sql_type.lower().replace("numeric", "decimal")
+        if precision_and_scale(decimal):
+            return decimal
+        kinds = [kind for kind, name in self.SQL_TYPES.items() if name == sql_type.lower()]
+        return kinds[0] if len(kinds) == 1 else "text"
+
+    def definition(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> str:
+        """Return the statement that creates a table."""
+        parts = [f"{self.quote(one)} {self.sql_type(types[one], one in key)}" for one in types]
+        if key:
+            parts.append(f"PRIMARY KEY ({self.listed(key)})")
+        return f"CREATE TABLE {self.quote(*name)} ({', '.join(parts)})"
+
+    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
+        """Create a table, and mark it as a sink's."""
+        with self.transaction():
+            self.execute(self.definition(name, types, key))
+            self.execute(f"COMMENT ON TABLE {self.quote(*name)} IS '{COMMENT}'")
+
+    def add_column(self, table: Table, column: str, kind: str) -> None:
+        """Add a column, which is null in all rows."""
+        definition = f"{self.quote(column)} {self.sql_type(kind)}"
+        self.execute(f"ALTER TABLE {self.quote(*table.name)} ADD COLUMN {definition}")
+
+    def widen_column(self, table: Table, column: str, kind: str) -> None:
+        """Change a column to a type that holds all its values."""
+        change = f"{self.quote(column)} TYPE {self.sql_type(kind)}"
+        self.execute(f"ALTER TABLE {self.quote(*table.name)} ALTER COLUMN {change}")
+
+    # Rows
+
+    def run(
+        self,
+        statement: Callable[[Value, str], str],
+        table: Table,
+        columns: Sequence[str],
+        rows: Rows,
+    ) -> None:
+        """Apply a statement to all rows.
+
+        A database that can load rows in bulk overrides this. It passes the name of their temporary
+        table as the second argument of ``statement``.
+        """
+        indexes = []
+
+        def parameter(column: str) -> str:
+            indexes.append(columns.index(column))
+            return self.PARAMETER
+
+        sql = statement(parameter, "")
+        self.cursor.executemany(sql, [[row[index] for index in indexes] for row in rows])
+
+    def on_conflict(self, columns: Sequence[str], key: Sequence[str]) -> str:
+        """Return the clause that makes an insert an upsert."""
+        others = [self.quote(column) for column in columns if column not in key]
+        updates = ", ".join(f"{column} = excluded.{column}" for column in others)
+        action = f"UPDATE SET {updates}" if updates else "NOTHING"
+        return f"ON CONFLICT ({self.listed(key)}) DO {action}"
+
+    def insert(self, table: Table, columns: Sequence[str], rows: Rows, clause: str = "") -> None:
+        """Add rows."""
+
+        def statement(value: Value, staged: str) -> str:
+            values = ", ".join(map(value, columns))
+            source = f"SELECT {values} FROM {staged}" if staged else f"VALUES ({values})"
+            return f"{self._insert_into(table, columns)} {source} {clause}"
+
+        self.run(statement, table, columns, rows)
+
+    def upsert(self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]) -> None:
+        """Update the rows that exist, and add the others. No two rows have the same key."""
+        is_whole = len(columns) + len(table.generated) == len(table.types)
+        if is_whole and set(key) == set(table.key):
+            self.insert(table, columns, rows, self.on_conflict(columns, key))
+        else:  # ON CONFLICT needs a unique index, and checks NOT NULL even if the row exists.
+            self.update_or_insert(table, columns, rows, key)
+
+    def update_or_insert(
+        self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]
+    ) -> None:
+        """Like `upsert`, with two statements."""
+
+        def insert_missing(value: Value, staged: str) -> str:
+            return (
+                f"{self._insert_into(table, columns)} SELECT {', '.join(map(value, columns))} "
+                f"FROM {staged or '(SELECT 1) AS one'} WHERE NOT EXISTS "
+                f"(SELECT 1 FROM {self.quote(*table.name)} {self.where(table, key, value)})"
+            )
+
+        self.update(table, columns, rows, key)
+        self.run(insert_missing, table, columns, rows)
+
+    def update(self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]) -> None:
+        """Update the rows that exist."""
+        others = [column for column in columns if column not in key]
+
+        def statement(value: Value, staged: str) -> str:
+            updates = ", ".join(f"{self.quote(column)} = {value(column)}" for column in others)
+            source = f"FROM {staged}" if staged else ""
+            where = self.where(table, key, value)
+            return f"UPDATE {self.quote(*table.name)} SET {updates} {source} {where}"
+
+        if others:
+            self.run(statement, table, columns, rows)
+
+    def delete(self, table: Table, key: Sequence[str], rows: Rows) -> None:
+        """Delete the rows with these keys."""
+
+        def statement(value: Value, staged: str) -> str:
+            source = f"USING {staged}" if staged else ""
+            return f"DELETE FROM {self.quote(*table.name)} {source} {self.where(table, key, value)}"
+
+        self.run(statement, table, key, rows)
+
+    def delete_equal(self, table: Table, columns: Sequence[str], rows: Rows) -> None:
+        """Delete one equal row for each of ``rows``, from a table without a key."""
+        equal = " AND ".join(self.is_equal(table, column) for column in columns)
+        self.cursor.executemany(self.delete_one(self.quote(*table.name), equal), rows)
+
+    def delete_one(self, table: str, condition: str) -> str:
+        """Return the statement that deletes one of the rows that meet a condition."""
+        one = f"SELECT {self.ROW_ID} FROM {table} WHERE {condition} LIMIT 1"
+        return f"DELETE FROM {table} WHERE ({self.ROW_ID}) = ({one})"
+
+    @abstractmethod
+    def is_equal(self, table: Table, column: str) -> str:
+        """Return the condition that a column equals a parameter, or that both are null."""
+
+    def _insert_into(self, table: Table, columns: Sequence[str]) -> str:
+        return (
+            f"INSERT INTO {self.quote(*table.name)} ({self.listed(columns)}){self.INSERT_OPTIONS}"
+        )
+
+    def where(self, table: Table, key: Sequence[str], value: Value) -> str:
+        """Return the clause that finds a row by its key."""
+        equal = (f"{self.quote(table.name[-1], column)} = {value(column)}" for column in key)
+        return f"WHERE {' AND '.join(equal)}"
+
+    # Offsets
+
+    def create_offsets_table(self) -> None:
+        """Create the table of offsets, unless it exists."""
+        if self.describe((OFFSETS,)) is None:
+            self.create((OFFSETS,), {**_OFFSET_KEY, "next_offset": "int64"}, list(_OFFSET_KEY))
+
+    def read_offsets(self, connector: str) -> dict[TopicPartition, int]:
+        """Return all offsets of a connector."""
+        sql = f"SELECT topic, topic_partition, next_offset FROM {OFFSETS} WHERE connector = ?"
+        rows = self.execute(sql.replace("?", self.PARAMETER), connector).fetchall()
+        return {TopicPartition(topic, partition): offset for topic, partition, offset in rows}
+
+    def swap_offset(
+        self, connector: str, partition: TopicPartition, old: int | None, new: int
+    ) -> bool:
+        """Store the offset ``new`` if the stored one is ``old``, and return whether it was."""
+        key = list(_OFFSET_KEY)
+        if old is None:
+            sql = f"INSERT INTO {OFFSETS} VALUES (?, ?, ?, ?) {self.on_conflict(key, key)}"
+            parameters = [connector, *partition, new]
+        else:
+            equal = " AND ".join(f"{column} = ?" for column in (*key, "next_offset"))
+            sql = f"UPDATE {OFFSETS} SET next_offset = ? WHERE {equal}"
+            parameters = [new, connector, *partition, old]
+        self.execute(sql.replace("?", self.PARAMETER), *parameters)
+        return self.changed_count() == 1

@@ -1,0 +1,127 @@
+"""Writes topics into tables of DuckDB."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import ClassVar
+
+from pabal.connect.api import require
+from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Table, Value
+from pabal.connect.sinks.sql import SqlSink
+
+_COMMENT_OF_TABLE = """
+SELECT comment FROM duckdb_tables()
+WHERE database_name = current_database()
+  AND lower(schema_name) = lower(coalesce(?, current_schema())) AND lower(table_name) = lower(?)
+"""
+
+
+@dataclass
+class DuckdbSink(SqlSink):
+    """Keeps tables of DuckDB equal to topics, exactly once. `SqlSink` has more settings.
+
+    Parameters
+    ----------
+    path : str or Path
+        The database. DuckDB lets no other process open it while the sink runs.
+
+    Examples
+    --------
+    >>> DuckdbSink("reports.duckdb", table="{table}").max_tasks
+    1
+    """
+
+    path: str | Path
+
+    max_tasks: ClassVar[int | None] = 1
+
+    def is_local(self) -> bool:
+        return True
+
+    def connect(self, *, read_only: bool = False) -> Database:
+        path = Path(self.path).absolute()  # DuckDB takes a prefix such as md: for a service.
+        if not read_only:
+            path.parent.mkdir(parents=True, exist_ok=True)
+        return _Duckdb(":memory:" if read_only and not path.exists() else str(path))
+
+
+class _Duckdb(Database):
+    SQL_TYPES: ClassVar[Mapping[str, str]] = {
+        "boolean": "boolean",
+        # DuckDB cannot widen a key, and compresses small numbers anyway.
+        **dict.fromkeys(("int16", "int32", "int64"), "bigint"),
+        "float32": "float",
+        "float64": "double",
+        **dict.fromkeys(("text", "decimal", "any"), "varchar"),
+        "bytes": "blob",
+        "date": "date",
+        "time": "time",
+        "timestamp": "timestamp",
+        "timestamptz": "timestamp with time zone",
+        "uuid": "uuid",
+        "json": "json",
+    }
+
+    def __init__(self, path: str) -> None:
+        self._duckdb = require("duckdb", "duckdb")
+        self._arrow = require("pyarrow", "pyarrow")
+        super().__init__(self._duckdb.connect(path))
+        self.execute("SET autoinstall_known_extensions = false")
+        self.execute("SET TimeZone = 'UTC'")
+
+    def changed_count(self) -> int:
+        return int(self.cursor.fetchall()[0][0])
+
+    def describe(self, name: Name) -> Table | None:
+        schema = name[-2] if len(name) > 1 else None
+        comments = self.execute(_COMMENT_OF_TABLE, schema, name[-1]).fetchall()
+        if not comments:
+            return None
+        columns = self.execute(f"DESCRIBE {self.quote(*name)}").fetchall()
+        return Table(
+            name,
+            types={column: self.kind_of(sql_type) for column, sql_type, *_ in columns},
+            sql_types={column: sql_type for column, sql_type, *_ in columns},
+            key=[column for column, _, _, key, *_ in columns if key == "PRI"],
+            is_ours=comments == [(COMMENT,)],
+        )
+
+    def kind_of(self, sql_type: str) -> str:
+        is_integer = sql_type.lower() in ("tinyint", "smallint", "integer", "bigint")
+        return "int64" if is_integer else super().kind_of(sql_type)
+
+    def refusal(self, error: Exception) -> str | None:
+        refusals = (self._duckdb.DataError, self._duckdb.IntegrityError, self._arrow.ArrowTypeError)
+        return str(error).partition("\n")[0] if isinstance(error, refusals) else None
+
+    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
+        if len(name) > 1:
+            self.execute(f"CREATE SCHEMA IF NOT EXISTS {self.quote(*name[:-1])}")
+        super().create(name, types, key)
+
+    def run(
+        self,
+        statement: Callable[[Value, str], str],
+        table: Table,
+        columns: Sequence[str],
+        rows: Rows,
+    ) -> None:
+        def value(column: str) -> str:
+            return _cast(f"{STAGED}.c{columns.index(column)}", table, column)
+
+        by_column = enumerate(zip(*rows, strict=True))
+        staged = self._arrow.table({f"c{index}": list(values) for index, values in by_column})
+        self.cursor.register(STAGED, staged)
+        self.execute(statement(value, STAGED)).fetchall()
+        self.cursor.unregister(STAGED)
+
+    def is_equal(self, table: Table, column: str) -> str:
+        return f"{self.quote(column)} IS NOT DISTINCT FROM {_cast('?', table, column)}"
+
+
+def _cast(value: str, table: Table, column: str) -> str:
+    if table.types[column] in ("date", "timestamp", "timestamptz"):
+        value = rf"regexp_replace({value}::varchar, '^([\d-]+)(.*) BC$', '\1 (BC)\2')"
+    return f"CAST({value} AS {table.sql_types[column]})"

@@ -1,0 +1,93 @@
+"""Applies many edits of one table with few statements."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+
+from pabal.connect.sinks.database import Database, Rows, Table
+from pabal.connect.sinks.decoding import Row
+from pabal.connect.sinks.values import converted
+
+
+@dataclass(slots=True)
+class Edit:
+    """A row to write or to delete, with the names of its table's columns."""
+
+    row: Row
+    key: tuple[str, ...]  # Without a key, the row is added, or one equal row is deleted.
+    types: Mapping[str, str]  # The declared types.
+    is_delete: bool = False
+
+
+def apply(database: Database, table: Table, edits: Sequence[Edit], mode: str) -> None:
+    """Leave the table as if the edits were applied one by one.
+
+    The statements run in another order, so a constraint may fail that single edits would meet.
+    """
+    for key, run in groupby(edits, lambda edit: edit.key):
+        if not key:
+            _apply_without_key(database, table, list(run))
+        elif mode == "insert":
+            _apply_in_order(database, table, run)
+        else:
+            deleted, written = _net_effect(table, key, list(run))
+            for columns, rows in _grouped(table, deleted):
+                database.delete(table, columns, rows)
+            write = database.update if mode == "update" else database.upsert
+            for columns, rows in _grouped(table, written):
+                write(table, columns, rows, key)
+
+
+def _apply_without_key(database: Database, table: Table, edits: Sequence[Edit]) -> None:
+    for columns, rows in _grouped(table, (edit.row for edit in edits if not edit.is_delete)):
+        database.insert(table, columns, rows)
+    for columns, rows in _grouped(table, (edit.row for edit in edits if edit.is_delete)):
+        database.delete_equal(table, columns, rows)
+
+
+def _apply_in_order(database: Database, table: Table, edits: Iterable[Edit]) -> None:
+    for is_delete, run in groupby(edits, lambda edit: edit.is_delete):
+        for columns, rows in _grouped(table, (edit.row for edit in run)):
+            if is_delete:
+                database.delete(table, columns, rows)
+            else:
+                database.insert(table, columns, rows)
+
+
+def _net_effect(
+    table: Table, key: Sequence[str], edits: Sequence[Edit]
+) -> tuple[Iterable[Row], Iterable[Row]]:
+    """Return the keys to delete, and the rows to write after that: one for each key."""
+    deleted: dict[tuple[str, ...], Row] = {}
+    written: dict[tuple[str, ...], Row] = {}
+    for edit, values in zip(edits, _values(table, key, [edit.row for edit in edits]), strict=True):
+        identity = tuple(map(str, values))  # The key "7" of a tombstone is that of the row 7.
+        if edit.is_delete:
+            deleted[identity] = edit.row
+            written.pop(identity, None)
+        elif identity in written:
+            written[identity] = written[identity] | edit.row
+        else:
+            written[identity] = edit.row
+    return deleted.values(), written.values()
+
+
+def _grouped(table: Table, rows: Iterable[Row]) -> Iterator[tuple[list[str], Rows]]:
+    """Yield the columns and the converted values of rows that have the same fields."""
+    groups: dict[frozenset[str], list[Row]] = {}
+    for row in rows:
+        groups.setdefault(frozenset(row), []).append(row)
+    for fields, group in groups.items():
+        columns = [name for name in table.types if name in fields and name not in table.generated]
+        if not columns:
+            raise ValueError(f"the record has no value for any column of table {table}")
+        yield columns, _values(table, columns, group)
+
+
+def _values(table: Table, columns: Sequence[str], rows: Sequence[Row]) -> Rows:
+    by_column = (
+        converted([row[name] for row in rows], name, table.types[name]) for name in columns
+    )
+    return list(zip(*by_column, strict=True))

@@ -1,0 +1,79 @@
+"""Fits a table to the rows that are about to be written: new tables, new and wider columns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+
+from pabal.connect.sinks.database import Database, Table
+from pabal.connect.sinks.decoding import declared_types
+from pabal.connect.sinks.edits import Edit
+from pabal.connect.sinks.values import (
+    check_column_count,
+    check_column_name,
+    inferred_type,
+    widened,
+)
+
+
+def fold(name: str) -> bytes:
+    """Return what is equal in names that differ only in the case of ASCII letters."""
+    return name.encode().lower()
+
+
+def match_case(columns: Iterable[str], edits: Sequence[Edit]) -> None:
+    """Spell the fields of ``edits`` like the columns, for a database that ignores case."""
+    spellings = {fold(column): column for column in columns}
+    names = {field: spellings.setdefault(fold(field), field) for field in _fields(edits)}
+    if all(field == column for field, column in names.items()):
+        return
+    for edit in edits:
+        row = {names[field]: value for field, value in edit.row.items()}
+        if len(row) < len(edit.row):
+            raise ValueError("the names of two fields differ only in case")
+        edit.row = row
+        edit.key = tuple(names[field] for field in edit.key)
+        edit.types = {names.get(field, field): kind for field, kind in edit.types.items()}
+
+
+def missing_columns(
+    database: Database, table: Table | None, edits: Sequence[Edit], types: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the columns that the edits need, with their types.
+
+    A field that is always null gets no column until its type is known.
+    """
+    existing = table.types if table else {}
+    fields = [field for field in _fields(edits) if field not in existing]
+    if not fields:
+        return {}
+    check_column_count(len(existing) + len(fields))
+    declared = {**declared_types(edit.types for edit in edits), **types}
+    missing = {}
+    for field in fields:
+        if kind := declared.get(field) or inferred_type(edit.row.get(field) for edit in edits):
+            check_column_name(field, database.MAX_NAME_BYTES)
+            missing[field] = kind
+    return missing
+
+
+def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> dict[str, str]:
+    """Return the columns that need a wider type for the edits, with that type."""
+    declared = declared_types(edit.types for edit in edits)
+    narrow = {}
+    for column, old in table.types.items():
+        if column in declared:
+            new = widened(old, database.kind_of(database.sql_type(declared[column])))
+            if database.sql_type(new) != database.sql_type(old):
+                narrow[column] = new
+        elif old == "int64" and column not in table.key:
+            values = (edit.row.get(column) for edit in edits)
+            if any(isinstance(value, float) and value % 1 > 0 for value in values):
+                narrow[column] = database.INTEGER_OR_FRACTION
+    return narrow
+
+
+def _fields(edits: Sequence[Edit]) -> Iterable[str]:
+    written = (edit.row for edit in edits if not edit.is_delete)
+    deleted = (edit.row for edit in edits if edit.is_delete)
+    return dict.fromkeys(chain(*written, *deleted))  # Whole rows first: they give the order.

@@ -1,0 +1,195 @@
+"""Writes topics into tables of MySQL or MariaDB."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import ClassVar
+
+from pabal.connect.api import ConfigError, require
+from pabal.connect.sinks.database import COMMENT, Database, Name, Rows, Table, Value
+from pabal.connect.sinks.sql import SqlSink
+
+_TIMEOUT = 600  # Seconds after which a silent server counts as gone.
+_ACCESS_DENIED = (1044, 1045)
+# Errors that a row causes, besides those that PyMySQL knows as such: an invalid column name, a
+# wrong value, no default, a trigger's signal, invalid JSON, and a check in MySQL and in MariaDB.
+_REFUSALS = (1166, 1300, 1292, 1364, 1644, 3140, 3819, 4025)
+_OF_TABLE = "WHERE table_schema = coalesce(%s, database()) AND table_name = %s"
+_COLUMNS = f"""
+SELECT column_name, column_type, column_key = 'PRI', generation_expression <> ''
+FROM information_schema.columns {_OF_TABLE} ORDER BY ordinal_position
+"""
+_COMMENT = f"SELECT table_comment FROM information_schema.tables {_OF_TABLE}"
+_UNIQUE_INDEXES = f"""
+SELECT DISTINCT index_name FROM information_schema.statistics {_OF_TABLE} AND NOT non_unique
+"""
+_KINDS = {
+    r"boolean|bit\(\d+\)": "int64",
+    r"(tiny|small|medium|)int\b.*|bigint(\(\d+\))?": "int64",
+    r".*blob|.*binary\(\d+\)": "bytes",
+    r"(datetime|timestamp).*": "timestamp",
+    r"float|double": "float64",
+}
+
+
+@dataclass
+class MysqlSink(SqlSink):
+    """Keeps InnoDB tables equal to topics, exactly once. `SqlSink` has more settings.
+
+    Parameters
+    ----------
+    dsn : str
+        ``mysql://user:password@host:port/database``, with the parameters that `MysqlSource` takes.
+
+    Examples
+    --------
+    >>> MysqlSink("mysql://writer@localhost/reports", table="{table}").mode
+    'upsert'
+    """
+
+    dsn: str = field(repr=False)
+
+    def connect(self, *, read_only: bool = False) -> Database:
+        return _Mysql(self.dsn)
+
+
+class _Mysql(Database):
+    SQL_TYPES: ClassVar[Mapping[str, str]] = {
+        "boolean": "boolean",
+        **dict.fromkeys(("int16", "int32", "int64"), "bigint"),
+        **dict.fromkeys(("float32", "float64"), "double"),
+        **dict.fromkeys(("text", "decimal", "any"), "longtext"),
+        **dict.fromkeys(("timestamp", "timestamptz"), "datetime(6)"),
+        "bytes": "longblob",
+        "date": "date",
+        "time": "time(6)",
+        "uuid": "char(36)",
+        "json": "longtext",  # In MariaDB, json is another name for it.
+    }
+    PARAMETER = "%s"
+    MAX_NAME_BYTES = 64
+    MAX_DECIMAL = (65, 30)
+    HAS_ARRAYS = False
+
+    def __init__(self, dsn: str) -> None:
+        pymysql = self._pymysql = require("pymysql", "PyMySQL[rsa]")
+        from pabal.connect.sources.mysql.connection import parse_dsn
+
+        try:
+            super().__init__(
+                pymysql.connect(**parse_dsn(dsn), autocommit=True, read_timeout=_TIMEOUT)
+            )
+        except pymysql.OperationalError as error:
+            if error.args[0] in _ACCESS_DENIED:
+                raise ConfigError(f"{error.args[1]}; check the user and password in dsn") from None
+            raise
+        self.execute("SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ANSI_QUOTES'")
+        self.execute("SET time_zone = '+00:00'")
+
+    def describe(self, name: Name) -> Table | None:
+        columns = self._look_up(_COLUMNS, name)
+        if not columns:
+            return None
+        return Table(
+            name,
+            types={column: self.kind_of(sql_type) for column, sql_type, _, _ in columns},
+            sql_types={column: sql_type for column, sql_type, _, _ in columns},
+            key=[column for column, _, in_key, _ in columns if in_key],
+            is_ours=self._look_up(_COMMENT, name) == [(COMMENT,)],
+            generated=[column for column, _, _, is_generated in columns if is_generated],
+        )
+
+    def _look_up(self, sql: str, name: Name) -> Rows:
+        if len(name) > 2:
+            raise ConfigError(f"invalid table name {'.'.join(name)}: expected database.table")
+        return list(self.execute(sql, name[0] if len(name) > 1 else None, name[-1]))
+
+    def sql_type(self, kind: str, is_key: bool = False) -> str:
+        sql_type = super().sql_type(kind)
+        indexable = {"longtext": "varchar(255)", "longblob": "varbinary(255)"} if is_key else {}
+        return indexable.get(sql_type, sql_type)
+
+    def kind_of(self, sql_type: str) -> str:
+        kinds = (kind for pattern, kind in _KINDS.items() if re.fullmatch(pattern, sql_type))
+        return next(kinds, None) or super().kind_of(sql_type)
+
+    def refusal(self, error: Exception) -> str | None:
+        if not isinstance(error, self._pymysql.DatabaseError):
+            return None
+        is_refusal = (
+            isinstance(error, self._pymysql.DataError | self._pymysql.IntegrityError)
+            or error.args[0] in _REFUSALS
+            or str(error).endswith("can not be used with MySQL")  # NaN and infinity.
+        )
+        return str(error.args[-1]) if is_refusal else None
+
+    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
+        # With other collations, keys that differ in case or in trailing spaces are equal.
+        is_mariadb = "MariaDB" in self.connection.get_server_info()
+        collation = "utf8mb4_nopad_bin" if is_mariadb else "utf8mb4_0900_bin"
+        options = f"ENGINE InnoDB COLLATE {collation} COMMENT '{COMMENT}'"
+        self.execute(f"{self.definition(name, types, key)} {options}")
+
+    def widen_column(self, table: Table, column: str, kind: str) -> None:
+        definition = f"{self.quote(column)} {self.sql_type(kind, column in table.key)}"
+        self.execute(f"ALTER TABLE {self.quote(*table.name)} MODIFY {definition}")
+
+    def run(
+        self,
+        statement: Callable[[Value, str], str],
+        table: Table,
+        columns: Sequence[str],
+        rows: Rows,
+    ) -> None:
+        super().run(statement, table, columns, _without_zones(table, columns, rows))
+
+    def on_conflict(self, columns: Sequence[str], key: Sequence[str]) -> str:
+        updates = (f"{column} = VALUES({column})" for column in map(self.quote, columns))
+        return f"ON DUPLICATE KEY UPDATE {', '.join(updates)}"
+
+    def upsert(self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]) -> None:
+        # With a second unique index, ON DUPLICATE KEY could overwrite the row of another key.
+        # PyMySQL does not unescape a percent sign in that clause.
+        if len(self._look_up(_UNIQUE_INDEXES, table.name)) > 1 or "%" in "".join(columns):
+            self.update_or_insert(table, columns, rows, key)
+        else:
+            super().upsert(table, columns, rows, key)
+
+    def update_or_insert(
+        self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]
+    ) -> None:
+        # An INSERT that leaves out a required column fails even if it selects no row.
+        where = self.where(table, key, lambda _: self.PARAMETER)
+        exists = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
+        old: list[Sequence[object]] = []
+        new: list[Sequence[object]] = []
+        for row in _without_zones(table, columns, rows):
+            found = self.execute(exists, *(row[columns.index(name)] for name in key)).fetchone()
+            (old if found else new).append(row)
+        self.update(table, columns, old, key)
+        self.insert(table, columns, new)
+
+    def delete_equal(self, table: Table, columns: Sequence[str], rows: Rows) -> None:
+        super().delete_equal(table, columns, _without_zones(table, columns, rows))
+
+    def delete_one(self, table: str, condition: str) -> str:
+        return f"DELETE FROM {table} WHERE {condition} LIMIT 1"
+
+    def is_equal(self, table: Table, column: str) -> str:
+        return f"{self.quote(column)} <=> %s"
+
+
+def _without_zones(table: Table, columns: Sequence[str], rows: Rows) -> Rows:
+    """Return the rows without the Z of their timestamps. The session's time zone is UTC."""
+    is_time = [table.types[column] == "timestamp" for column in columns]
+    if not any(is_time):
+        return rows
+    return [
+        [
+            value.removesuffix("Z").removesuffix("+00:00") if value and has_zone else value
+            for value, has_zone in zip(row, is_time, strict=True)
+        ]
+        for row in rows
+    ]

@@ -1,0 +1,151 @@
+"""Writes topics into tables of PostgreSQL."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import compress
+from typing import ClassVar
+
+from pabal.connect.api import ConfigError, require
+from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Table, Value
+from pabal.connect.sinks.sql import SqlSink
+from pabal.connect.sources.rows import quoted
+
+_MIN_ROWS_TO_COPY = 100  # Fewer rows are not worth a temporary table.
+# The SQLSTATEs that a row causes: two equal keys, a wrong value, a constraint, a view's check
+# option, and an exception that a trigger raises.
+_REFUSALS = ("21", "22", "23", "44", "P0001")
+_PROGRAM_LIMIT_EXCEEDED = "54000"
+_DESCRIBE = """
+SELECT attname, format_type(atttypid, atttypmod),
+       format_type(coalesce(nullif(typbasetype, 0), atttypid), atttypmod),
+       attnum = ANY (conkey), attgenerated <> '', obj_description(attrelid, 'pg_class')
+FROM pg_attribute
+JOIN pg_type ON pg_type.oid = atttypid
+LEFT JOIN pg_constraint ON conrelid = attrelid AND contype = 'p'
+WHERE attrelid = to_regclass(%s) AND attnum > 0 AND NOT attisdropped
+ORDER BY attnum
+"""
+
+
+@dataclass
+class PostgresSink(SqlSink):
+    """Keeps tables of PostgreSQL equal to topics, exactly once. `SqlSink` has more settings.
+
+    Parameters
+    ----------
+    dsn : str
+        A URL or connection string of libpq.
+
+    Examples
+    --------
+    >>> PostgresSink("postgresql:///reports", table="shop.{table}").mode
+    'upsert'
+    """
+
+    dsn: str = field(repr=False)
+
+    def connect(self, *, read_only: bool = False) -> Database:
+        return _Postgres(self.dsn)
+
+
+class _Postgres(Database):
+    SQL_TYPES: ClassVar[Mapping[str, str]] = {
+        "boolean": "boolean",
+        "int16": "smallint",
+        "int32": "integer",
+        "int64": "bigint",
+        "float32": "real",
+        "float64": "double precision",
+        "decimal": "numeric",
+        "text": "text",
+        "bytes": "bytea",
+        "date": "date",
+        "time": "time without time zone",
+        "timestamp": "timestamp without time zone",
+        "timestamptz": "timestamp with time zone",
+        "uuid": "uuid",
+        "json": "jsonb",
+        "any": "text",
+    }
+    PARAMETER = "%s"
+    ROW_ID = "tableoid, ctid"
+    INSERT_OPTIONS = " OVERRIDING SYSTEM VALUE"
+    MAX_NAME_BYTES = 63
+    MAX_DECIMAL = (1000, 1000)
+    INTEGER_OR_FRACTION = "decimal"
+    IGNORES_CASE = False
+
+    def __init__(self, dsn: str) -> None:
+        self._psycopg = require("psycopg", "psycopg[binary]")
+        from pabal.connect.sources.postgres.connection import connect
+
+        super().__init__(connect(dsn))
+        self.execute("RESET row_security")
+        # A worker that hangs in a transaction must not lock out the next owner of its partitions.
+        self.execute("SET idle_in_transaction_session_timeout = '60s'")
+
+    def describe(self, name: Name) -> Table | None:
+        try:
+            columns = self.execute(_DESCRIBE, quoted(*name)).fetchall()
+        except (self._psycopg.NotSupportedError, self._psycopg.errors.SyntaxError) as error:
+            raise ConfigError(f"{error}; name the table as schema.table") from None
+        if not columns:
+            return None
+        names, sql_types, base_types, in_key, generated, comments = zip(*columns, strict=True)
+        return Table(
+            name,
+            types=dict(zip(names, map(self.kind_of, base_types), strict=True)),
+            sql_types=dict(zip(names, sql_types, strict=True)),
+            key=list(compress(names, in_key)),
+            is_ours=comments[0] == COMMENT,
+            generated=list(compress(names, generated)),
+        )
+
+    def kind_of(self, sql_type: str) -> str:
+        return "json" if sql_type == "json" else super().kind_of(sql_type)
+
+    def refusal(self, error: Exception) -> str | None:
+        if not isinstance(error, self._psycopg.Error):
+            return None
+        state = error.sqlstate or ""
+        if error.diag.schema_name == "pg_catalog":  # Two tasks have created the same table.
+            return None
+        is_too_large = state == _PROGRAM_LIMIT_EXCEEDED and "row" in str(error)
+        if (
+            is_too_large
+            or state.startswith(_REFUSALS)
+            or isinstance(error, self._psycopg.DataError)
+        ):
+            return str(error.diag.message_primary or error)
+        return None
+
+    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
+        exists = "SELECT 1 FROM pg_namespace WHERE nspname = %s"
+        if len(name) > 1 and not self.execute(exists, name[-2]).fetchone():
+            self.execute(f"CREATE SCHEMA {self.quote(name[-2])}")
+        super().create(name, types, key)
+
+    def run(
+        self,
+        statement: Callable[[Value, str], str],
+        table: Table,
+        columns: Sequence[str],
+        rows: Rows,
+    ) -> None:
+        if len(rows) < _MIN_ROWS_TO_COPY:
+            super().run(statement, table, columns, rows)
+            return
+        like = f"SELECT {self.listed(columns)} FROM {self.quote(*table.name)}"
+        self.execute(f"CREATE TEMPORARY TABLE {STAGED} AS {like} WITH NO DATA")
+        with self.cursor.copy(f"COPY {STAGED} FROM STDIN") as copy:
+            for row in rows:
+                copy.write_row(row)
+        self.execute(statement(lambda column: self.quote(STAGED, column), STAGED))
+        self.execute(f"DROP TABLE {STAGED}")
+
+    def is_equal(self, table: Table, column: str) -> str:
+        # As text, because json, xml and point have no equality.
+        sql_type = table.sql_types[column].replace("%", "%%")
+        return f"{self.quote(column)}::text IS NOT DISTINCT FROM %s::{sql_type}::text"

@@ -1,0 +1,295 @@
+"""The base of the sinks that keep tables of a SQL database equal to topics."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from itertools import groupby
+from typing import Literal
+
+from pabal.connect.api import ConfigError, Sink
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.sinks import evolution, jdbc
+from pabal.connect.sinks.database import Database, Name, Table
+from pabal.connect.sinks.decoding import Change, Row, decode
+from pabal.connect.sinks.edits import Edit, apply
+from pabal.connect.sinks.targets import METADATA, Fenced, table_name
+from pabal.connect.sinks.values import check_choices, check_types, to_text
+from pabal.records import Record, TopicPartition
+
+_OFFSET_COLUMNS = METADATA[:3]
+
+
+@dataclass(slots=True)
+class _Message:
+    """The changes at one offset of a partition; transforms can make several of one record."""
+
+    place: tuple[str, int, int]
+    changes: list[Change]
+
+
+@dataclass(kw_only=True)
+class SqlSink(Sink, ABC):
+    """The settings of all table sinks. Rows and offsets are written in one transaction.
+
+    Parameters
+    ----------
+    table : str or callable
+        The table of a topic; a dot separates it from its schema. For the topic
+        ``shop.public.orders``, ``{topic}`` is ``shop_public_orders`` and ``{table}`` is ``orders``.
+    key : sequence of str
+        The columns that identify a row. By default the table's primary key, or else the fields of
+        the record's key. Rows without a key are appended.
+    key_from : {"auto", "key", "value", "offset", "none"}
+        Where the values of these columns are. "auto" looks in the record's value, then in its key.
+        "offset" uses the record's topic, partition and offset.
+    mode : {"upsert", "insert", "update"}
+        "insert" refuses a key that exists; "update" skips a key that does not.
+    deletes : bool
+        Whether tombstones delete rows. Otherwise they are skipped.
+    create_tables, alter_tables : bool
+        Whether the sink creates missing tables, and whether it adds and widens columns.
+    columns : sequence of str
+        The fields to write besides the key; by default all.
+    types : mapping
+        The types of columns that the sink creates, e.g. ``{"price": "decimal(8,2)"}``.
+    lower_case : bool
+        Whether the names of tables and fields are turned into lower case.
+    batch_records : int
+        The most records in one transaction.
+    """
+
+    table: str | Callable[[str], str] = "{topic}"
+    key: Sequence[str] = ()
+    key_from: Literal["auto", "key", "value", "offset", "none"] = "auto"
+    mode: Literal["upsert", "insert", "update"] = "upsert"
+    deletes: bool = True
+    create_tables: bool = True
+    alter_tables: bool = True
+    columns: Sequence[str] = ()
+    types: Mapping[str, str] = field(default_factory=dict)
+    lower_case: bool = False
+    batch_records: int = 10_000
+
+    def __post_init__(self) -> None:
+        check_types(self.types)
+        check_choices(self, "key_from", "mode")
+        if isinstance(self.key, str) or isinstance(self.columns, str):
+            raise ConfigError('key and columns must be lists of names, e.g. ["id"]')
+        if self.key_from == "offset" and len(self.key) not in (0, len(_OFFSET_COLUMNS)):
+            raise ConfigError("key must name three columns: for topic, partition and offset")
+        if self.key_from == "none" and self.mode == "update":
+            raise ConfigError("mode update needs a key, but key_from is none")
+        self._offsets: dict[TopicPartition, int | None] = {}
+
+    @classmethod
+    def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
+        return jdbc.translate(config)
+
+    @abstractmethod
+    def connect(self, *, read_only: bool = False) -> Database:
+        """Return a new connection. With ``read_only``, a missing database is not created."""
+
+    def open(self) -> None:
+        self._database = self.connect()
+        self._database.create_offsets_table()
+
+    def close(self) -> None:
+        if hasattr(self, "_database"):
+            self._database.close()
+
+    def check(self) -> list[str]:
+        lines = []
+        with closing(self.connect(read_only=True)) as database:
+            for topic in self.context.topics:
+                name = self._table_of(topic, database)
+                if table := self._describe(name, database):
+                    key = ", ".join(self.key or table.key) or "none"
+                    lines.append(f"would write {topic} to table {table} (key: {key})")
+                else:
+                    lines.append(f"would create table {'.'.join(name)} for {topic}")
+        return lines
+
+    def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
+        stored = self._database.read_offsets(self.context.name)
+        self._offsets.update({partition: stored.get(partition) for partition in partitions})
+        return {partition: stored[partition] for partition in partitions if partition in stored}
+
+    def set_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
+        stored = self.offsets(list(offsets))
+        with self._database.transaction():
+            self._swap_offsets(dict(offsets.items() - stored.items()))
+        self._offsets.update(offsets)
+
+    def write(self, records: Sequence[Record]) -> None:
+        messages = []
+        for place, group in groupby(records, lambda one: (one.topic, one.partition, one.offset)):
+            try:
+                changes = [decode(one.key, one.value, one.headers) for one in group]
+            except ValueError as error:
+                self.context.reject(place, str(error))
+                changes = []
+            messages.append(_Message(place, changes))
+        self._write_or_halve(messages)
+
+    def _write_or_halve(self, messages: Sequence[_Message]) -> None:
+        """Write what the database accepts. Each half is committed with its own offsets."""
+        reason = self._commit(messages)
+        if reason is None:
+            return
+        if len(messages) > 1:
+            middle = len(messages) // 2
+            self._write_or_halve(messages[:middle])
+            self._write_or_halve(messages[middle:])
+        else:
+            self.context.reject(messages[0].place, reason)
+            self._commit([_Message(messages[0].place, [])])
+
+    def _commit(self, messages: Sequence[_Message]) -> str | None:
+        """Write all messages and their offsets, or return why one of them is refused."""
+        last = {message.place[:2]: message.place[2] for message in messages}
+        offsets = {TopicPartition(*partition): offset + 1 for partition, offset in last.items()}
+        try:
+            # Tables are altered first, because not all databases can do that in a transaction.
+            tables = list(self._prepared_tables(messages))
+            with self._database.transaction():
+                self._swap_offsets(offsets)
+                for table, edits in tables:
+                    apply(self._database, table, edits, self.mode)
+        except ConfigError:
+            raise
+        except ValueError as error:
+            return str(error)
+        except Exception as error:
+            if reason := self._database.refusal(error):
+                return reason
+            raise
+        self._offsets.update(offsets)
+        return None
+
+    def _swap_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
+        for partition, offset in sorted(offsets.items()):  # One order of locks avoids deadlocks.
+            old = self._offsets[partition]
+            if not self._database.swap_offset(self.context.name, partition, old, offset):
+                raise Fenced(partition)
+
+    def _table_of(self, topic: str, database: Database) -> Name:
+        text = table_name(self.table, topic) if isinstance(self.table, str) else self.table(topic)
+        name = tuple((text.lower() if self.lower_case else text).split("."))
+        if not all(0 < len(part.encode()) <= database.MAX_NAME_BYTES for part in name):
+            raise ConfigError(
+                f"invalid table name {text!r} for topic {topic}: names have 1 to "
+                f"{database.MAX_NAME_BYTES} bytes; choose another one with the setting table"
+            )
+        return name
+
+    def _describe(self, name: Name, database: Database) -> Table | None:
+        table = database.describe(name)
+        if table is None and not self.create_tables:
+            raise ConfigError(
+                f"table {'.'.join(name)} does not exist: create it, or set create_tables "
+                "(auto.create in Kafka Connect's format)"
+            )
+        return table
+
+    def _prepared_tables(self, messages: Sequence[_Message]) -> Iterator[tuple[Table, list[Edit]]]:
+        """Yield each table with its edits, after creating or altering it as they require."""
+        by_table: dict[Name, list[_Message]] = {}
+        for topic, run in groupby(messages, lambda message: message.place[0]):
+            by_table.setdefault(self._table_of(topic, self._database), []).extend(run)
+        for name, group in by_table.items():
+            table = self._describe(name, self._database)
+            primary_key = tuple(table.key) if table else ()
+            edits = [
+                edit
+                for message in group
+                for change in message.changes
+                for edit in self._edits(change, message.place, primary_key)
+            ]
+            if table := self._fitted(name, table, edits):
+                yield table, edits
+
+    def _fitted(self, name: Name, table: Table | None, edits: list[Edit]) -> Table | None:
+        database = self._database
+        if database.IGNORES_CASE:
+            evolution.match_case(table.types if table else (), edits)
+        missing = evolution.missing_columns(database, table, edits, self.types)
+        if table is None:
+            first = next((edit for edit in edits if not edit.is_delete), None)
+            if first is None:
+                return None
+            if not missing:
+                raise ValueError("the record has no value from which a table could be created")
+            database.create(name, missing, first.key)
+            return database.describe(name)
+        if not self.alter_tables:
+            if missing:
+                raise ValueError(
+                    f"table {table} has no column {', '.join(missing)}: add it, or set "
+                    "alter_tables (auto.evolve in Kafka Connect's format)"
+                )
+            return table
+        for column, kind in missing.items():
+            self.context.log.info("adding column %s (%s) to table %s", column, kind, table)
+            database.add_column(table, column, kind)
+        narrow = evolution.narrow_columns(database, table, edits) if table.is_ours else {}
+        for column in narrow.keys() - self.types.keys():
+            self.context.log.info("widening column %s of %s to %s", column, table, narrow[column])
+            database.widen_column(table, column, narrow[column])
+        return database.describe(name) if missing or narrow else table
+
+    def _edits(
+        self, change: Change, place: tuple[str, int, int], primary_key: tuple[str, ...]
+    ) -> Iterator[Edit]:
+        if change.row is None and not (self.deletes and (change.before or change.key is not None)):
+            return
+        if self.lower_case:
+            change = change.renamed(str.lower)
+        key = self._key_of(change, place, primary_key)
+        types = change.types
+        if change.key_type and len(key) == 1:
+            types = {**dict.fromkeys(key, change.key_type), **types}
+        if key:
+            row = key if change.row is None else self._selected(change.row) | key
+            yield Edit(row, tuple(key), types, is_delete=change.row is None)
+            return
+        if self.mode == "update" or change.row is None and not change.before:
+            raise ValueError("the record has no key to find its row by: name its columns in key")
+        if change.before and (change.row is None or self.mode == "upsert"):
+            yield Edit(self._selected(change.before), (), types, is_delete=True)
+        if change.row is not None:
+            yield Edit(self._selected(change.row), (), types)
+
+    def _selected(self, row: Row) -> Row:
+        return {name: row[name] for name in self.columns if name in row} if self.columns else row
+
+    def _key_of(
+        self, change: Change, place: tuple[str, int, int], primary_key: tuple[str, ...]
+    ) -> Row:
+        """Return the columns that identify the changed row, with their values."""
+        if self.key_from == "none":
+            return {}
+        if self.key_from == "offset":
+            return dict(zip(self.key or _OFFSET_COLUMNS, place, strict=True))
+        in_key, in_value = change.key_fields(), change.logged_row()
+        if change.key is not None and not isinstance(change.key, dict):
+            # A single value may only have chosen the partition, so it is not always a row's key.
+            names = self.key or (primary_key if change.row is None else ())
+            if len(names) == 1:
+                typed = in_value.get(names[0], change.key)  # The number, where the key is text.
+                in_key = {names[0]: typed if to_text(typed) == change.key else change.key}
+        if self.key_from == "auto":
+            fields = in_key | in_value
+            has_primary_key = primary_key and all(name in fields for name in primary_key)
+            names = self.key or (primary_key if has_primary_key else tuple(in_key))
+        else:
+            fields = in_key if self.key_from == "key" else in_value
+            names = self.key or tuple(fields)
+            if not names:
+                raise ValueError(f"the record's {self.key_from} has no fields for the row's key")
+        key = {name: fields.get(name) for name in names}
+        if None in key.values():
+            raise ValueError(f"the record lacks a value for its key ({', '.join(names)})")
+        return key

@@ -1,0 +1,106 @@
+"""Writes topics into tables of SQLite."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import ClassVar
+
+from pabal.connect.api import ConfigError
+from pabal.connect.sinks.database import Database, Name, Table
+from pabal.connect.sinks.sql import SqlSink
+
+_BUSY_TIMEOUT = 10.0  # Seconds to wait for another writer.
+
+
+@dataclass
+class SqliteSink(SqlSink):
+    """Keeps tables of SQLite equal to topics, exactly once. `SqlSink` has more settings.
+
+    Parameters
+    ----------
+    path : str or Path
+        The database. A missing one is created in WAL mode, in which readers do not block the sink.
+
+    Examples
+    --------
+    >>> SqliteSink("reports.db", table="orders", key=["id"]).is_local()
+    True
+    """
+
+    path: str | Path
+
+    def is_local(self) -> bool:
+        return True
+
+    def connect(self, *, read_only: bool = False) -> Database:
+        path = Path(self.path)
+        if not read_only:
+            path.parent.mkdir(parents=True, exist_ok=True)
+        target = ":memory:" if read_only and not path.exists() else path
+        try:
+            return _Sqlite(target, read_only)
+        except sqlite3.OperationalError as error:
+            raise OSError(f"cannot open {path}: {error}") from None
+        except sqlite3.DatabaseError as error:
+            raise ConfigError(f"cannot open {path}: {error}") from None
+
+
+class _Sqlite(Database):
+    SQL_TYPES: ClassVar[Mapping[str, str]] = {
+        **dict.fromkeys(("int16", "int32", "int64"), "integer"),
+        **dict.fromkeys(("float32", "float64"), "real"),
+        # A column of type decimal would round its values to floats.
+        **dict.fromkeys(("decimal", "text", "uuid", "json"), "text"),
+        **dict.fromkeys(("date", "time", "timestamp", "timestamptz"), "text"),
+        "boolean": "boolean",
+        "bytes": "blob",
+        "any": "",
+    }
+    BEGIN = "BEGIN IMMEDIATE"
+    ROW_ID = "_rowid_"
+    MAX_DECIMAL = (0, 0)
+    HAS_ARRAYS = False
+
+    def __init__(self, path: str | Path, read_only: bool) -> None:
+        super().__init__(
+            sqlite3.connect(
+                path, timeout=_BUSY_TIMEOUT, isolation_level=None, check_same_thread=False
+            )
+        )
+        try:
+            if self.execute("PRAGMA page_count").fetchone() == (0,) and not read_only:
+                self.execute("PRAGMA journal_mode = WAL").fetchall()
+        except sqlite3.Error:
+            self.close()
+            raise
+
+    def describe(self, name: Name) -> Table | None:
+        if len(name) > 1:
+            raise ConfigError(f"invalid table name {'.'.join(name)}: SQLite has no schemas")
+        sql = "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?)"
+        columns = self.execute(sql, name[0]).fetchall()
+        if not columns:
+            return None
+        return Table(
+            name,
+            types={column: self.kind_of(sql_type) for column, sql_type, _, _ in columns},
+            sql_types={column: sql_type for column, sql_type, _, _ in columns},
+            key=[column for column, _, in_key, _ in columns if in_key],
+            generated=[column for column, _, _, is_hidden in columns if is_hidden],
+        )
+
+    def kind_of(self, sql_type: str) -> str:
+        # Columns take values of all types, so none has to be widened.
+        return {"blob": "bytes", "text": "text"}.get(sql_type.lower(), "any")
+
+    def refusal(self, error: Exception) -> str | None:
+        return str(error) if isinstance(error, sqlite3.IntegrityError | sqlite3.DataError) else None
+
+    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
+        self.execute(self.definition(name, types, key))
+
+    def is_equal(self, table: Table, column: str) -> str:
+        return f"{self.quote(column)} IS ?"
