@@ -1,0 +1,99 @@
+"""Appends topics to tables of Delta Lake."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from pabal.connect.api import ConfigError, require
+from pabal.connect.sinks.lakes import Conflict, ConstraintViolated, LakeSink
+from pabal.connect.sinks.stores import Location
+from pabal.connect.sinks.targets import table_name
+
+
+@dataclass
+class DeltaSink(Location, LakeSink):
+    """Appends topics to Delta tables, exactly once. `Location` and `LakeSink` have the settings.
+
+    ``path`` is the table. With ``{topic}`` or ``{table}`` in it, each topic has its own.
+
+    Examples
+    --------
+    >>> DeltaSink("s3://lake/{table}", region="eu-west-1").name_of("shop.public.orders")
+    's3://lake/orders'
+    """
+
+    def __post_init__(self) -> None:
+        Location.__post_init__(self)
+        LakeSink.__post_init__(self)
+        if re.search("%[0-9A-Fa-f]{2}", str(self.path)):  # The library could not read the table.
+            raise ConfigError(f"invalid path {self.path}: Delta takes % for the start of an escape")
+
+    def open(self) -> None:
+        _library()
+
+    def name_of(self, topic: str) -> str:
+        return table_name(str(self.path), topic)
+
+    def load(self, name: str) -> Any:
+        delta = _library()
+        if self.is_local() and not Path(name).exists():
+            return None
+        try:
+            return delta.DeltaTable(name, storage_options=self._storage_options())
+        except delta.exceptions.TableNotFoundError:
+            return None
+
+    def create(self, name: str, schema: Any) -> None:
+        delta = _library()
+        try:
+            delta.DeltaTable.create(
+                name,
+                schema,
+                storage_options=self._storage_options(),
+                commit_properties=delta.CommitProperties(max_commit_retries=0),
+            )
+        except delta.exceptions.DeltaError:
+            if self.load(name) is None:
+                raise
+
+    def schema_of(self, table: Any) -> Any:
+        return require("pyarrow", "pyarrow").schema(table.schema().to_arrow())
+
+    def stored_offset(self, table: Any, key: str) -> int | None:
+        offset: int | None = table.transaction_version(key)
+        return offset
+
+    def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
+        delta = _library()
+        # The library refuses a commit if a version after `table` has one of these transactions.
+        transactions = [delta.Transaction(key, offset) for key, offset in offsets.items()]
+        try:
+            delta.write_deltalake(
+                table,
+                rows,
+                mode="append",
+                schema_mode="merge",
+                commit_properties=delta.CommitProperties(app_transactions=transactions),
+            )
+        except delta.exceptions.CommitFailedError as error:
+            raise Conflict(error) from None
+        except delta.exceptions.DeltaError as error:
+            if re.search("failed validation check|Invariant violations", str(error)):
+                raise ConstraintViolated(error) from None
+            raise
+
+    def _storage_options(self) -> dict[str, str]:
+        options = {f"aws_{name}": value for name, value in self.s3_options().items()}
+        if self.is_plain_http():
+            options["allow_http"] = "true"
+        return options
+
+
+def _library() -> ModuleType:
+    require("pyarrow", "pyarrow")
+    return require("deltalake", "deltalake")

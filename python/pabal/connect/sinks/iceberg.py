@@ -1,0 +1,120 @@
+"""Appends topics to tables of Apache Iceberg.
+
+Offsets are properties of the table, which each commit sets together with its snapshot. Unlike the
+properties of a snapshot, they remain when other programs compact the table and expire snapshots.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import KW_ONLY, dataclass, field
+from pathlib import Path
+from typing import Any
+
+from pabal.connect.api import ConfigError, require
+from pabal.connect.sinks.lakes import Conflict, LakeSink
+from pabal.connect.sinks.targets import table_name
+
+_PACKAGE = "pyiceberg[pyarrow,sql-sqlite]"
+_SQLITE = "sqlite:///"
+# Without these, each commit leaves a file of metadata, and a manifest that every reader opens.
+_NEW_TABLE = {
+    "write.metadata.delete-after-commit.enabled": "true",
+    "commit.manifest-merge.enabled": "true",
+}
+
+
+@dataclass
+class IcebergSink(LakeSink):
+    """Appends topics to Iceberg tables, exactly once. `LakeSink` has more settings.
+
+    Parameters
+    ----------
+    table : str
+        ``namespace.table``. With ``{topic}`` or ``{table}`` in it, each topic has its own.
+    catalog : mapping
+        The properties of a PyIceberg catalog, e.g. ``uri``, ``warehouse`` and ``s3.endpoint``.
+    catalog_name : str
+        Its name, also in ``.pyiceberg.yaml``.
+
+    Examples
+    --------
+    >>> catalog = {"uri": "sqlite:///catalog.db", "warehouse": "file:///srv/lake"}
+    >>> IcebergSink("shop.{table}", catalog=catalog).name_of("shop.public.orders")
+    'shop.orders'
+    """
+
+    table: str
+    _: KW_ONLY
+    catalog: Mapping[str, str] = field(default_factory=dict, repr=False)
+    catalog_name: str = "default"
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if "." not in self.table or not all(self.table.split(".")):
+            raise ConfigError(f"invalid table {self.table!r}: expected namespace.table")
+
+    def is_local(self) -> bool:
+        places = (self.catalog.get(name, "") for name in ("uri", "warehouse"))
+        return any(place.startswith((_SQLITE, "file:", "/")) for place in places)
+
+    def open(self) -> None:
+        self._connect(self.catalog)
+
+    def close(self) -> None:
+        if hasattr(self, "_catalog"):
+            self._catalog.close()
+
+    def check(self) -> list[str]:
+        uri = self.catalog.get("uri", "")
+        is_new = uri.startswith(_SQLITE) and not Path(uri.removeprefix(_SQLITE)).exists()
+        try:
+            self._connect({**self.catalog, "uri": f"{_SQLITE}:memory:"} if is_new else self.catalog)
+            return super().check()
+        finally:
+            self.close()
+
+    def _connect(self, properties: Mapping[str, str]) -> None:
+        require("pyarrow", "pyarrow")
+        self._errors = require("pyiceberg.exceptions", _PACKAGE)
+        catalogs = require("pyiceberg.catalog", _PACKAGE)
+        try:
+            self._catalog = catalogs.load_catalog(self.catalog_name, **properties)
+        except (ValueError, self._errors.NotInstalledError) as error:
+            raise ConfigError(f"invalid catalog: {error}") from None
+
+    def name_of(self, topic: str) -> str:
+        return table_name(self.table, topic)
+
+    def load(self, name: str) -> Any:
+        try:
+            return self._catalog.load_table(name)
+        except (self._errors.NoSuchTableError, self._errors.NoSuchNamespaceError):
+            return None
+
+    def create(self, name: str, schema: Any) -> None:
+        self._catalog.create_namespace_if_not_exists(name.rpartition(".")[0])
+        self._catalog.create_table_if_not_exists(name, schema, properties=_NEW_TABLE)
+
+    def schema_of(self, table: Any) -> Any:
+        io = require("pyiceberg.io.pyarrow", _PACKAGE)
+        return io.schema_to_pyarrow(table.schema(), include_field_ids=False)
+
+    def stored_offset(self, table: Any, key: str) -> int | None:
+        return int(table.properties[key]) if key in table.properties else None
+
+    def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
+        # PyIceberg would retry on top of the other writer's commit, which may hold the same
+        # records. This changes only the copy of the table in memory.
+        table.metadata.properties["commit.retry.num-retries"] = "0"
+        properties = {key: str(offset) for key, offset in offsets.items()}
+        existing = {column.name for column in table.schema().columns}
+        try:
+            with table.transaction() as transaction:
+                if added := [name for name in rows.column_names if name not in existing]:
+                    with transaction.update_schema() as update:
+                        update.union_by_name(rows.select(added).schema)
+                transaction.append(rows, snapshot_properties=properties)
+                transaction.set_properties(properties)
+        except self._errors.CommitFailedException as error:
+            raise Conflict(error) from None
