@@ -174,6 +174,19 @@ def test_a_target_that_is_ahead_of_its_topic_stops_the_sink(
     assert Ledger(tmp_path / "db").rows() == [(0, 0), (1, 1), (2, 2), (0, 0)]
 
 
+def test_a_topic_that_is_replaced_under_a_running_sink_stops_it(
+    cluster: Cluster, worker: Worker, tmp_path: Path
+) -> None:
+    send(cluster, range(3))
+    worker.create("out", ledger := Ledger(tmp_path / "db"), topics=["orders"])
+    worker.wait_until_caught_up()
+    cluster.delete_topic("orders")
+    send(cluster, [7])
+    with pytest.raises(ConnectorFailed, match="created again"):
+        worker.wait_until_caught_up()
+    assert len(ledger.rows()) == 3
+
+
 def test_a_paused_sink_writes_nothing(cluster: Cluster, worker: Worker) -> None:
     worker.create("out", sink := Collect(), topics=["orders"])
     worker.pause("out")

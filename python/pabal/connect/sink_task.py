@@ -16,6 +16,7 @@ from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.consumer import Consumer
 from pabal.duration import seconds
+from pabal.errors import OffsetOutOfRangeError
 from pabal.producer import Producer
 from pabal.real_time import monotonic
 from pabal.records import OffsetAndMetadata, Record, TopicPartition
@@ -125,6 +126,7 @@ class _Feeder:
                 self._consumer.seek(partition, offset)
             self._commit()
         self._ends = self._listed(partitions, "latest")
+        self._check_not_ahead(self._ends)
         self._update_lag()
         is_waiting = self._task.missing_topics or not partitions
         pause = _WAITING_SECONDS if is_waiting else _DISCOVERY_SECONDS
@@ -167,13 +169,23 @@ class _Feeder:
         return {partition: self._consumer.position(partition) for partition in self._written}
 
     def _flush(self) -> None:
+        positions = self._positions()
+        self._check_not_ahead(positions)
         has_written = self._writer.write()
-        before, self._written = self._written, self._positions()
+        before, self._written = self._written, positions
         if self._written != before or monotonic() >= self._next_commit:
             self._commit()
         self._update_lag()
         if self._task.should_run and (has_written or self._task.status.lag == 0):
             self._task.mark_progress()
+
+    def _check_not_ahead(self, ends: dict[TopicPartition, int]) -> None:
+        """End the attempt if a log has shrunk: the target would take new records for old ones."""
+        for at, offset in self._written.items():
+            if self._keeps_offsets and ends[at] < offset:
+                raise OffsetOutOfRangeError(
+                    f"{at.topic}-{at.partition} went back from offset {offset} to {ends[at]}"
+                )
 
     def _commit(self) -> None:
         owned = self._written.keys() - self._adopted if self._keeps_offsets else set()
