@@ -14,7 +14,7 @@ from pabal.connect.status import TaskStatus
 from pabal.connect.storage import REPORT_SECONDS, Entry
 from pabal.connect.task import Host, Task
 from pabal.consumer import Consumer
-from pabal.errors import InvalidPartitionsError
+from pabal.errors import InvalidPartitionsError, KafkaError
 from pabal.producer import Producer
 from pabal.real_time import monotonic, time_until
 from pabal.records import TopicPartition
@@ -48,6 +48,7 @@ class Supervisor:
         self._tasks: dict[str, Task] = {}  # By run; also those that are ending.
         self._published: set[tuple[str, int]] = set()
         self._next_report = 0.0
+        self._is_cut_off = False  # The last report failed.
         self._lock = threading.Lock()  # Guards _tasks.
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._run, name="pabal-worker", daemon=True)
@@ -185,5 +186,11 @@ class Supervisor:
         self._published = running
         self._next_report = monotonic() + REPORT_SECONDS
         # A task's next owner must publish after this worker.
-        with contextlib.suppress(TimeoutError):
-            producer.flush(1.0)
+        try:
+            producer.flush(REPORT_SECONDS)
+        except (KafkaError, TimeoutError) as error:
+            if not self._is_cut_off:
+                _log.warning("worker %s cannot publish its state: %s", self._host.id, error)
+            self._is_cut_off = True
+        else:
+            self._is_cut_off = False
