@@ -58,7 +58,7 @@ def add_options(parser: CommandParser) -> None:
         help="serve Kafka Connect's REST interface, without a password; default host: 127.0.0.1",
     )
     run.add_argument(
-        "--allowed-host",
+        "--allow-host",
         action="append",
         default=[],
         metavar="NAME",
@@ -185,10 +185,12 @@ def _run(options: Namespace, setup: Setup) -> int:
         _connect(Worker, options, setup) as worker,
     ):
         if options.rest:
-            url = worker.serve(*options.rest, allowed_hosts=options.allowed_host)
+            url = worker.serve(*options.rest, allowed_hosts=options.allow_host)
             print(f"REST interface at {url}", file=sys.stderr, flush=True)
         for definition in definitions:
             _start(worker, definition, from_beginning=definition.name in options.resnapshot)
+            if options.once and worker.group is not None:
+                worker.restart(definition.name)  # The stored parts are those of an earlier run.
         if options.once:
             worker.wait_until_caught_up(*setup.connectors, timeout=None, retries=options.retries)
             names = setup.connectors or worker.statuses()
