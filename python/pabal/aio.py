@@ -552,6 +552,11 @@ def _in_thread(
     return call
 
 
+def _close_if_started(starting: Future[blocking_worker.Worker]) -> None:
+    if starting.exception() is None:
+        starting.result().close()
+
+
 class Worker(Connected):
     """`pabal.connect.Worker` for asyncio: its methods are coroutines with the same arguments.
 
@@ -586,7 +591,7 @@ class Worker(Connected):
         try:
             await self._started()
         except asyncio.CancelledError:
-            self._starting.add_done_callback(lambda done: done.exception() or done.result().close())
+            self._starting.add_done_callback(_close_if_started)
             raise
         return self
 

@@ -79,5 +79,5 @@ class Caller:
 
         with contextlib.closing(self._loop):
             if left := [task for task in asyncio.all_tasks(self._loop) if task.cancel()]:
-                self(asyncio.wait(left))
-            self(self._loop.shutdown_asyncgens())
+                self._loop.run_until_complete(asyncio.wait(left))
+            self._loop.run_until_complete(self._loop.shutdown_asyncgens())

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 # Log4j's levels, from the highest.
 _LEVELS = {"OFF": 60, "FATAL": 50, "ERROR": 40, "WARN": 30, "INFO": 20, "DEBUG": 10, "TRACE": 1}
 _TYPES = {bool: "BOOLEAN", int: "LONG", float: "DOUBLE"}
-_STATUS_OF_ERROR = {
+_STATUS_OF_ERROR: dict[type[Exception], int] = {
     UnknownConnector: 404,
     ConnectorExists: 409,
     ConfigError: 400,
