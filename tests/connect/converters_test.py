@@ -1,0 +1,81 @@
+"""Records with schemas: Avro with a registry, and the JSON of Kafka's JsonConverter."""
+
+from __future__ import annotations
+
+import json
+from decimal import Decimal
+
+import pytest
+
+from connect.samples import Collect, Values, send, values_of
+from pabal import Cluster
+from pabal.connect import ConnectorFailed, Worker
+from pabal.schemas import AvroDeserializer
+
+
+@pytest.fixture
+def avro(cluster: Cluster) -> dict:
+    return {"value_converter": "avro", "registry": cluster.registry().url}
+
+
+def copied(worker: Worker, source: Values, options: dict) -> list:
+    worker.create("in", source, **options)
+    worker.create("out", sink := Collect(), topics=["orders"], **options)
+    worker.wait_until_caught_up(retries=0)
+    return [value and json.loads(value) for value in sink.values]
+
+
+def test_a_schema_grows_with_the_values(cluster: Cluster, worker: Worker, avro: dict) -> None:
+    full = {"id": 2.5, "note": "hot", "items": [{"long": True}, None]}
+    source = Values([{"id": 1, "note": None}, full, {"id": 3}, None])
+    last = {"id": 3, "note": None, "items": None}
+    assert copied(worker, source, avro) == [{"id": 1}, full, last, None]
+    assert AvroDeserializer(registry=avro["registry"])(values_of(cluster)[1]) == full
+
+
+def test_a_change_keeps_its_nulls_and_its_unchanged_columns(worker: Worker, avro: dict) -> None:
+    columns = json.dumps({"cups": "int32", "heat": "float64", "photo": "bytes"})
+    rows = [{"cups": None, "heat": "NaN", "photo": "AA=="}, {"cups": 2, "heat": 1}]
+
+    def mark(record):
+        unchanged = [] if "photo" in record.json() else [("unchanged", '["photo"]')]
+        return record.replace(headers=[("columns", columns), *unchanged])
+
+    assert copied(worker, Values(rows), {**avro, "transforms": [mark]}) == rows
+
+
+def test_debeziums_types_survive(cluster: Cluster, worker: Worker, avro: dict) -> None:
+    price = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "field": "price"}
+    day = {"type": "int32", "name": "io.debezium.time.Date", "field": "day"}
+    fields = [{**price, "parameters": {"scale": "2"}}, day]
+    row = {"type": "struct", "name": "my-shop.Value", "fields": fields, "optional": True}
+    schema = {"type": "struct", "fields": [{**row, "field": name} for name in ("before", "after")]}
+    change = {"schema": schema, "payload": {"before": None, "after": {"price": "Mg==", "day": 7}}}
+    assert copied(worker, Values([change]), avro) == [change]
+    read = AvroDeserializer(registry=avro["registry"])
+    assert read(values_of(cluster)[0])["after"]["price"] == Decimal("0.50")
+
+
+def test_an_incompatible_schema_names_its_field(worker: Worker, avro: dict) -> None:
+    copied(worker, Values([{"cups": 1}]), avro)
+    with pytest.raises(ConnectorFailed, match="cups"):
+        copied(worker, Values([{"cups": 1}, {"cups": "two"}]), avro)
+
+
+def test_bad_avro_is_a_dead_letter_but_an_outage_is_not(cluster: Cluster, worker: Worker) -> None:
+    with cluster.registry() as registry:
+        avro = {"value_converter": "avro", "registry": registry.url}
+        send(cluster, ["no avro"])
+        assert copied(worker, Values([{"cups": 1}]), avro) == [{"cups": 1}]
+    worker.create("late", Collect(), topics=["orders"], **avro)
+    with pytest.raises(ConnectorFailed, match="cannot use the schema registry"):
+        worker.wait_until_caught_up(retries=0)
+    assert set(values_of(cluster, "connect-late-dead-letters")) == {b"no avro"}
+
+
+def test_json_with_a_schema(worker: Worker) -> None:
+    cups = {"type": "int64", "optional": True, "field": "cups"}
+    schema = {"type": "struct", "optional": True, "fields": [cups]}
+    wrapped = {"schema": schema, "payload": {"cups": 2}}
+    source = Values([{"cups": 2}, wrapped])
+    assert copied(worker, source, {"value_converter": "json_with_schema"}) == [wrapped] * 2

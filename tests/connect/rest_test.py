@@ -1,0 +1,117 @@
+"""Kafka Connect's REST interface, served by a worker."""
+
+from __future__ import annotations
+
+import json
+from contextlib import closing
+from http.client import HTTPConnection
+from typing import Any
+
+import pytest
+
+from connect.samples import values_of
+from pabal import Cluster
+from pabal.connect import Worker
+
+CLASS = "connect.samples:Numbers"
+CONFIG = {"connector.class": CLASS, "tasks.max": "1", "limit": "2"}
+NEW = {"name": "in", "config": CONFIG}
+
+
+class Client:
+    def __init__(self, worker: Worker) -> None:
+        self.address = worker.serve().removeprefix("http://")
+
+    def __call__(self, line: str, body: object = None, status: int = 200, **headers: str) -> Any:
+        with closing(HTTPConnection(self.address, timeout=60)) as connection:
+            connection.request(*line.split(), None if body is None else json.dumps(body), headers)
+            response = connection.getresponse()
+            data = response.read().decode()
+        assert response.status == status, data
+        return json.loads(data) if data.startswith(("{", "[")) else data
+
+
+@pytest.fixture
+def rest(worker: Worker) -> Client:
+    return Client(worker)
+
+
+def test_the_life_of_a_connector(cluster: Cluster, worker: Worker, rest: Client) -> None:
+    assert rest("POST /connectors", NEW, 201)["config"] == {**CONFIG, "name": "in"}
+    rest("POST /connectors", NEW, 409)
+    rest("PATCH /connectors/in/config", {"limit": "3", "tasks.max": None})
+    worker.wait_until_caught_up()
+    assert rest("GET /connectors/in/config").keys() == {"name", "connector.class", "limit"}
+    assert rest("GET /connectors?expand=status&expand=info") == {
+        "in": {"status": rest("GET /connectors/in/status"), "info": rest("GET /connectors/in")}
+    }
+    assert rest("GET /connectors/in/tasks")[0]["id"] == {"connector": "in", "task": 0}
+    assert rest("GET /connectors/in/topics") == {"in": {"topics": ["numbers"]}}
+    rest("PUT /connectors/in/topics/reset", status=202)
+    assert rest("GET /connectors/in/topics") == {"in": {"topics": []}}
+    assert 'state{connector="in",task="0",state="RUNNING"} 1' in rest("GET /metrics")
+
+    rest("PUT /connectors/in/pause", status=202)
+    assert rest("GET /connectors/in/tasks/0/status")["state"] == "PAUSED"
+    rest("DELETE /connectors/in/offsets", status=400)
+    rest("PUT /connectors/in/stop", status=204)
+    rest("DELETE /connectors/in/offsets")
+    assert rest("GET /connectors/in/offsets") == {"offsets": []}
+    offsets = {"offsets": [{"partition": {"part": 0}, "offset": {"value": 2}}]}
+    rest("PATCH /connectors/in/offsets", offsets)
+    rest("PUT /connectors/in/resume", status=202)
+    rest("POST /connectors/in/tasks/0/restart", status=204)
+    rest("POST /connectors/in/restart?includeTasks=true&onlyFailed=true", status=202)
+    rest("POST /connectors/in/restart", status=204)
+    worker.wait_until_caught_up()
+    assert b"".join(values_of(cluster, "numbers")) == b"0122"
+    rest("DELETE /connectors/in", status=204)
+    assert rest("GET /connectors") == []
+
+
+def test_every_worker_of_a_group_answers(cluster: Cluster) -> None:
+    first, second = (Client(cluster.worker(group="shop")) for _ in range(2))
+    first("POST /connectors", {**NEW, "initial_state": "STOPPED"}, 201)
+    assert second("GET /connectors/in/status")["connector"]["state"] == "STOPPED"
+    second("PUT /connectors/in/config", {**CONFIG, "limit": "9"})
+    assert first("GET /connectors/in/config")["limit"] == "9"
+    assert first("GET /")["kafka_cluster_id"] == cluster.cluster_id
+    assert second("GET /health")["status"] == "healthy"
+
+
+def test_a_patch_keeps_a_secret_that_is_not_shown(rest: Client) -> None:
+    rest("PUT /connectors/in/config", {**CONFIG, "token": "s3cr3t"}, 201)
+    assert rest("PATCH /connectors/in/config", {"limit": "3"})["config"]["token"] == "[hidden]"
+
+
+def test_wrong_requests_change_nothing(rest: Client) -> None:
+    rest("POST /connectors", NEW, 403, Origin="http://shop.example")
+    for wrong in ({"name": "a/b"}, {"name": [1]}, {"config": []}, {"initial_state": "GONE"}):
+        assert rest("POST /connectors", {**NEW, **wrong}, 400)["error_code"] == 400
+    rest("PUT /connectors/in/config", {**CONFIG, "name": "other"}, 400)
+    rest("PUT /connectors/in/pause", status=404)
+    assert rest("GET /connectors") == []
+    rest("POST /connectors", {**NEW, "initial_state": "STOPPED"}, 201)
+    rest("GET /connectors/in/tasks/x/status", status=404)
+    for offsets in (7, [7], [{"partition": 7, "offset": 7}]):
+        rest("PATCH /connectors/in/offsets", {"offsets": offsets}, 400)
+
+
+def test_plugins_are_listed_and_validated(rest: Client) -> None:
+    plugins = {one["class"]: one["type"] for one in rest("GET /connector-plugins")}
+    assert plugins["io.debezium.connector.postgresql.PostgresConnector"] == "source"
+    for name in plugins:
+        assert rest(f"GET /connector-plugins/{name}/config")
+    validate = f"PUT /connector-plugins/{CLASS}/config/validate"
+    result = rest(validate, {**CONFIG, "token": "s3cr3t"})
+    assert result["error_count"] == 0 and "s3cr3t" not in str(result)
+    values = [one["value"] for one in rest(validate, {"limit": "many"})["configs"]]
+    assert [value["name"] for value in values if value["errors"]] == ["limit"]
+
+
+def test_the_level_of_a_logger(rest: Client, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("INFO", "pabal.connect")  # Restores the level after the test.
+    assert rest("PUT /admin/loggers/pabal.connect", {"level": "debug"}) == ["pabal.connect"]
+    assert rest("GET /admin/loggers")["pabal.connect"]["level"] == "DEBUG"
+    rest("PUT /admin/loggers/pabal.connect", {"level": "loud"}, 400)
+    rest("GET /admin/loggers/nothing", status=404)
