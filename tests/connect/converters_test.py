@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 from decimal import Decimal
+from urllib.parse import unquote, urlsplit
 
 import pytest
 
+from connect.databases import Postgres
 from connect.samples import Collect, Values, send, values_of
 from pabal import Cluster
-from pabal.connect import ConnectorFailed, Worker
+from pabal.connect import ConnectorFailed, PostgresSink, Worker
 from pabal.schemas import AvroDeserializer
 
 
@@ -79,3 +81,38 @@ def test_json_with_a_schema(worker: Worker) -> None:
     wrapped = {"schema": schema, "payload": {"cups": 2}}
     source = Values([{"cups": 2}, wrapped])
     assert copied(worker, source, {"value_converter": "json_with_schema"}) == [wrapped] * 2
+
+
+@pytest.mark.parametrize("style", ["pabal", "debezium"])
+def test_a_table_is_copied_through_avro(
+    postgres: Postgres, worker: Worker, avro: dict, style: str
+) -> None:
+    name = postgres.create_database()
+    options = {**avro, "key_converter": "avro"}
+    source = {"class": "postgres", "dsn": postgres.dsn(name), "tables": ["orders"], **options}
+    if style == "debezium":
+        address = urlsplit(postgres.dsn(name))
+        source = {"connector.class": "PostgresConnector", "topic.prefix": name, "slot.name": name}
+        source |= {"database.dbname": name, "table.include.list": "public.orders"}
+        source |= {"database.hostname": address.hostname, "database.port": address.port}
+        source |= {
+            "database.user": address.username,
+            "database.password": unquote(address.password),
+        }
+        for side in ("key", "value"):
+            source[f"{side}.converter"] = "io.confluent.connect.avro.AvroConverter"
+            source[f"{side}.converter.schema.registry.url"] = avro["registry"]
+    with postgres.connect(name) as db:
+        db.execute(
+            "create table orders (id int primary key, price numeric(6,2), day date, b bytea)"
+        )
+        db.execute("insert into orders values (1, null, null, null), (2, 0.5, '2026-01-31', 'x')")
+        worker.create(name, source)
+        sink = PostgresSink(postgres.dsn(name), table="copied")
+        worker.create("out", sink, topics=[f"{name}.public.orders"], **options)
+        worker.wait_until_caught_up()
+        db.execute("alter table orders add heat float8")
+        db.execute("update orders set heat = 70; delete from orders where id = 1")
+        worker.wait_until_caught_up()
+        assert db.execute("table copied").fetchall() == db.execute("table orders").fetchall()
+    worker.delete(name, release=True)

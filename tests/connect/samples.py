@@ -28,6 +28,7 @@ class Numbers(Source[int]):
     parts: int = 1
     until: Path | None = None
     token: str = secret("")
+    topic: str = "numbers"
 
     def partitions(self) -> list[dict[str, int]]:
         return [{"part": part} for part in range(self.parts)]
@@ -38,7 +39,7 @@ class Numbers(Source[int]):
                 if self.until.exists():
                     return
                 self.context.stopping.wait(0.005)  # With a transaction open.
-            yield SourceRecord("numbers", number, self.context.part["part"], offset=number + 1)
+            yield SourceRecord(self.topic, number, self.context.part["part"], offset=number + 1)
 
 
 @dataclass

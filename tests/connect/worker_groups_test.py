@@ -191,8 +191,8 @@ def test_concurrent_writers_of_configurations_take_turns(cluster: Cluster) -> No
 @pytest.mark.reference
 def test_a_worker_runs_on_apache_kafka(kafka_broker, tmp_path: Path) -> None:
     with Worker(kafka_broker.bootstrap_servers, group="on-kafka", timeout=90) as worker:
-        worker.create("numbers-out", ledger := Ledger(tmp_path / "db"), topics=["numbers"])
+        worker.create("numbers-out", ledger := Ledger(tmp_path / "db"), topics=["of-a-worker"])
         for limit in (3, 5):
-            worker.create("numbers-in", Numbers(limit))
+            worker.create("numbers-in", Numbers(limit, topic="of-a-worker"))
             worker.wait_until_caught_up(timeout=120)
     assert ledger.rows() == [(0, number) for number in range(5)]
