@@ -1,0 +1,105 @@
+"""The command ``pabal connect``, and the examples of docs/connect.md."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from connect.samples import Values, values_of
+from pabal import Cluster
+from pabal.connect import Worker
+
+Run = Callable[..., str]
+
+PAGE = (Path(__file__).parents[2] / "docs" / "connect.md").read_text(encoding="utf-8")
+
+
+@pytest.fixture
+def run(cluster: Cluster, tmp_path: Path) -> Run:
+    def call(line: str, status: int = 0) -> str:
+        words = ["pabal", "connect", *line.split(), "-b", cluster.bootstrap_servers]
+        done = subprocess.run(
+            [sys.executable, "-m", *words],
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=120,
+        )
+        assert done.returncode == status and "Traceback" not in done.stderr, done.stderr
+        return done.stderr if status else done.stdout
+
+    return call
+
+
+def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: Path) -> None:
+    files = {
+        "worker.properties": "value.converter=org.apache.kafka.connect.json.JsonConverter",
+        "in.properties": "name=in\nconnector.class=FileStreamSource\nfile=in.txt\ntopic=lines",
+        "out.json": '{"connector.class": "FileStreamSink", "file": "out.txt", "topics": "lines"}',
+    }
+    for name, text in {**files, "in.txt": "tea\n"}.items():
+        (tmp_path / name).write_text(text)
+    names = " ".join(files)
+    assert "in: ok" in run(f"check {names}")
+    assert cluster.topics() == {} and not (tmp_path / "out.txt").exists()
+    run(f"run {names} --once")
+    (tmp_path / "in.txt").write_text(lines := 'tea\n[INFO] milk\n{"cups": 2}\n')
+    assert [
+        one["tasks"][0]["records"] for one in json.loads(run(f"run {names} --once --json"))
+    ] == [2, 2]
+    run(f"run {names} --once --resnapshot in")
+    assert (tmp_path / "out.txt").read_text() == lines * 2
+    assert json.loads(values_of(cluster, "lines")[0])["payload"] == "tea"
+
+
+def test_a_lasting_error_ends_a_single_run(run: Run, tmp_path: Path) -> None:
+    (folder := tmp_path / "etc").mkdir()
+    (folder / "shop.toml").write_text('[connectors.in]\nclass = "shop:Down"')
+    (folder / "shop.py").write_text(
+        "from pabal.connect import Source\n"
+        "class Down(Source):\n"
+        "    def read(self, offset=None): raise ConnectionError('shop is down')\n"
+        "    check = read\n"
+    )
+    assert "connector in: ConnectionError: shop is down" in run("check etc/shop.toml", 1)
+    assert "connector in failed: ConnectionError" in run("run etc/shop.toml --once --retries 1", 1)
+
+
+def test_commands_reach_a_worker_through_topics(cluster: Cluster, worker: Worker, run: Run) -> None:
+    worker.create("shop", Values(["a", "b"]))
+    worker.wait_until_caught_up()
+    assert "did you mean shop?" in run("pause shp", 1)
+    run("stop shop")
+    assert re.search(r"shop +source +STOPPED +1 +2", run("list"))
+    assert 'class = "connect.samples:Values"' in run("describe shop")
+    assert '"value": 1' in run('offsets shop --set {"partition":{},"offset":{"value":1}}')
+    run("resume shop")
+    worker.wait_until_caught_up()
+    assert values_of(cluster) == [b"a", b"b", b"b"]
+    run("delete shop")
+    assert worker.statuses() == {}
+
+
+def test_the_examples_of_the_manual_run(tmp_path: Path) -> None:
+    examples = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
+    (tmp_path / "test_manual.py").write_text("\n".join(examples), encoding="utf-8")
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-q",
+        "-p",
+        "no:asyncio",
+        "-W",
+        "error",
+        "--rootdir",
+        ".",
+    ]
+    subprocess.run(command, cwd=tmp_path, check=True, timeout=120)
