@@ -250,9 +250,9 @@ def _parse(values: Any, fields: Sequence[Any], null_fields: set[str]) -> list[An
     table.validate(full=True)  # The reader does not check UTF-8.
     columns = []
     for field in fields:
-        column = table[field.name].combine_chunks()
+        column = table[field.name].chunk(0)  # The text was one block.
         items = column.flatten() if pa.types.is_list(column.type) else column
-        if items.type == pa.string() and pc.any(pc.is_in(items, _PLACEHOLDERS)).as_py():
+        if items.type == pa.string() and any(pc.equal(items, one).true_count for one in _PLACEHOLDERS):
             raise _NeedsPython
         is_base64 = kinds[field.name].startswith("bytes")
         columns.append(array_of(column.to_pylist(), field) if is_base64 else column)
@@ -282,13 +282,16 @@ class _Headers:
 
     def distinct(self, name: str) -> list[bytes]:
         """Return the different values of a header."""
-        values = self._values.filter(pc.equal(self._names, name))
-        return list(values.unique().drop_null().to_pylist())
+        runs = pc.run_end_encode(self._values.take(self._indexes(name)))  # Cheaper than hashing.
+        return list(runs.values.unique().drop_null().to_pylist())
+
+    def _indexes(self, name: str) -> Any:
+        return pc.indices_nonzero(pc.equal(self._names, pa.scalar(name, self._names.type)))
 
     def column(self, name: str) -> Any:
         """Return each record's value of a header; null where it has none."""
-        is_named = pc.equal(self._names, name)
-        rows, values = self._rows.filter(is_named), self._values.filter(is_named)
+        indexes = self._indexes(name)
+        rows, values = self._rows.take(indexes), self._values.take(indexes)
         if len(rows) == 0:
             return pa.nulls(self._count, values.type)
         if len(rows) > 1 and pc.min(pc.pairwise_diff(rows)).as_py() == 0:  # A header is repeated.

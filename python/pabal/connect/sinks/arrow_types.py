@@ -6,6 +6,7 @@ Importing this module needs pyarrow.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 from pabal.connect.api import require
@@ -26,6 +27,7 @@ _TYPES = {
 }
 
 
+@lru_cache
 def arrow_type(kind: str) -> Any:
     """Return the Arrow type for a type of change records.
 

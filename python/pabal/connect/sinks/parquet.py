@@ -89,7 +89,13 @@ class ParquetSink(FileSink):
 
     def _encoded(self, table: Any) -> bytes:
         buffer = self._arrow.BufferOutputStream()
+        offsets = "offset" if self.format == "raw" else "_offset"
         self._parquet.write_table(
-            table, buffer, compression=self.compression, dictionary_pagesize_limit=_DICTIONARY_BYTES
+            table,
+            buffer,
+            compression=self.compression,
+            use_dictionary=[name for name in table.column_names if name != offsets],
+            dictionary_pagesize_limit=_DICTIONARY_BYTES,
+            store_decimal_as_integer=True,
         )
         return bytes(buffer.getvalue())

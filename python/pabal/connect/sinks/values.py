@@ -192,6 +192,8 @@ _CONVERTERS: dict[str, Callable[[Any], object]] = {
     "json": _to_document,
     "any": _to_number_or_text,
 }
+# The class of the values that a converter returns as they are.
+_UNCHANGED_BY: dict[object, type] = {to_text: str, _to_boolean: bool, float: float}
 
 
 def _converter(kind: str) -> Callable[[Any], object]:
@@ -224,6 +226,8 @@ def converted(values: Sequence[object], column: str, kind: str) -> list[Any]:
     ValueError: column cups has the type int64, which cannot hold 2.5
     """
     convert = _converter(kind)
+    if set(map(type, values)) <= {_UNCHANGED_BY.get(convert), type(None)}:
+        return list(values)
     result = []
     try:
         for value in values:
