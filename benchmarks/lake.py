@@ -1,0 +1,99 @@
+"""A topic into Parquet files: records per CPU second of the worker.
+
+The time is that of all threads of this process, from creating the connector until its last file is
+synced: fetching, parsing JSON, encoding and compressing. The broker is a process of its own. A row
+has seven fields and about 140 bytes. Apache Kafka comes with no sink for Parquet to compare with.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import tempfile
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pyarrow.parquet
+
+import pabal
+from benchmarks.report import Report
+from benchmarks.servers import Pabal, measured
+from pabal.connect import ParquetSink, Worker
+from pabal.connect.sources import changes
+
+PARTITIONS = 4
+TYPES = {
+    "id": "int64",
+    "customer": "text",
+    "item": "text",
+    "cups": "int32",
+    "price": "decimal(8,2)",
+    "paid": "boolean",
+    "at": "timestamptz",
+}
+RECORD_COUNTS = {"rows": 1_000_000, "changes": 1_000_000, "nested": 200_000}  # By topic.
+# The topic and the sink's format.
+CASES = {
+    "JSON rows": ("rows", "rows"),
+    "change records with five headers": ("changes", "rows"),
+    "JSON rows with a nested object": ("nested", "rows"),
+    "raw records": ("rows", "raw"),
+}
+
+
+def orders(count: int, *, nested: bool) -> Iterator[str]:
+    """Yields the same random rows each time."""
+    pick = random.Random(1).randrange
+    for number in range(count):
+        item = f'"tea no. {pick(200)}"'
+        if nested:
+            item = f'{{"name":{item},"size":{pick(3)}}}'
+        yield (
+            f'{{"id":{number},"customer":"guest-{pick(100_000)}","item":{item},"cups":{pick(9)},'
+            f'"price":"{pick(10_000) / 100:.2f}","paid":{"true" if pick(2) else "false"},'
+            f'"at":"2026-01-31T12:{pick(60):02}:{pick(60):02}.{pick(10**6):06}Z"}}'
+        )
+
+
+def fill(address: str, topic: str) -> None:
+    """Creates one of the topics."""
+    headers = {
+        changes.OPERATION: changes.INSERT,
+        changes.TABLE: b"public.orders",
+        changes.COLUMNS: changes.encode_columns(TYPES),
+        changes.POSITION: b"0/16B3748",
+        changes.TIME: b"1769862600000",
+    }
+    sent = list(headers.items()) if topic == "changes" else None
+    with pabal.Admin(address) as admin, pabal.Producer(address) as producer:
+        admin.create_topic(topic, partitions=PARTITIONS)
+        for number, row in enumerate(orders(RECORD_COUNTS[topic], nested=topic == "nested")):
+            producer.send(topic, row, key=b'{"id":%d}' % number, headers=sent)
+
+
+def records_per_cpu_second(address: str, name: str, topic: str, format: str) -> float:
+    """Writes a topic into a temporary folder, and checks the number of rows."""
+    with tempfile.TemporaryDirectory() as folder, Worker(address) as worker:
+        with measured(os.getpid()) as load:
+            worker.create(name, ParquetSink(folder, format=format), topics=[topic])
+            worker.wait_until_caught_up(name, timeout=600)
+        worker.delete(name)
+        files = Path(folder, topic).iterdir()
+        count = sum(pyarrow.parquet.read_metadata(file).num_rows for file in files)
+    assert count == RECORD_COUNTS[topic]
+    return count / load.cpu
+
+
+def run(runs: int) -> None:
+    """Prints the table."""
+    report = Report("A topic into Parquet: records per CPU second")
+    with closing(Pabal()) as server:
+        address = f"127.0.0.1:{server.port}"
+        for topic in RECORD_COUNTS:
+            fill(address, topic)
+        records_per_cpu_second(address, "imports", "nested", "rows")
+        for number, (case, arguments) in enumerate([*CASES.items()] * runs):
+            rate = records_per_cpu_second(address, f"lake-{number}", *arguments)
+            report.add(case, "pabal", rate, "≥ 500,000")
+    report.print()
