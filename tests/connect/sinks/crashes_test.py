@@ -12,6 +12,7 @@ import resource
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -29,7 +30,10 @@ PARTITIONS = 2
 
 
 def wait_for(condition: Callable[[], bool], explain: Callable[[], object]) -> None:
-    assert real_time.is_true_by(real_time.monotonic() + 120, condition), explain()
+    deadline = real_time.monotonic() + 120
+    while not condition():
+        assert real_time.monotonic() < deadline, explain()
+        time.sleep(0.05)  # Each check is a request, which takes processor time from the worker.
 
 
 class Orders:
@@ -49,7 +53,7 @@ class Orders:
     @contextmanager
     def arriving(self) -> Iterator[None]:
         def add_until_done() -> None:
-            while not done.wait(0.02):
+            while not done.wait(0.05):
                 self.add(10)
 
         done = threading.Event()
@@ -80,7 +84,7 @@ class WorkerProcess:
         command = [sys.executable, "-B", "-m", "pabal", "connect", "run"]
         for name, target in targets.items():
             config = target.config | {"topics": ["orders"]}
-            config |= {} if target.kind in SQL else {"batch_seconds": 0.05}
+            config |= {} if target.kind in SQL else {"batch_seconds": 0.2}
             (folder / f"{name}.json").write_text(json.dumps({"name": name, "config": config}))
             command.append(str(folder / f"{name}.json"))
         command += ["--bootstrap-server", orders.cluster.bootstrap_servers]

@@ -252,7 +252,9 @@ def _parse(values: Any, fields: Sequence[Any], null_fields: set[str]) -> list[An
     for field in fields:
         column = table[field.name].chunk(0)  # The text was one block.
         items = column.flatten() if pa.types.is_list(column.type) else column
-        if items.type == pa.string() and any(pc.equal(items, one).true_count for one in _PLACEHOLDERS):
+        if items.type == pa.string() and any(
+            pc.equal(items, one).true_count for one in _PLACEHOLDERS
+        ):
             raise _NeedsPython
         is_base64 = kinds[field.name].startswith("bytes")
         columns.append(array_of(column.to_pylist(), field) if is_base64 else column)
