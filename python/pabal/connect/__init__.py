@@ -13,7 +13,6 @@ from pabal.connect.api import (
     Sink,
     Source,
     SourceBatch,
-    SourceItem,
     SourceRecord,
     secret,
 )
@@ -69,7 +68,6 @@ __all__ = [
     "Sink",
     "Source",
     "SourceBatch",
-    "SourceItem",
     "SourceRecord",
     "SqliteSink",
     "SqliteSource",

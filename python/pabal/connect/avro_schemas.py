@@ -68,7 +68,9 @@ def _avro_field(field: Schema, path: str, defined: set[str]) -> Schema:
 
 def avro_value(payload: Any, schema: Schema) -> Any:
     """Return the payload of Kafka's JsonConverter as an Avro writer takes it."""
-    match None if payload is None else schema["type"]:
+    if payload is None:
+        return None
+    match schema["type"]:
         case "struct":
             fields = {field["field"]: field for field in schema["fields"]}
             return {name: avro_value(payload.get(name), field) for name, field in fields.items()}

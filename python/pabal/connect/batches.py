@@ -24,12 +24,15 @@ class Batch(Protocol):
 
     def content(self, indexes: Sequence[int]) -> Any:
         """Return some of the records as the sink takes them."""
+        ...
 
     def find(self, record: RecordOrPlace) -> int | None:
         """Return the index of a record that the sink has got."""
+        ...
 
     def original(self, index: int) -> Record | ConnectRecord:
         """Return a record as it is in its topic."""
+        ...
 
 
 class RecordBatch:

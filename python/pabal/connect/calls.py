@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable
 from typing import TYPE_CHECKING, TypeVar
 
 if TYPE_CHECKING:
@@ -59,8 +59,8 @@ class Caller:
         except StopAsyncIteration:
             return
         finally:
-            if hasattr(items, "aclose"):
-                self(items.aclose())
+            if isinstance(items, AsyncGenerator):
+                loop.run_until_complete(items.aclose())
 
     def _event_loop(self) -> asyncio.AbstractEventLoop:
         if self._loop is None:

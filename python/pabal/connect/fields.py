@@ -139,8 +139,10 @@ def _convert_single(value: Any, kind: Any) -> Any:
         return kind(value)
     if kind is timedelta and (is_text or is_number):
         return timedelta(seconds=float(value))
-    if kind in (Path, os.PathLike) or issubclass(kind, enum.Enum):
-        return Path(value) if kind is os.PathLike else kind(value)
+    if kind in (Path, os.PathLike):
+        return Path(value)
+    if issubclass(kind, enum.Enum):
+        return kind(value)
     if kind is abc.Callable and is_text:
         value = imported(value)
     if not isinstance(value, kind) or (kind is int and isinstance(value, bool)):

@@ -85,7 +85,7 @@ class ConnectorStatus:
     @property
     def state(self) -> State:
         """The state of the task that most needs attention."""
-        states = [task.state for task in self.tasks]
+        states: list[State] = [task.state for task in self.tasks]
         if self.target != "RUNNING":
             states = [state for state in states if state != "UNASSIGNED"]
         return min(states, key=_BY_URGENCY.index, default=self.target)
