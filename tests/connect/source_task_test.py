@@ -184,13 +184,26 @@ def test_errors_are_retried_without_repetitions(cluster: Cluster, worker: Worker
     assert (worker.status("in").state, worker.status("in").tasks[0].retries) == ("RUNNING", 3)
 
 
+def test_pauses_grow_for_a_source_that_fails_after_its_first_commit(worker: Worker) -> None:
+    class Snapshot(Source[int]):
+        def read(self, offset):
+            yield SourceRecord("orders", "tea", offset=0)
+            yield None
+            raise ConnectionError("interrupted")
+
+    worker.create("in", Snapshot())
+    with pytest.raises(ConnectorFailed, match="interrupted"):
+        worker.wait_until_caught_up(retries=2, timeout=30)
+
+
 def test_a_record_that_is_too_large_is_not_skipped(cluster: Cluster, worker: Worker) -> None:
     values = [b"x" * 5000, b"tea"]
     worker.create("in", Values(values), topic_settings={"max.message.bytes": 1000})
-    with pytest.raises(ConnectorFailed, match="MessageTooLargeError"):
-        worker.wait_until_caught_up(retries=0)
+    with pytest.raises(ConnectorFailed, match="raise the topic's max.message.bytes"):
+        worker.wait_until_caught_up(timeout=30)
     with cluster.admin() as admin:
         admin.alter_configs("topic", "orders", {"max.message.bytes": None})
+    worker.restart("in")
     worker.wait_until_caught_up()
     assert values_of(cluster) == values
 

@@ -296,7 +296,7 @@ class Connectors(Connected):
                     f"connector {status.name} is {status.target.lower()}: resume it first"
                 )
             for task in status.tasks:
-                if task.state == "FAILED" or task.failures > retries:
+                if task.state == "FAILED" or (task.state == "RETRYING" and task.failures > retries):
                     raise ConnectorFailed(f"connector {status.name} failed: {task.error}")
             return all(task.caught_up >= requests[status.name] for task in status.tasks)
 

@@ -19,6 +19,8 @@ from pabal.duration import seconds
 from pabal.real_time import monotonic, since_1970
 
 _COMMIT_SECONDS = 0.1
+# A source has recovered after this time, not at a commit: it may start over and fail again.
+_STABLE_SECONDS = 10.0
 _BYTES = {bytes, type(None)}
 
 
@@ -45,6 +47,15 @@ class SourceTask(Task):
     """Runs one part of a source."""
 
     def attempt(self, call: Caller) -> None:
+        try:
+            self._copy(call)
+        except errors.MessageTooLargeError as error:
+            raise ConfigError(
+                f"{error}; raise the topic's max.message.bytes or drop the record in a transform, "
+                "and restart the connector"
+            ) from None
+
+    def _copy(self, call: Caller) -> None:
         part = self.planned.part or {}
         with (
             self.storage.own(self.name, part) as owned,
@@ -70,6 +81,7 @@ class _Reader:
         self._acknowledged = 0  # The commits that the source has been told of.
         self._request = task.status.caught_up
         self._end: object = None  # The source's mark for that request.
+        self._stable_at = monotonic() + _STABLE_SECONDS
         self._was_idle = False  # At the last commit.
 
     def read(self, offset: object) -> None:
@@ -96,7 +108,9 @@ class _Reader:
         if has_moved and sender.offset is not None:
             self._call(source.committed(sender.offset))
         if task.should_run:
-            task.mark_progress()
+            task.enter("RUNNING")
+            if monotonic() >= self._stable_at:
+                task.mark_progress()
         task.measure(self._call, source)
         # Only a whole round without a record shows that there is nothing new.
         is_empty = is_idle and self._was_idle and not has_moved

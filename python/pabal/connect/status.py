@@ -46,7 +46,7 @@ class TaskStatus:
     newest_timestamp : int or None
         The time of the last record, in milliseconds since 1970.
     retries, failures : int
-        The number of all errors, and of those since the task last made progress.
+        The number of all errors, and of those since the task last worked well.
     topics : sequence of str
         The topics that it has used.
     details : mapping
@@ -88,7 +88,7 @@ class ConnectorStatus:
         states: list[State] = [task.state for task in self.tasks]
         if self.target != "RUNNING":
             states = [state for state in states if state != "UNASSIGNED"]
-        return min(states, key=_BY_URGENCY.index, default=self.target)
+        return _BY_URGENCY[min(map(_BY_URGENCY.index, states or [self.target]))]
 
     @property
     def error(self) -> str | None:

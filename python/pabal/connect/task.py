@@ -166,7 +166,7 @@ class Task(ABC):
 
     def mark_caught_up(self, request: int) -> None:
         """Answer a request of `Connectors.wait_until_caught_up`."""
-        self.status.caught_up = request
+        self.status.caught_up, self.status.failures = request, 0
         self._host.changed.set()
 
     def count(self, records: int, size_bytes: int, timestamp: int, topics: Iterable[str]) -> None:
