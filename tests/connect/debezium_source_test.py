@@ -207,8 +207,8 @@ def test_what_cannot_be_honoured_is_refused_by_name(settings: Any, message: str)
 
 
 def comparable(data: bytes | str | None) -> Any:
-    """Returns a key or a value without the fields that differ from run to run."""
-    varying = {"source", "ts_ms", "ts_us", "ts_ns"}
+    """Returns a key or a value without comments and the fields that differ from run to run."""
+    varying = {"doc", "source", "ts_ms", "ts_us", "ts_ns"}
 
     def stable(fields: dict[str, Any]) -> object:
         kept = {name: value for name, value in fields.items() if name not in varying}

@@ -44,7 +44,7 @@ TableId = int | str
 WAIT = 0.1  # Seconds that a source waits for the database before it yields to the worker.
 BATCH_BYTES = 128 << 10  # Of the rows in one batch of a snapshot.
 RESNAPSHOT = "copy the tables again with --resnapshot, or by resetting the connector's offsets"
-_LINGER = 0.01  # Seconds. Without it, each small transaction would get a commit of its own.
+_LINGER = 0.02  # Seconds. Without it, each small transaction would get a commit of its own.
 _DISCOVERY_INTERVAL = 5.0  # Seconds between two searches for new tables.
 _IDLE_OFFSET_INTERVAL = 1.0  # Seconds between two offsets that have no records.
 
@@ -142,13 +142,16 @@ class LogSource(Source[LogOffset]):
         self._has_all_tables = True
         next_discovery = real_time.monotonic() + _DISCOVERY_INTERVAL
         with closing(self._follow(None)) as items:
+            previous = None
             for item in items:
                 yield item
                 if item is None:
-                    self.context.stopping.wait(_LINGER)
+                    if isinstance(previous, SourceRecord):
+                        self.context.stopping.wait(_LINGER)
                     if real_time.monotonic() >= next_discovery:
                         self._discover()
                         next_discovery = real_time.monotonic() + _DISCOVERY_INTERVAL
+                previous = item
                 if not self._has_all_tables:
                     return  # The worker calls `read` again.
 
@@ -208,12 +211,13 @@ class LogSource(Source[LogOffset]):
         if row < offset["row"]:
             return []
         records = []
-        for key, value, headers in messages[offset["record"] :]:
-            offset["record"] += 1
-            if offset["record"] == len(messages):
-                offset["row"], offset["record"] = row + 1, 0
-            records.append(SourceRecord(topic, value, key, offset=offset.copy(), headers=headers))
-        offset["row"], offset["record"] = row + 1, 0
+        skipped, offset["row"], offset["record"] = offset["record"], row + 1, 0
+        for count, (key, value, headers) in enumerate(messages, 1):
+            if count > skipped:
+                after = offset.copy()
+                if count < len(messages):
+                    after.update(row=row, record=count)
+                records.append(SourceRecord(topic, value, key, offset=after, headers=headers))
         return records
 
     def _is_report_due(self) -> bool:

@@ -67,9 +67,9 @@ def connect(dsn: str, **parameters: str) -> Connection:
     return connection
 
 
-def receive(connection: Connection, timeout: float = WAIT) -> bool:
+def receive(connection: Connection) -> bool:
     """Wait for data from the server, and return whether there was any."""
-    if not real_time.is_readable_by(real_time.monotonic() + timeout, connection.pgconn.socket):
+    if not real_time.is_readable_by(real_time.monotonic() + WAIT, connection.pgconn.socket):
         return False
     connection.pgconn.consume_input()
     return True

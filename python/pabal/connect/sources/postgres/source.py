@@ -366,6 +366,7 @@ class PostgresSource(LogSource):
         expects_repeat = offset["time"] is not None and offset["lsn"] == offset["commit"]
         tables: dict[int, tuple[Table, Encoder | None]] = {}
         transaction: Transaction | None = None
+        encoder: Encoder | None = None  # Of the last row.
         row = 0
         for message in stream.messages():
             if message is None:
@@ -394,7 +395,8 @@ class PostgresSource(LogSource):
                 transaction, row = Transaction(format_lsn(lsn), time, {"txId": xid, "lsn": lsn}), 0
             elif kind == pgoutput.COMMIT:
                 offset["lsn"], offset["row"], transaction = pgoutput.commit(message), row, None
-                if self._is_report_due():
+                # Records carry the offset, but a server that never rests sends few keepalives.
+                if (self._awaited or not encoder) and self._is_report_due():
                     yield self._report()
             elif kind == pgoutput.KEEPALIVE:
                 lsn, wants_reply = pgoutput.keepalive(message)

@@ -55,12 +55,15 @@ class Stream:
         next_message = pgconn.get_copy_data
         while True:
             size, message = next_message(1)
+            if size == 0:
+                pgconn.consume_input()
+                size, message = next_message(1)
             if size > 0:
-                yield bytes(message)
+                yield message.tobytes()
             elif size < 0:
                 yield from finish(self._connection)
                 raise ConnectionError("PostgreSQL ended the replication stream")
-            elif not receive(self._connection, 0):
+            else:
                 yield None
                 if not receive(self._connection):
                     self.acknowledge(wants_reply=True)
