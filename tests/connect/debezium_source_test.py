@@ -18,6 +18,7 @@ from ecosystem import kafka_connect
 from pabal.connect import ConfigError, configured
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
+STRING = "org.apache.kafka.connect.storage.StringConverter"
 WITH_SCHEMAS = {"key.converter": JSON, "value.converter": JSON}
 UNWRAP = {"transforms": "u", "transforms.u.type": "io.debezium.transforms.ExtractNewRecordState"}
 OTHER_MODES = {
@@ -116,7 +117,9 @@ def test_unwrapped_deletes(database: Any, config: Any, settings: Any, values: li
     assert [record.value for record in captured(database, config)[3:]] == values
 
 
-def test_a_worker_sends_schemas_and_follows_the_transforms(database: Any, config: Any) -> None:
+def test_a_worker_sends_schemas_and_follows_the_transforms(
+    database: Any, config: Any, cluster: pabal.Cluster
+) -> None:
     database.execute("alter table orders add price numeric(8, 2) default 0.5")
     config |= WITH_SCHEMAS | UNWRAP | {
         "column.exclude.list": r"public\.orders\.item",
@@ -128,7 +131,7 @@ def test_a_worker_sends_schemas_and_follows_the_transforms(database: Any, config
         "transforms.route.regex": r"(\w+)\.\w+\.(?<table>.*)",
         "transforms.route.replacement": "${table}-of-$1",
     }  # fmt: skip
-    with pabal.Cluster() as cluster, cluster.worker() as worker:
+    with cluster.worker() as worker:
         worker.create("shop", config)
         worker.wait_until_caught_up()
         with cluster.consumer("orders-of-shop", auto_offset_reset="earliest") as consumer:
@@ -137,6 +140,42 @@ def test_a_worker_sends_schemas_and_follows_the_transforms(database: Any, config
     assert json.loads(record.value)["payload"] == {"id": 1, "price": "Mg=="}
     assert json.loads(record.value)["schema"]["fields"][1]["parameters"]["scale"] == "2"
     assert record.headers == [("__op", b"r")]
+
+
+@pytest.mark.parametrize(
+    ("settings", "value"),
+    [
+        ({}, rb'"{\"cups\": 2}"'),
+        ({"value.converter": STRING}, b'{"cups": 2}'),
+        ({"transforms.o.table.expand.json.payload": True}, b'{"cups":2}'),
+    ],
+)
+def test_an_outbox_table(
+    database: Any, config: Any, settings: Any, value: bytes, cluster: pabal.Cluster
+) -> None:
+    database.execute(
+        "create table outbox (id int primary key, aggregatetype text, aggregateid text, "
+        "type text, payload jsonb)"
+    )
+    config |= settings | {
+        "table.include.list": "public.outbox",
+        "key.converter": STRING,
+        "transforms": "o",
+        "transforms.o.type": "io.debezium.transforms.outbox.EventRouter",
+        "transforms.o.route.topic.replacement": "${routedByValue}-events",
+        "transforms.o.table.fields.additional.placement": "type:header:kind",
+    }
+    with cluster.worker() as worker:
+        worker.create("shop", config)
+        worker.wait_until_caught_up()
+        database.execute("""insert into outbox values (1, 'order', 'o-7', 'paid', '{"cups": 2}')""")
+        database.execute("delete from outbox")
+        worker.wait_until_caught_up()
+        assert worker.status("shop").records == 1
+    with cluster.consumer("order-events", auto_offset_reset="earliest") as consumer:
+        (record,) = consumer.poll(60)
+    assert (record.key, record.value) == (b"o-7", value)
+    assert record.headers == [("id", b"1"), ("kind", b"paid")]
 
 
 def test_an_offset_of_debezium_is_taken_over(database: Any, config: dict[str, Any]) -> None:
@@ -165,7 +204,7 @@ def test_a_configuration_of_debezium_1_for_mysql(mariadb: Mariadb) -> None:
         "database.whitelist": name,
         "database.history.kafka.topic": "history",
         "snapshot.mode": "schema_only",
-        "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+        "key.converter": STRING,
     }
     with mariadb.connect(name) as connection, connection.cursor() as cursor:
         cursor.execute("create table t (id serial primary key, at datetime, span time)")
@@ -214,7 +253,8 @@ def comparable(data: bytes | str | None) -> Any:
         kept = {name: value for name, value in fields.items() if name not in varying}
         return None if fields.get("field") in varying else kept
 
-    return data and json.loads(data, object_hook=stable)
+    document = data and json.loads(data, object_hook=stable)
+    return document if document and document["payload"] is not None else None
 
 
 @pytest.mark.skipif("PABAL_DEBEZIUM" not in os.environ, reason="set PABAL_DEBEZIUM=1 to run it")

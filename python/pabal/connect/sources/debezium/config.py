@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from fnmatch import fnmatchcase
 from urllib.parse import quote, urlencode
 
 from pabal.connect.api import ConfigError
 from pabal.connect.kafka_config import KafkaConnectConfig
-from pabal.connect.sources.debezium.options import Options, pattern
+from pabal.connect.sources.debezium.options import pattern
+from pabal.connect.sources.debezium.outbox import EventRouter
 
 # Settings that `Options` reads.
 _FORMAT = """
     decimal.handling.mode time.precision.mode binary.handling.mode interval.handling.mode
     bigint.unsigned.handling.mode tombstones.on.delete topic.delimiter skipped.operations
-    unavailable.value.placeholder message.key.columns transforms
+    unavailable.value.placeholder message.key.columns
 """.split()  # noqa: SIM905
 # Settings that do not change the records of a table. They tune Debezium's machinery, or serve a
 # need that pabal does not have: it keeps no history of schemas, and needs no heartbeats.
@@ -92,31 +92,35 @@ def _settings(
         "column_pattern": f"(?is){_filter(config, 'column', '$')}.*",
         "snapshot": snapshot in _WITH_SNAPSHOT,
         "format": "debezium",
-        "debezium": defaults | _format(config),
+        **_format(config, defaults),
     }
 
 
-def _format(config: KafkaConnectConfig) -> dict[str, str]:
-    Options(config)  # Takes and checks the settings.
+def _format(config: KafkaConnectConfig, defaults: dict[str, str]) -> dict[str, object]:
+    """Return the setting ``debezium``, which `Options` checks, and the worker's transforms."""
+    settings = defaults | {name: value for name in _FORMAT if (value := config.take(name))}
+    with_schema = {side for side in ("key", "value") if _has_schema(config, side)}
+    aliases = config.take_list("transforms")
+    if prefix := config.take_transform("EventRouter"):
+        if len(aliases) > 1:
+            raise ConfigError("transforms: EventRouter cannot be combined with other transforms")
+        return {"debezium": settings, "transforms": [EventRouter(config, prefix, with_schema)]}
+    if config.take("value.converter", "").strip().endswith(("StringConverter", "ArrayConverter")):
+        raise ConfigError("value.converter cannot write rows: use JsonConverter or AvroConverter")
     config.ignore("transforms.*")  # Kafka Connect ignores those whose alias is not listed.
-    names = [*_FORMAT, *(f"transforms.{alias}.*" for alias in config.take_list("transforms"))]
-    settings = {
-        name: value
-        for name, value in config.values.items()
-        if any(fnmatchcase(name, each) for each in names)
-    }
-    for side in ("key", "value"):
-        converter = config.values.get(f"{side}.converter", "").strip()
-        flag = f"{side}.converter.schemas.enable"
-        if converter.endswith("StringConverter"):
-            if side == "value":
-                raise ConfigError(
-                    f"value.converter={converter} is not supported: use JsonConverter"
-                )
-            settings["key.converter"] = converter
-        elif converter.endswith("AvroConverter") or config.take_flag(flag, bool(converter)):
-            settings[flag] = "true"
-    return settings
+    prefixes = tuple(f"transforms.{alias}." for alias in aliases)
+    for name, value in config.values.items():
+        if name in ("transforms", "key.converter") or name.startswith(prefixes):
+            settings[name] = value
+    settings.update({f"{side}.converter.schemas.enable": "true" for side in with_schema})
+    return {"debezium": settings}
+
+
+def _has_schema(config: KafkaConnectConfig, side: str) -> bool:
+    converter = config.take(f"{side}.converter", "").strip()
+    if converter and not converter.endswith("JsonConverter"):
+        return converter.endswith("AvroConverter")
+    return config.take_flag(f"{side}.converter.schemas.enable", bool(converter))
 
 
 def _filter(config: KafkaConnectConfig, subject: str, end: str) -> str:

@@ -108,7 +108,7 @@ class Options:
             case _:
                 raise ConfigError(
                     f"{prefix}type={class_name} is not supported: use ExtractNewRecordState, "
-                    "ExtractField$Key, RegexRouter, ByLogicalTableRouter or a function in Python"
+                    "ExtractField$Key, RegexRouter, ByLogicalTableRouter or EventRouter"
                 )
 
 
