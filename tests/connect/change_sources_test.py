@@ -84,10 +84,14 @@ def test_changes_come_again_if_their_offset_was_not_committed(shop: Shop) -> Non
     assert shop.changes() == [("insert", 2, "milk")]
 
 
-def test_a_worker_finds_new_tables_and_resumes_after_a_pause(shop: Shop) -> None:
+def test_a_worker_finds_new_tables_and_resumes_after_a_pause(
+    shop: Shop, cluster: pabal.Cluster
+) -> None:
     shop.configure(topic_prefix="shop")
+    if shop.kind != "mariadb":  # Its type text holds 64 KiB.
+        shop.run(f"update orders set item = '{'x' * 2_000_000}'")  # Above a topic's usual limit.
     name = shop.reader.name
-    with pabal.Cluster() as cluster, cluster.worker() as worker:
+    with cluster.worker() as worker:
         worker.create(name, shop.reader.source)
         worker.wait_until_caught_up()
         shop.run("create table notes (id integer primary key)", "insert into notes values (7)")
@@ -224,10 +228,12 @@ def test_a_wrong_password_or_dsn_is_final_and_not_shown(shop: Shop) -> None:
 
 
 @with_a_log
-def test_a_worker_waits_for_a_database_that_is_not_there_yet(shop: Shop) -> None:
+def test_a_worker_waits_for_a_database_that_is_not_there_yet(
+    shop: Shop, cluster: pabal.Cluster
+) -> None:
     name = shop.reader.name
     shop.configure(dsn=shop.reader.source.dsn + "_later")
-    with pabal.Cluster() as cluster, cluster.worker() as worker:
+    with cluster.worker() as worker:
         worker.create(name, shop.reader.source)
         cluster.wait_until(lambda: "_later" in (worker.status(name).error or ""))
         shop.run(f"create database {name}_later")

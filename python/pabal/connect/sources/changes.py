@@ -26,6 +26,9 @@ INSERT: Final = b"insert"
 UPDATE: Final = b"update"
 DELETE: Final = b"delete"
 
+# The settings of a table's topic. One large row would hold up all changes behind it.
+TOPIC_CONFIG: Final = {"max.message.bytes": 16 << 20}
+
 # The types of columns, and what their values look like in JSON. "T[]" is an array of T.
 TYPES: Final = {
     "boolean": "true or false",

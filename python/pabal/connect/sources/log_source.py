@@ -25,6 +25,7 @@ from pabal.connect.api import (
     SourceRecord,
 )
 from pabal.connect.kafka_config import KafkaConnectConfig, suggestion
+from pabal.connect.sources import changes
 from pabal.connect.sources.debezium.encoder import DebeziumEncoder
 from pabal.connect.sources.debezium.options import Options
 from pabal.connect.sources.rows import (
@@ -130,6 +131,9 @@ class LogSource(Source[LogOffset]):
     def partitions(self) -> Sequence[Part]:
         # Debezium stores its offset under this part, so a connector can take it over.
         return [{"server": self.topic_prefix} if self.format == "debezium" else {}]
+
+    def topic_config(self, topic: str) -> Mapping[str, object]:
+        return changes.TOPIC_CONFIG
 
     def read(self, offset: LogOffset | None) -> Items:
         self._has_all_tables, self._reported = False, {}

@@ -146,6 +146,9 @@ class SqliteSource(PollingSource[ChangeOffset]):
                     self._query("drop table _pabal_changes")
                     self._query("drop table _pabal_layouts")
 
+    def topic_config(self, topic: str) -> Mapping[str, object]:
+        return changes.TOPIC_CONFIG
+
     def read(self, offset: ChangeOffset | None) -> Iterator[SourceItem[ChangeOffset]]:
         while True:
             now = real_time.monotonic()

@@ -134,6 +134,9 @@ class TableSource(PollingSource[PollOffset]):
                 self._check_columns(table)
         return [f"polls {t} by {self._order[0]} into topic {self._topic(t)}" for t in self.tables]
 
+    def topic_config(self, topic: str) -> Mapping[str, object]:
+        return changes.TOPIC_CONFIG
+
     def read(self, offset: PollOffset | None) -> Iterator[SourceItem[PollOffset]]:
         table = self.context.part["table"]
         self._check_columns(table)
