@@ -14,7 +14,7 @@ from binascii import b2a_base64
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from json.encoder import encode_basestring as json_string
-from typing import Protocol
+from typing import Protocol, cast
 
 from pabal.connect.sources import changes
 
@@ -105,10 +105,13 @@ class JsonObject:
 
     def of_columns(self, columns: Sequence[Row]) -> list[str]:
         """Return the objects for many rows, which are given column by column."""
-        converted = [
-            ["null" if text is None else convert(text) for text in columns[index]]
-            for index, convert in self._converters
-        ]
+        converted: list[Iterable[str | None]] = []
+        for index, convert in self._converters:
+            texts = columns[index]
+            if all(texts):  # Without nulls, no loop has to run in Python.
+                converted.append(texts if convert is str else map(convert, cast(list[str], texts)))
+            else:
+                converted.append(["null" if text is None else convert(text) for text in texts])
         template = self._template
         return [template % values for values in zip(*converted)] or ["{}"] * len(columns[0])
 
