@@ -11,9 +11,10 @@ import pytest
 
 import pabal
 from connect.databases import PASSWORD, Postgres
-from connect.reading import Reader, summary
+from connect.reading import TIMEOUT, Reader, summary
 from pabal.connect import ConfigError, PostgresSource
 from pabal.connect.sources.postgres import snapshot
+from pabal.real_time import is_true_by, monotonic
 
 ORDERS = "create table orders (id int primary key, item text); insert into orders values (1, 'tea')"
 # The type in PostgreSQL, a value, the type in the header, and the value in JSON.
@@ -174,10 +175,12 @@ def test_a_table_that_left_the_publication_is_copied_again(database: Any, reader
     assert summary(reader.read()) == [("snapshot", 1, "milk")]
 
 
-def test_writes_to_other_tables_do_not_hold_the_log(database: Any, reader: Reader) -> None:
+def test_writes_to_other_tables_do_not_hold_the_log(
+    database: Any, reader: Reader, cluster: pabal.Cluster
+) -> None:
     assert "set max_slot_wal_keep_size" in reader.instance().check()[-1]
     assert leftovers(database) == []
-    with pabal.Cluster() as cluster, cluster.worker() as worker:
+    with cluster.worker() as worker:
         worker.create(reader.name, dataclasses.replace(reader.source, tables=["orders"]))
         worker.wait_until_caught_up()
         database.execute("create table other as select generate_series(1, 1000)")
@@ -190,6 +193,19 @@ def test_writes_to_other_tables_do_not_hold_the_log(database: Any, reader: Reade
         assert "held_log_bytes" in worker.status(reader.name).tasks[0].details
         worker.delete(reader.name, release=True)
     assert leftovers(database) == []
+
+
+def test_a_registry_takes_a_new_column_and_names_an_incompatible_one(
+    database: Any, reader: Reader, cluster: pabal.Cluster
+) -> None:
+    with cluster.registry() as registry, cluster.worker() as worker:
+        worker.create(reader.name, reader.source, value_converter="avro", registry=registry.url)
+        worker.wait_until_caught_up()
+        database.execute("alter table orders add cups int; update orders set cups = 2")
+        worker.wait_until_caught_up()
+        database.execute("alter table orders alter cups type text; update orders set cups = 'two'")
+        cluster.wait_until(lambda: "cups" in (worker.status(reader.name).error or ""))
+        assert worker.status(reader.name).records == 2
 
 
 def test_a_dropped_or_recreated_slot_is_noticed(database: Any, reader: Reader) -> None:
@@ -242,3 +258,32 @@ def test_restores_fail_overs_and_a_lost_log_are_noticed(postgres: Postgres) -> N
         refuses(primary, "max_slot_wal_keep_size")
         reader.offset = None
         assert len(reader.read()) == 500
+
+
+def test_the_slot_follows_a_fail_over(database: Any) -> None:
+    if database.info.server_version < 17_0000:
+        pytest.skip("slots fail over since PostgreSQL 17")
+    settings = {"primary_slot_name": "standby", "hot_standby_feedback": "on", "autovacuum": "off"}
+    with Postgres(**settings) as primary, primary.connect() as old:
+        old.execute(f"{ORDERS}; select pg_create_physical_replication_slot('standby', true)")
+        with primary.standby() as standby, standby.connect() as new:
+
+            def replicate() -> None:
+                end = old.execute("select pg_current_wal_flush_lsn()").fetchone()
+                query, deadline = "select pg_last_wal_replay_lsn() >= %s", monotonic() + TIMEOUT
+                assert is_true_by(deadline, lambda: new.execute(query, end).fetchone()[0])
+
+            both = primary.dsn("postgres").replace("@", f"@127.0.0.1:{standby.port},")
+            reader = Reader(PostgresSource(both))
+            while not new.execute("select from pg_replication_slots where not temporary").rowcount:
+                old.execute("select pg_log_standby_snapshot()")  # Lets the slot advance.
+                reader.read()
+                replicate()
+                new.execute("select pg_sync_replication_slots()")
+            old.execute("insert into orders values (2, 'milk'), (3, 'soup')")
+            assert summary(reader.read(1)) == [("insert", 2, "milk")]
+            replicate()
+            primary.kill()
+            new.execute("select pg_promote()")
+            new.execute("delete from orders where id = 1")
+            assert summary(reader.read()) == [("insert", 3, "soup"), ("delete", 1)]

@@ -1,0 +1,62 @@
+"""The log of MySQL itself, whose GTIDs, events and JSON differ from MariaDB's.
+
+mysql_binlog.hex has an event on each line. MySQL 9.6 sent them after a database and a table were
+created, and a row was inserted, updated and deleted.
+"""
+
+from __future__ import annotations
+
+import struct
+from pathlib import Path
+from uuid import UUID
+
+import pytest
+
+from pabal.connect import ConfigError
+from pabal.connect.sources.mysql import binlog
+from pabal.connect.sources.mysql.gtids import MysqlPosition
+from pabal.connect.sources.mysql.table_map import TableMap, table_name
+from pabal.connect.sources.mysql.values import Reader
+from pabal.connect.sources.rows import Table, Transaction
+
+EVENTS = list(map(bytes.fromhex, Path(__file__).with_name("mysql_binlog.hex").read_text().split()))
+SERVER, OTHER = "1fb216c7-0049-11f2-895c-02fc00000001", "00000000-0000-0000-0000-00000000000a"
+# As SELECT returned them.
+INSERTED = ["1", '{"a": [true, null, -7, 70000, 1.5, "é"], "bb": {}}']
+UPDATED = ["1", '[0.50, "2026-01-31", "-01:00:00.000000", "base64:type15:/w=="]']
+
+
+def test_transactions_and_rows() -> None:
+    seen: list[object] = []
+    for event in binlog.parse(EVENTS):
+        match event:
+            case Transaction(gtid):
+                seen.append(int(gtid.removeprefix(f"{SERVER}:")))
+            case binlog.Rows(data):
+                reader = Reader(data)
+                table_map = TableMap(reader, Table(*table_name(reader), (), ()), {}, False)
+                assert (str(table_map.table), table_map.table.key) == ("shop.t", ("id",))
+                seen += event.changes(table_map)
+            case binlog.Commit():
+                seen.append("commit")
+    assert seen == [
+        *(1, "commit", 2, "commit"),
+        *(3, (None, INSERTED), "commit"),
+        *(4, (INSERTED, UPDATED), "commit"),
+        *(5, (UPDATED, None), "commit"),
+    ]
+
+
+def test_an_unreadable_event_is_not_skipped() -> None:
+    compressed = EVENTS[-1][:4] + bytes([40]) + EVENTS[-1][5:]
+    with pytest.raises(ConfigError, match="binlog_transaction_compression=OFF"):
+        list(binlog.parse([compressed]))
+
+
+def test_a_set_of_gtids_keeps_its_gaps_and_its_servers() -> None:
+    position = MysqlPosition(f"{SERVER.upper()}:7:1-5")
+    assert position.encoded() == struct.pack("<Q16s5Q", 1, UUID(SERVER).bytes, 2, 1, 6, 7, 8)
+    assert not position.includes(f"{OTHER}:1")
+    position.add(f"{OTHER}:1")
+    assert position.includes(f"{OTHER}:1,\n{SERVER}:2-5")
+    assert not position.includes(f"{SERVER}:6")
