@@ -47,6 +47,16 @@ def test_transactions_and_rows() -> None:
     ]
 
 
+def test_a_transaction_without_its_commit_is_dropped_or_reported(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    crashed = EVENTS[:-1] + EVENTS
+    assert sum(isinstance(event, binlog.Rows) for event in binlog.parse(crashed)) == 2 + 3
+    monkeypatch.setattr(binlog, "HELD_BYTES", 1)
+    with pytest.raises(ConfigError, match="was sent in part"):
+        list(binlog.parse(crashed))
+
+
 def test_an_unreadable_event_is_not_skipped() -> None:
     compressed = EVENTS[-1][:4] + bytes([40]) + EVENTS[-1][5:]
     with pytest.raises(ConfigError, match="binlog_transaction_compression=OFF"):

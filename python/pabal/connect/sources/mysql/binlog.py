@@ -19,6 +19,7 @@ from pabal.connect.sources.mysql.values import Reader
 from pabal.connect.sources.rows import Row, Transaction
 
 _HEADER = struct.Struct("<IBIII2x")
+HELD_BYTES = 8 << 20  # How much of a transaction waits for its commit.
 _STANDALONE = 1  # The flag of MariaDB's GTIDs for a single statement that no commit follows.
 _INSERTS, _UPDATES, _DELETES = {23, 30, 166}, {24, 31, 167}, {25, 32, 168}
 _ROWS = _INSERTS | _UPDATES | _DELETES
@@ -84,10 +85,38 @@ class Rows:
             yield before, None if self.kind in _DELETES else table_map.read_row(reader)
 
 
-def parse(
-    events: Iterable[bytes | None],
-) -> Iterator[Transaction | Rows | Statement | Commit | None]:
-    """Yield each transaction, followed by its contents and a `Commit`. None is passed on."""
+Event = Transaction | Rows | Statement | Commit
+
+
+def parse(events: Iterable[bytes | None]) -> Iterator[Event | None]:
+    """Yield each transaction, followed by its contents and a `Commit`. None is passed on.
+
+    A crash of MariaDB can leave the first part of a transaction in the log, which is dropped.
+    """
+    held: list[Event] = []
+    size = 0
+    for event in _decode(events):
+        if event is None:
+            yield None
+            continue
+        if isinstance(event, Transaction):
+            if size > HELD_BYTES:
+                raise ConfigError(
+                    f"the transaction before {event.position} was sent in part, but a crash of "
+                    f"the database has rolled it back; {RESNAPSHOT}"
+                )
+            held, size = [], 0
+        held.append(event)
+        if isinstance(event, Rows):
+            size += len(event.reader.getvalue())
+        if isinstance(event, Commit):
+            size = 0
+        if isinstance(event, Commit) or size > HELD_BYTES:
+            yield from held
+            held = []
+
+
+def _decode(events: Iterable[bytes | None]) -> Iterator[Event | None]:
     table_maps: dict[int, bytes] = {}
     file, checksum_size, is_standalone = "", 0, False
     for event in events:

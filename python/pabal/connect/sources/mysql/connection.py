@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-import pymysql
-from pymysql.constants import COMMAND, ER
+import pymysql  # type: ignore[import-untyped, unused-ignore]
+from pymysql.constants import COMMAND, ER  # type: ignore[import-untyped, unused-ignore]
 
 from pabal import real_time
 from pabal.connect.api import ConfigError
@@ -152,7 +152,7 @@ def _stream_error(packet: bytes, position: Position) -> Exception:
     code, text = int.from_bytes(packet[1:3], "little"), packet[9:].decode(errors="replace")
     if code in _DENIED:
         return ConfigError(f"cannot read the binary log ({text}): GRANT REPLICATION SLAVE")
-    if code == _CANNOT_READ_LOG and "GTID" in text:
+    if code == _CANNOT_READ_LOG and any(word in text for word in ("GTID", "truncated", "purged")):
         return ConfigError(f"the binary log does not continue at {position} ({text}); {RESNAPSHOT}")
     return ConnectionError(f"cannot read the binary log: {text}")
 
