@@ -191,6 +191,10 @@ def test_writes_to_other_tables_do_not_hold_the_log(
         )
         cluster.wait_until(lambda: database.execute(level, end).fetchone()[0])
         assert "held_log_bytes" in worker.status(reader.name).tasks[0].details
+        worker.pause(reader.name)
+        cluster.wait_until(lambda: worker.status(reader.name).state == "PAUSED")
+        database.execute("insert into other select generate_series(1, 30000)")
+        cluster.wait_until(lambda: "MiB of log" in str(worker.status(reader.name).tasks[0].details))
         worker.delete(reader.name, release=True)
     assert leftovers(database) == []
 

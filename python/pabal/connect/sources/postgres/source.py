@@ -145,11 +145,19 @@ class PostgresSource(LogSource):
 
     def status(self) -> Mapping[str, object]:
         facts: dict[str, object] = {"slot": self._slot}
+        warnings = self._disk_warnings()
         if slot := self._catalog.slot(self._slot):
             facts["held_log_bytes"] = slot.held_bytes
+            if slot.is_lost:
+                warnings.append(f"slot {self._slot} has lost its log; {RESNAPSHOT}")
+            elif not slot.is_active and (mebibytes := slot.held_bytes >> 20):
+                rounded = 1 << mebibytes.bit_length() - 1  # Each new text is logged.
+                warnings.append(
+                    f"slot {self._slot} is not read, and holds over {rounded} MiB of log"
+                )
         if self._offset:
             facts["lag_bytes"] = max(0, parse_lsn(self._log_end()) - self._offset["lsn"])
-        return self._status(facts, *self._disk_warnings())
+        return self._status(facts, *warnings)
 
     def committed(self, offset: LogOffset) -> None:
         if self._stream:
