@@ -8,6 +8,7 @@ import os
 import pwd
 import shutil
 import signal
+import socket
 import subprocess
 from abc import ABC, abstractmethod
 from pathlib import Path
@@ -18,7 +19,6 @@ import psycopg
 import pymysql
 from typing_extensions import Self
 
-from conformance.kafka import free_ports
 from pabal import real_time, watchdog
 
 PASSWORD = "open-sesame"
@@ -47,7 +47,11 @@ class Server(ABC):
         self.directory = watchdog.make_directory()
         self.data = self.directory / "data"
         self.process: subprocess.Popen[bytes] | None = None
-        self.port = 0  # Chosen at the first start.
+        # Never listens, but keeps other tests from getting the port while the server is down.
+        self._reservation = socket.socket()
+        self._reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._reservation.bind(("127.0.0.1", 0))
+        self.port: int = self._reservation.getsockname()[1]
         self._numbers = itertools.count(1)
         self._account: dict[str, Any] = {}
         if os.geteuid() == 0:  # Both servers refuse to run as root.
@@ -67,6 +71,7 @@ class Server(ABC):
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+        self._reservation.close()
         watchdog.remove_directory(self.directory)
 
     @abstractmethod
@@ -106,7 +111,6 @@ class Server(ABC):
 
     def start(self) -> None:
         """Starts the server, on the same port as before, and waits until it accepts connections."""
-        self.port = self.port or free_ports(1)[0]
         log = self.directory / "log"
         with log.open("ab") as output:
             process = self.process = subprocess.Popen(
@@ -181,7 +185,7 @@ class Postgres(Server):
             "port": self.port,
             "unix_socket_directories": "",
             "wal_level": "logical",
-            "max_replication_slots": 100,
+            "max_replication_slots": 200,
             "fsync": "off",  # Tests kill processes, not the machine.
             "dynamic_shared_memory_type": "mmap",  # Leaves nothing in /dev/shm after a kill.
             **self.settings,
