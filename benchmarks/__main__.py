@@ -15,6 +15,7 @@ TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions", "large_image"),
     *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
     "lake",
+    "change_capture",
 )
 NAMES = (*page.SECTIONS, *TABLES, "page")
 
