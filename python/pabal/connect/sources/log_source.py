@@ -58,6 +58,7 @@ class Snapshot(Protocol):
 
     def read(self, table: TableId) -> Iterator[Sequence[Row] | None]:
         """Yield batches of rows, column by column, or None while the database is silent."""
+        ...
 
 
 @dataclass

@@ -65,6 +65,7 @@ class Encoder(Protocol):
 
     def snapshot(self, columns: Sequence[Row], transaction: Transaction) -> Messages:
         """Return the records for many rows, which are given column by column."""
+        ...
 
     def change(
         self,
@@ -78,6 +79,7 @@ class Encoder(Protocol):
         ``before`` is empty if the log lacks the old row, and ``unchanged`` are the indexes of the
         columns that it lacks of the new one.
         """
+        ...
 
 
 class JsonObject:

@@ -66,7 +66,9 @@ def postgres_settings(config: KafkaConnectConfig) -> dict[str, object]:
 def mysql_settings(config: KafkaConnectConfig) -> dict[str, object]:
     """Return the settings of `MysqlSource` for those of Debezium's MySQL and MariaDB connectors."""
     modes = ("preferred", "disabled", "required", "verify_ca", "verify_identity")
-    mariadb_modes = dict(zip(("disable", "trust", "verify-ca", "verify-full"), modes[1:]))
+    mariadb_modes: dict[str, str] = dict(
+        zip(("disable", "trust", "verify-ca", "verify-full"), modes[1:])
+    )
     mode = config.take_choice("database.ssl.mode", *modes, *mariadb_modes)
     config.take_choice("database.useSSL", "false")
     config.ignore("database.dbname", "schema.include.list")  # Debezium ignores them, too.

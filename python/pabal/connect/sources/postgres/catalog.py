@@ -101,7 +101,7 @@ class Catalog:
 
     def value(self, expression: str, *parameters: object) -> Any:
         """Return the value of an expression of SQL."""
-        return self.connection.execute(f"select {expression}", parameters).fetchall()[0][0]
+        return self.connection.execute(f"select {expression}".encode(), parameters).fetchall()[0][0]
 
     def slot(self, name: str) -> Slot | None:
         """Return a replication slot, or None if it does not exist."""

@@ -83,7 +83,7 @@ class PostgresSnapshot:
     def _join(self, name: str) -> Connection:
         connection = self._stack.enter_context(closing(connect(self._dsn)))
         connection.execute("begin isolation level repeatable read read only")
-        connection.execute(f"set transaction snapshot '{name}'")
+        connection.execute(f"set transaction snapshot '{name}'".encode())
         # An ALTER TABLE that waits for the first connection would block the others for ever.
         connection.execute("set lock_timeout = '10s'")
         self._connections.append(connection)

@@ -170,7 +170,7 @@ class PostgresSource(LogSource):
             self._drop_slot()
             if self.publication is None and self.alter_publication:
                 name = quoted(self._publication)
-                self._catalog.connection.execute(f"drop publication if exists {name}")
+                self._catalog.connection.execute(f"drop publication if exists {name}".encode())
 
     def _disk_warnings(self) -> list[str]:
         if self._catalog.value("current_setting('max_slot_wal_keep_size')") != "-1":
@@ -249,10 +249,10 @@ class PostgresSource(LogSource):
             if not self._has_publication():
                 if not self.alter_publication:
                     raise ConfigError(f"publication {self._publication} does not exist: create it")
-                execute(f"create publication {name} with (publish_via_partition_root)")
+                execute(f"create publication {name} with (publish_via_partition_root)".encode())
             for oid in self._unpublished().intersection(tables):
                 table = quoted(tables[oid].schema, tables[oid].name)
-                execute(f"alter publication {name} add table only {table}")
+                execute(f"alter publication {name} add table only {table}".encode())
         except psycopg.errors.InsufficientPrivilege as error:
             raise ConfigError(
                 f"cannot set up publication {self._publication} ({error}): "
