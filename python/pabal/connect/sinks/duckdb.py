@@ -75,8 +75,8 @@ class _Duckdb(Database):
         return int(self.cursor.fetchall()[0][0])
 
     def describe(self, name: Name) -> Table | None:
-        schema = name[-2] if len(name) > 1 else None
-        comments = self.execute(_COMMENT_OF_TABLE, schema, name[-1]).fetchall()
+        schema, table = [None, *name][-2:]
+        comments = self.execute(_COMMENT_OF_TABLE, schema, table).fetchall()
         if not comments:
             return None
         columns = self.execute(f"DESCRIBE {self.quote(*name)}").fetchall()

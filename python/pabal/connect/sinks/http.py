@@ -117,6 +117,7 @@ class HttpSink(Sink):
             url = url.replace("{key}", quote(record.key, safe=""))
             method = "DELETE" if record.value is None else method
         headers = {"Idempotency-Key": idempotency_key}
+        problem = ""
         for attempt in range(_ATTEMPTS):
             pause = _FIRST_PAUSE * 2**attempt
             try:

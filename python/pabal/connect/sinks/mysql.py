@@ -104,7 +104,8 @@ class _Mysql(Database):
     def _look_up(self, sql: str, name: Name) -> Rows:
         if len(name) > 2:
             raise ConfigError(f"invalid table name {'.'.join(name)}: expected database.table")
-        return list(self.execute(sql, name[0] if len(name) > 1 else None, name[-1]))
+        database, table = [None, *name][-2:]
+        return list(self.execute(sql, database, table))
 
     def sql_type(self, kind: str, is_key: bool = False) -> str:
         sql_type = super().sql_type(kind)

@@ -70,7 +70,7 @@ class ParquetSink(FileSink):
             ) from None
         learned = self._learned.setdefault(partition.topic, {})
         for column, kind in types.items():
-            learned[column] = self.types.get(column) or widened(learned.get(column, kind), kind)
+            learned[column] = self.types.get(column) or widened(learned.get(column) or kind, kind)
         return next_offset
 
     def write_arrow(self, batch: Any) -> None:

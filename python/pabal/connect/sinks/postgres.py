@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import compress
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Table, Value
@@ -106,7 +106,7 @@ class _Postgres(Database):
     def kind_of(self, sql_type: str) -> str:
         return "json" if sql_type == "json" else super().kind_of(sql_type)
 
-    def refusal(self, error: Exception) -> str | None:
+    def refusal(self, error: Any) -> str | None:
         if not isinstance(error, self._psycopg.Error):
             return None
         state = error.sqlstate or ""

@@ -81,7 +81,7 @@ class _Sqlite(Database):
         if len(name) > 1:
             raise ConfigError(f"invalid table name {'.'.join(name)}: SQLite has no schemas")
         sql = "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?)"
-        columns = self.execute(sql, name[0]).fetchall()
+        columns = self.execute(sql, *name).fetchall()
         if not columns:
             return None
         return Table(

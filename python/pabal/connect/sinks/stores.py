@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 import re
 import uuid
+from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from pathlib import Path
-from typing import Protocol
 
 from pabal.connect.api import ConfigError, Connector, require, secret
 
@@ -65,23 +65,27 @@ class Location(Connector):
         return (self.endpoint or "").startswith("http://")
 
 
-class Store(Protocol):
+class Store(ABC):
     """Files by their relative names. Methods raise `OSError`."""
 
+    @abstractmethod
     def names(self, folder: str) -> Iterator[str]:
         """Yield the names of the files in a folder, without that of the folder."""
 
+    @abstractmethod
     def read(self, name: str, last_bytes: int | None = None) -> bytes:
         """Return a file, or its end."""
 
+    @abstractmethod
     def create(self, name: str, data: bytes) -> bool:
         """Add a whole, durable file in one step, or return False if the name is taken."""
 
+    @abstractmethod
     def delete(self, name: str) -> None:
         """Remove a file, if it exists."""
 
 
-class LocalStore:
+class LocalStore(Store):
     """A `Store` in a folder."""
 
     def __init__(self, root: Path) -> None:
@@ -139,7 +143,7 @@ def sync_folder(path: Path) -> None:
         os.close(descriptor)
 
 
-class S3Store:
+class S3Store(Store):
     """A `Store` in a bucket, whose server has to support ``If-None-Match``."""
 
     def __init__(self, location: Location) -> None:
