@@ -1,0 +1,53 @@
+// Ownership of OpenSSL's objects, and its errors as text.
+#pragma once
+
+#include <openssl/err.h>
+#include <openssl/evp.h>
+#include <openssl/x509.h>
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace pabal::security {
+
+template <auto free>
+struct FreeWith {
+    void operator()(auto* object) const { free(object); }
+};
+template <class T, auto free>
+using Owned = std::unique_ptr<T, FreeWith<free>>;
+
+using OwnedKey = Owned<EVP_PKEY, EVP_PKEY_free>;
+using OwnedCertificate = Owned<X509, X509_free>;
+
+inline const unsigned char* octets(std::string_view text) {
+    return reinterpret_cast<const unsigned char*>(text.empty() ? "" : text.data());
+}
+inline unsigned char* octets(std::string* text) {
+    return reinterpret_cast<unsigned char*>(text->data());
+}
+
+// Calls one of the functions d2i_*. Returns null for malformed input.
+template <class T>
+T* from_der(T* (*decode)(T**, const unsigned char**, long), std::string_view der) {
+    const unsigned char* at = octets(der);
+    return decode(nullptr, &at, static_cast<long>(der.size()));
+}
+
+// Calls one of the functions i2d_*.
+std::string to_der(auto encode, const auto* object) {
+    std::string der(static_cast<std::size_t>(std::max(encode(object, nullptr), 0)), '\0');
+    unsigned char* at = octets(&der);
+    if (!der.empty()) encode(object, &at);
+    return der;
+}
+
+// Returns the first error of this thread, and clears all.
+inline std::string take_openssl_error() {
+    const char* reason = ERR_reason_error_string(ERR_get_error());
+    ERR_clear_error();
+    return reason ? reason : "unknown error";
+}
+
+}  // namespace pabal::security
