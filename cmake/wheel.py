@@ -19,7 +19,9 @@ from pathlib import Path
 ROOT = Path(__file__).parent.parent
 DIST = ROOT / "dist"
 # Compiled in, so auditwheel cannot see them: Debian's packages of headers.
-HEADERS = ("libasio-dev", "libcli11-dev", "libtomlplusplus-dev")
+HEADERS = ("libasio-dev", "libcli11-dev", "libtomlplusplus-dev", "nlohmann-json3-dev")
+# See docs/decisions/0024-tls-comes-from-the-system.md.
+FROM_THE_SYSTEM = ("--exclude=libssl.so.3", "--exclude=libcrypto.so.3")
 LIMIT_BYTES = 15_000_000
 
 
@@ -31,7 +33,14 @@ def main() -> None:
             *("-Cbuild-dir=build/release", "--wheel-dir", str(work / "built")),
         )
         (built,) = (work / "built").glob("*.whl")
-        run("auditwheel", "repair", str(built), "--wheel-dir", str(work / "repaired"))
+        run(
+            "auditwheel",
+            "repair",
+            *FROM_THE_SYSTEM,
+            str(built),
+            "--wheel-dir",
+            str(work / "repaired"),
+        )
         (repaired,) = (work / "repaired").glob("*.whl")
         run("wheel", "unpack", "--dest", str(work), str(repaired))
         (unpacked,) = (path for path in work.glob("pabal-*") if path.is_dir())

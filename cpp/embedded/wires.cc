@@ -92,6 +92,9 @@ public:
         end();
     }
 
+    io::Task<IoResult<io::TlsPeer>> start_tls(io::TlsOptions options, Instant deadline) override {
+        return state_->below->start_tls(std::move(options), deadline);
+    }
     io::Task<IoResult<bool>> readable(Instant deadline) override {
         return readable_over_wire(state_, deadline);
     }

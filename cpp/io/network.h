@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/bytes.h"
@@ -11,6 +12,10 @@
 #include "base/rope.h"
 #include "base/time.h"
 #include "io/task.h"
+
+namespace pabal::security {
+struct TlsContext;
+}
 
 namespace pabal::io {
 
@@ -30,12 +35,26 @@ struct ReadSome {
     bool end_of_stream = false;
 };
 
+struct TlsOptions {
+    std::shared_ptr<const security::TlsContext> context;
+    std::string host;             // For a client: the name that the certificate must have.
+    std::optional<WallTime> now;  // When the certificate must be valid, if not in real time.
+};
+
+struct TlsPeer {
+    std::optional<std::string> subject;  // Of its certificate.
+    bool kernel_encrypts = false;
+};
+
 class Network;
 
 class Stream {
 public:
     virtual ~Stream() = default;
 
+    // Does a TLS handshake, as the first use of the stream; all later data is encrypted. Errors
+    // that a retry cannot mend have EPROTO. The simulator has no TLS.
+    virtual Task<IoResult<TlsPeer>> start_tls(TlsOptions options, Instant deadline);
     // Waits until data can be read or the peer has closed, and returns true. Returns false if the
     // deadline passed first. Holds no buffer meanwhile.
     virtual Task<IoResult<bool>> readable(Instant deadline) = 0;

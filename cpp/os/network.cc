@@ -21,6 +21,7 @@
 #include "os/socket.h"
 #include "os/socket_address.h"
 #include "os/system_error.h"
+#include "os/tls_session.h"
 
 namespace pabal::os {
 namespace {
@@ -122,21 +123,28 @@ private:
     std::shared_ptr<Socket> socket_;
 };
 
-Task<IoResult<bool>> wait_readable(std::shared_ptr<Socket> socket, Instant deadline) {
+Task<IoResult<bool>> wait_readable(std::shared_ptr<Socket> socket, const TlsSession* tls,
+                                   Instant deadline) {
+    if (tls && socket->is_open() && tls->has_input()) co_return true;
     auto wait = socket->wait(Direction::read, deadline);
     const Readiness readiness = co_await wait;
     if (readiness == Readiness::closed) co_return closed_here("waiting for data");
     co_return readiness == Readiness::ready;
 }
 
-Task<IoStatus> write_all(std::shared_ptr<Socket> socket, Machine* machine, Address peer, Rope rope,
-                         Instant deadline) {
+Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSession> tls,
+                         Machine* machine, Address peer, Rope rope, Instant deadline) {
     const auto what = [&peer] { return "sending to " + text(peer); };
     SendCursor cursor(std::move(rope));
+    if (tls && !tls->kernel_encrypts()) cursor.tls = tls.get();
     for (;;) {
         const SendStep step = socket->send(cursor);
         if (step == SendStep::done) co_return IoStatus();
         if (step == SendStep::failed) {
+            if (tls && socket->is_open()) {  // The peer may have said why it closed the connection.
+                std::uint8_t unread[1];
+                if (const auto alert = tls->read(unread); !alert.ok()) cursor.error = alert.error();
+            }
             co_return IoError{cursor.error.errno_value, what() + ": " + cursor.error.message};
         }
         if (step == SendStep::wait) {
@@ -168,13 +176,42 @@ public:
           peer_(std::move(peer)) {}
     ~Stream() override { close(); }
 
+    // The steps run on the compute pool: one signature can take milliseconds.
+    Task<IoResult<io::TlsPeer>> start_tls(io::TlsOptions options, Instant deadline) override {
+        if (!socket_->is_open()) co_return closed_here("starting TLS");
+        const auto tls = std::make_shared<TlsSession>(socket_->descriptor(), std::move(options));
+        IoResult<std::optional<Direction>> needed =
+            std::optional(tls->is_server() ? Direction::read : Direction::write);
+        std::function<void()> step = [&] {
+            give_way();
+            needed = tls->shake_hands();
+        };
+        while (*needed) {
+            auto wait = socket_->wait(**needed, deadline);
+            const Readiness readiness = co_await wait;
+            if (readiness == Readiness::closed) co_return closed_here("starting TLS");
+            if (readiness == Readiness::deadline_passed)
+                co_return tls_error({ETIMEDOUT, "no answer in time"});
+            socket_->lend();
+            co_await machine_->compute_pool.run(&socket_->shard(), step);
+            socket_->take_back();
+            if (!needed.ok()) co_return tls_error(needed.error());
+        }
+        tls_ = tls;
+        co_return tls->peer();
+    }
+
     Task<IoResult<bool>> readable(Instant deadline) override {
-        return wait_readable(socket_.shared(), deadline);
+        return wait_readable(socket_.shared(), tls_.get(), deadline);
     }
 
     IoResult<io::ReadSome> read_some(MutableByteView into) override {
         for (;;) {
             if (!socket_->is_open()) return closed_here("receiving from " + text(peer_));
+            if (tls_) {
+                const auto read = tls_->read(into);
+                return read.ok() ? read : tls_error(read.error());
+            }
             const ssize_t count =
                 ::recv(socket_->descriptor(), into.data(), into.size(), MSG_DONTWAIT);
             if (count > 0) return io::ReadSome{static_cast<std::size_t>(count), false};
@@ -186,11 +223,12 @@ public:
     }
 
     Task<IoStatus> write(Rope rope, Instant deadline) override {
-        return write_all(socket_.shared(), machine_.get(), peer_, std::move(rope), deadline);
+        return write_all(socket_.shared(), tls_, machine_.get(), peer_, std::move(rope), deadline);
     }
 
     void close() override {
         if (!socket_->is_open()) return;
+        if (tls_) tls_->close();
         // Unread input would turn the close into a reset, which could overtake sent data.
         ::shutdown(socket_->descriptor(), SHUT_WR);
         std::uint8_t unread[4096];
@@ -211,7 +249,12 @@ public:
     const Address& peer() const override { return peer_; }
 
 private:
+    IoError tls_error(const IoError& error) const {
+        return {error.errno_value, "TLS with " + text(peer_) + " failed: " + error.message};
+    }
+
     RegisteredSocket socket_;
+    std::shared_ptr<TlsSession> tls_;  // From the end of the handshake on.
     std::shared_ptr<Machine> machine_;
     Address local_;
     Address peer_;

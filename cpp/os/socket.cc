@@ -17,6 +17,7 @@
 #include "os/power.h"
 #include "os/shard.h"
 #include "os/system_error.h"
+#include "os/tls_session.h"
 
 namespace pabal::os {
 namespace {
@@ -30,6 +31,9 @@ constexpr std::size_t most_copied_bytes = 64 << 10;
 constexpr std::size_t window_bytes = 1 << 20;
 // After this many bytes, other work of the shard runs.
 constexpr std::size_t bytes_per_turn = 1 << 20;
+constexpr std::size_t encrypted_bytes_per_turn = 256 << 10;
+// This much is encrypted for one system call, while it is in the processor's cache.
+constexpr std::size_t encrypted_bytes_per_send = 112 << 10;
 
 #ifdef MSG_NOSIGNAL
 constexpr int send_flags = MSG_NOSIGNAL | MSG_DONTWAIT;
@@ -109,6 +113,49 @@ bool copy_if_in_memory(const FileRange& range, std::size_t skip, MutableByteView
 #endif
 }
 
+// Pins the file, and checks that the next bytes of `range` are in the page cache.
+SendStep open_window(SendCursor& cursor, const FileRange& range) {
+    if (!cursor.pin) {
+        auto pin = file_of(range).pin();
+        if (!pin.ok()) {
+            cursor.error = pin.error();
+            return SendStep::failed;
+        }
+        cursor.pin.emplace(std::move(pin).value());
+    }
+    const int file = cursor.pin->descriptor();
+    if (cursor.done_in_piece >= cursor.warm_in_piece) {
+        const std::size_t length = std::min(window_bytes, range.length - cursor.done_in_piece);
+        const std::uint64_t first = range.position + cursor.done_in_piece;
+        if (!is_in_memory(file, first + length - 1) || !is_in_memory(file, first)) {
+            return SendStep::cold;
+        }
+        cursor.warm_in_piece = cursor.done_in_piece + length;
+    }
+    return SendStep::done;
+}
+
+// Copies the next bytes of the rope to the front of `room`, and shortens it by them.
+SendStep copy_next(SendCursor& cursor, MutableByteView* room) {
+    const Rope::Piece& piece = cursor.rope.pieces()[cursor.piece];
+    const std::size_t done = cursor.done_in_piece;
+    const MutableByteView into = room->first(std::min(room->size(), size_of(piece) - done));
+    if (const auto* range = std::get_if<FileRange>(&piece); !range) {
+        std::memcpy(into.data(), std::get<Bytes>(piece).data() + done, into.size());
+    } else if (!copy_if_in_memory(*range, done, into)) {
+        if (const SendStep step = open_window(cursor, *range); step != SendStep::done) return step;
+        if (!range->file->read_exactly(range->position + done, into)) {
+            cursor.error = IoError{EIO, "the range of the file that was to be sent cannot be read"};
+            return SendStep::failed;
+        }
+    }
+    *room = room->subspan(into.size());
+    cursor.sent += into.size();
+    cursor.done_in_piece += into.size();
+    if (cursor.done_in_piece == size_of(piece)) cursor.next_piece();
+    return SendStep::done;
+}
+
 }  // namespace
 
 void SendCursor::next_piece() {
@@ -136,7 +183,7 @@ void Socket::close() {
     if (!open_) return;
     open_ = false;
     std::error_code ignored;
-    descriptor_.close(ignored);
+    if (!lent_) descriptor_.close(ignored);
     end_wait_later(Direction::read);
     end_wait_later(Direction::write);
 }
@@ -146,6 +193,12 @@ void Socket::reset() {
     const linger now{1, 0};
     setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &now, sizeof now);
     close();
+}
+
+void Socket::take_back() {
+    lent_ = false;
+    std::error_code ignored;
+    if (!open_) descriptor_.close(ignored);
 }
 
 int Socket::release() {
@@ -212,14 +265,16 @@ void Socket::end_wait_later(Direction direction) {
 }
 
 SendStep Socket::send(SendCursor& cursor) {
-    const std::size_t turn_ends = cursor.sent + bytes_per_turn;
-    while (cursor.piece < cursor.rope.pieces().size()) {
+    const std::size_t turn_ends =
+        cursor.sent + (cursor.tls ? encrypted_bytes_per_turn : bytes_per_turn);
+    while (cursor.piece < cursor.rope.pieces().size() ||
+           (cursor.tls && !cursor.tls->unsent().empty())) {
         if (!open_ || power_->is_off()) {
             cursor.error = IoError{ECANCELED, "the connection was closed by this side"};
             return SendStep::failed;
         }
         if (cursor.sent >= turn_ends) return SendStep::turn;
-        const SendStep step = send_gathered(cursor);
+        const SendStep step = cursor.tls ? send_encrypted(cursor) : send_gathered(cursor);
         if (step != SendStep::done) return step;
     }
     return SendStep::done;
@@ -275,23 +330,8 @@ SendStep Socket::send_gathered(SendCursor& cursor) {
 // Sends a part of the next file range. `done` means that the caller should continue.
 SendStep Socket::send_file(SendCursor& cursor) {
     const auto& range = std::get<FileRange>(cursor.rope.pieces()[cursor.piece]);
-    if (!cursor.pin) {
-        auto pin = file_of(range).pin();
-        if (!pin.ok()) {
-            cursor.error = pin.error();
-            return SendStep::failed;
-        }
-        cursor.pin.emplace(std::move(pin).value());
-    }
+    if (const SendStep step = open_window(cursor, range); step != SendStep::done) return step;
     const int file = cursor.pin->descriptor();
-    if (cursor.done_in_piece == cursor.warm_in_piece) {
-        const std::size_t length = std::min(window_bytes, range.length - cursor.done_in_piece);
-        const std::uint64_t first = range.position + cursor.done_in_piece;
-        if (!is_in_memory(file, first + length - 1) || !is_in_memory(file, first)) {
-            return SendStep::cold;
-        }
-        cursor.warm_in_piece += length;
-    }
     const std::size_t wanted = cursor.warm_in_piece - cursor.done_in_piece;
     const ssize_t result =
         send_from_file(descriptor(), file, range.position + cursor.done_in_piece, wanted);
@@ -304,6 +344,30 @@ SendStep Socket::send_file(SendCursor& cursor) {
     cursor.done_in_piece += static_cast<std::size_t>(result);
     if (cursor.done_in_piece == range.length) cursor.next_piece();
     return static_cast<std::size_t>(result) == wanted ? SendStep::done : SendStep::wait;
+}
+
+// Encrypts and sends the next bytes. `done` means that the caller should continue.
+SendStep Socket::send_encrypted(SendCursor& cursor) {
+    TlsSession& tls = *cursor.tls;
+    if (tls.unsent().empty()) {
+        const MutableByteView plain = shard_.scratch().first(encrypted_bytes_per_send);
+        MutableByteView room = plain;
+        SendStep step = SendStep::done;
+        while (step == SendStep::done && !room.empty() &&
+               cursor.piece < cursor.rope.pieces().size())
+            step = copy_next(cursor, &room);
+        if (step == SendStep::failed || room.size() == plain.size()) return step;
+        if (const IoStatus encrypted = tls.encrypt(plain.first(plain.size() - room.size()));
+            !encrypted.ok()) {
+            cursor.error = encrypted.error();
+            return SendStep::failed;
+        }
+    }
+    const ssize_t count =
+        ::send(descriptor(), tls.unsent().data(), tls.unsent().size(), send_flags);
+    if (count < 0) return failed_call(cursor);
+    tls.sent(static_cast<std::size_t>(count));
+    return tls.unsent().empty() ? SendStep::done : SendStep::wait;
 }
 
 void Socket::warm(SendCursor& cursor) {

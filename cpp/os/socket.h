@@ -19,6 +19,7 @@ namespace pabal::os {
 
 class Power;
 class Shard;
+class TlsSession;
 
 enum class Direction { read, write };
 
@@ -31,6 +32,7 @@ struct SendCursor {
     void next_piece();
 
     Rope rope;
+    TlsSession* tls = nullptr;  // Null unless this process has to encrypt.
     std::size_t piece = 0;
     std::size_t done_in_piece = 0;
     std::size_t sent = 0;
@@ -64,6 +66,9 @@ public:
     void reset();
     // Gives up the descriptor without closing it. Returns -1 if the socket is closed.
     int release();
+    // While another thread uses the descriptor, a close keeps its number from being reused.
+    void lend() { lent_ = true; }
+    void take_back();
 
     // Waits until the socket is ready in `direction`, or until the deadline. It may end too early;
     // the next system call then reports that it would block.
@@ -104,11 +109,13 @@ private:
     void end_wait_later(Direction direction);
     SendStep send_gathered(SendCursor& cursor);
     SendStep send_file(SendCursor& cursor);
+    SendStep send_encrypted(SendCursor& cursor);
 
     Shard& shard_;
     std::shared_ptr<const Power> power_;
     asio::posix::stream_descriptor descriptor_;
     bool open_ = true;
+    bool lent_ = false;
     Side read_;
     Side write_;
 };

@@ -15,8 +15,8 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
-# The libraries that manylinux expects on every system.
-EVERYWHERE = re.compile(r"(ld-linux.*|lib(c|dl|gcc_s|m|pthread|rt|stdc\+\+|z))[.-].*")
+# The libraries that manylinux expects on every system, and OpenSSL.
+EVERYWHERE = re.compile(r"(ld-linux.*|lib(c|crypto|dl|gcc_s|m|pthread|rt|ssl|stdc\+\+|z))[.-].*")
 
 # Runs with an empty environment: no PATH, no HOME.
 PROGRAM = """
@@ -89,6 +89,7 @@ def test_the_wheel_runs_without_other_packages(bare: Path) -> None:
     for loaded in (result["ours"], result["server"]):
         assert str(bare.resolve()) in next(each for each in loaded if "/libpabal.so" in each)
         assert any("librocksdb" in library for library in loaded)
+    assert not list(bare.rglob("libssl*")), "OpenSSL must get the updates of the system"
 
 
 def test_the_programs_in_the_wheel_run(bare: Path) -> None:
