@@ -1,1 +1,1 @@
-pabal_folder(controller LINKS metadata record wire base)
+pabal_folder(controller LINKS metadata record wire security base)

@@ -1,1 +1,1 @@
-pabal_folder(metadata LINKS record wire base)
+pabal_folder(metadata LINKS record wire security base)

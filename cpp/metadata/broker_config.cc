@@ -5,6 +5,8 @@
 #include <set>
 
 #include "base/assert.h"
+#include "metadata/ip_address.h"
+#include "security/text.h"
 #include "wire/config_table.h"
 
 namespace pabal::metadata {
@@ -38,25 +40,12 @@ struct SecurityProtocol {
 constexpr SecurityProtocol security_protocols[] = {
     {"PLAINTEXT", 0}, {"SSL", 1}, {"SASL_PLAINTEXT", 2}, {"SASL_SSL", 3}};
 
-std::string upper(std::string_view text) {
-    std::string result(text);
-    for (char& c : result)
-        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    return result;
-}
-
 // Splits at commas and removes surrounding spaces.
 std::vector<std::string> split(std::string_view text) {
     std::vector<std::string> parts;
-    for (;;) {
-        const std::size_t comma = text.find(',');
-        std::string_view part = text.substr(0, comma);
-        while (part.starts_with(' ')) part.remove_prefix(1);
-        while (part.ends_with(' ')) part.remove_suffix(1);
-        if (!part.empty()) parts.emplace_back(part);
-        if (comma == std::string_view::npos) return parts;
-        text.remove_prefix(comma + 1);
-    }
+    for (const std::string_view part : security::split(text, ','))
+        if (!security::trim(part).empty()) parts.emplace_back(security::trim(part));
+    return parts;
 }
 
 // Parses NAME://HOST:PORT, with brackets around an IPv6 address.
@@ -85,7 +74,7 @@ Result<Endpoint> parse_listener(std::string_view setting, std::string_view text)
         port > 65535)
         return wrong("its port is not a number from 0 to 65535");
     Endpoint endpoint;
-    endpoint.name = upper(text.substr(0, scheme));
+    endpoint.name = security::to_upper(text.substr(0, scheme));
     endpoint.host = std::string(host);
     endpoint.port = static_cast<std::uint16_t>(port);
     return endpoint;
@@ -111,7 +100,44 @@ Result<std::vector<Endpoint>> parse_listeners(std::string_view setting,
     return endpoints;
 }
 
+// Settings with a Java class that decides who a client is or what it may do. pabal does what
+// Kafka's own classes do. Ignoring another class could let the wrong clients in.
+bool names_security_class(std::string_view name) {
+    return security::contains(
+        {"authorizer.class.name", "principal.builder.class", "ssl.engine.factory.class",
+         "sasl.server.callback.handler.class", "sasl.login.callback.handler.class",
+         "sasl.oauthbearer.jwt.validator.class"},
+        wire::without_listener(name));
+}
+
 }  // namespace
+
+std::string listener_prefix(std::string_view listener) {
+    return "listener.name." + security::to_lower(listener) + ".";
+}
+
+Result<std::map<std::string, std::int64_t>> parse_address_limits(std::string_view text) {
+    std::map<std::string, std::int64_t> limits;
+    for (const std::string& entry : split(text)) {
+        const std::size_t colon = entry.rfind(':');
+        const std::string host = entry.substr(0, colon);
+        const std::string address =
+            host == "localhost" ? "127.0.0.1" : ip_address_text(parse_ip_address(host));
+        const char* end = entry.data() + entry.size();
+        std::int64_t limit = -1;
+        if (std::from_chars(entry.data() + (colon + 1), end, limit).ptr != end || limit < 0 ||
+            address.empty())
+            return invalid("max.connections.per.ip.overrides has the invalid entry '" + entry +
+                           "'; expected IP_ADDRESS:COUNT");
+        limits[address] = limit;
+    }
+    return limits;
+}
+
+std::string BrokerConfig::security_protocol(const std::string& listener) const {
+    const auto found = protocols_.find(listener);
+    return found == protocols_.end() ? "PLAINTEXT" : found->second;
+}
 
 std::optional<std::string> BrokerConfig::value(std::string_view name) const {
     const ConfigRow& row = broker_row(name);
@@ -145,14 +171,26 @@ std::vector<std::string> BrokerConfig::list(std::string_view name) const {
 Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string>& properties,
                                          std::vector<std::string>* warnings) {
     BrokerConfig config;
-    for (const auto& [name, text] : properties) {
+    for (const auto& [written_name, text] : properties) {
+        const std::string name = written_name.starts_with("listener.name.")
+                                     ? security::to_lower(written_name)
+                                     : written_name;
+        if (names_security_class(name)) {
+            const std::string java_class(security::trim(text));
+            if (!java_class.empty() && !java_class.starts_with("org.apache.kafka."))
+                return invalid(name + " is " + java_class +
+                               ", but pabal runs no Java classes; use one of Kafka's own, from "
+                               "org.apache.kafka");
+            config.properties_[name] = java_class;
+            continue;
+        }
         const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
         if (!row) {
             if (warnings)
                 warnings->push_back(wire::unknown_config(ConfigScope::broker, name).message);
             continue;
         }
-        if (auto checked = wire::parse_config(*row, text); !checked.ok()) return checked.error();
+        PABAL_TRY(validate_config(ResourceType::broker, name, text));
         config.properties_[name] = text;
     }
     if (!config.is_set("node.id") && config.integer("broker.id") >= 0)
@@ -160,6 +198,11 @@ Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string
     for (const ConfigRow& row : wire::config_table())
         if (row.scope == ConfigScope::broker && row.required && !config.is_set(row.name))
             return invalid(std::string(row.name) + " must be set, and has no default");
+    const std::string super_users = config.text("super.users");
+    for (const std::string_view each : security::split(super_users, ';'))
+        if (!security::trim(each).empty() && each.find(':') == each.npos)
+            return invalid("super.users has the invalid entry '" + std::string(each) +
+                           "'; expected User:NAME");
     PABAL_TRY(config.settle_roles());
     PABAL_TRY(config.settle_quorum());
     PABAL_TRY(config.settle_listeners());
@@ -254,20 +297,22 @@ Status BrokerConfig::settle_listeners() {
                      parse_listeners("advertised.listeners", list("advertised.listeners")));
     std::set<std::string> controller_names;
     for (const std::string& name : list("controller.listener.names")) {
-        if (controller_listener_.empty()) controller_listener_ = upper(name);
-        controller_names.insert(upper(name));
+        if (controller_listener_.empty()) controller_listener_ = security::to_upper(name);
+        controller_names.insert(security::to_upper(name));
     }
-    std::map<std::string, std::string> protocols;
     for (const std::string& entry : split(text("listener.security.protocol.map"))) {
         const std::size_t colon = entry.find(':');
         if (colon == std::string::npos)
             return invalid("listener.security.protocol.map has the invalid entry '" + entry +
                            "'; expected NAME:PROTOCOL");
-        protocols[upper(entry.substr(0, colon))] = upper(entry.substr(colon + 1));
+        protocols_[security::to_upper(entry.substr(0, colon))] =
+            security::to_upper(entry.substr(colon + 1));
     }
-    // As in Kafka, controller listeners are plaintext unless this setting is given.
-    if (!is_set("listener.security.protocol.map"))
-        for (const std::string& name : controller_names) protocols.try_emplace(name, "PLAINTEXT");
+    // As in Kafka, controller listeners are plaintext by default, unless another listener is not.
+    const bool all_plain = std::ranges::none_of(
+        bound, [&](const Endpoint& each) { return security_protocol(each.name) != "PLAINTEXT"; });
+    if (!is_set("listener.security.protocol.map") && all_plain)
+        for (const std::string& name : controller_names) protocols_.try_emplace(name, "PLAINTEXT");
 
     std::set<std::string> names;
     for (const Endpoint& endpoint : bound) names.insert(endpoint.name);
@@ -287,8 +332,8 @@ Status BrokerConfig::settle_listeners() {
     }
     std::map<std::uint16_t, std::string> ports;
     for (Endpoint& endpoint : bound) {
-        auto found = protocols.find(endpoint.name);
-        if (found == protocols.end())
+        auto found = protocols_.find(endpoint.name);
+        if (found == protocols_.end())
             return invalid("listener.security.protocol.map has no entry for listener " +
                            endpoint.name);
         const auto* protocol =
@@ -297,9 +342,6 @@ Status BrokerConfig::settle_listeners() {
         if (protocol == std::end(security_protocols))
             return invalid("listener.security.protocol.map maps listener " + endpoint.name +
                            " to the unknown protocol " + found->second);
-        if (protocol->id != 0)
-            return invalid("listener " + endpoint.name + " uses " + found->second +
-                           "; this version of pabal supports PLAINTEXT only");
         endpoint.security_protocol = protocol->id;
         if (endpoint.port != 0) {
             auto [other, fresh] = ports.try_emplace(endpoint.port, endpoint.host);
@@ -329,7 +371,12 @@ Status BrokerConfig::settle_listeners() {
                                "broker; remove it, or add broker to process.roles");
         return {};
     }
-    inter_broker_listener_ = upper(text("inter.broker.listener.name"));
+    inter_broker_listener_ = security::to_upper(text("inter.broker.listener.name"));
+    const std::string by_protocol(security::trim(text("security.inter.broker.protocol")));
+    if (inter_broker_listener_.empty() && names.contains(by_protocol) &&
+        !controller_names.contains(by_protocol) &&
+        (!all_plain || is_set("security.inter.broker.protocol")))
+        inter_broker_listener_ = by_protocol;
     for (const ListenerConfig& listener : listeners_) {
         if (listener.controller) continue;
         if (inter_broker_listener_.empty()) inter_broker_listener_ = listener.bind.name;

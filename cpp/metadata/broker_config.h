@@ -23,6 +23,11 @@ struct ListenerConfig {
     bool controller = false;
 };
 
+// Returns what the names of a listener's own settings start with.
+std::string listener_prefix(std::string_view listener);
+// Parses max.connections.per.ip.overrides. The addresses get the form of a peer's.
+Result<std::map<std::string, std::int64_t>> parse_address_limits(std::string_view text);
+
 // A voter of the metadata quorum, with the address for other nodes.
 struct QuorumVoter {
     BrokerId id;
@@ -69,6 +74,8 @@ public:
     const std::string& controller_listener() const { return controller_listener_; }
     const std::vector<ListenerConfig>& listeners() const { return listeners_; }
     const std::string& inter_broker_listener() const { return inter_broker_listener_; }
+    // Returns PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
+    std::string security_protocol(const std::string& listener) const;
     const std::vector<std::string>& log_directories() const { return log_directories_; }
     const std::string& metadata_log_directory() const { return metadata_log_directory_; }
 
@@ -87,6 +94,7 @@ private:
     std::string controller_listener_;
     std::vector<ListenerConfig> listeners_;
     std::string inter_broker_listener_;
+    std::map<std::string, std::string> protocols_;  // By listener.
     std::vector<std::string> log_directories_;
     std::string metadata_log_directory_;
 };

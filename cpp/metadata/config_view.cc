@@ -146,6 +146,12 @@ ConfigRow row_of(const wire::UnusedConfig& unused) {
     return row;
 }
 
+// Returns the row under the name of a listener's own setting.
+ConfigRow named(ConfigRow row, std::string_view name) {
+    row.name = name;
+    return row;
+}
+
 ConfigScope scope_of(ResourceType type) {
     switch (type) {
         case ResourceType::topic: return ConfigScope::topic;
@@ -160,7 +166,7 @@ std::optional<std::string> ConfigView::broker_value(std::string_view name) const
     const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
     ASSERT(row, "only settings of the table are read");
     std::vector<Candidate> candidates;
-    add_broker_candidates(config_, image_, *row, 1, candidates);
+    add_broker_candidates(config_, image_, named(*row, name), 1, candidates);
     add_default(*row, 1, candidates);
     if (candidates.empty()) return std::nullopt;
     return candidates.front().place.value;
@@ -223,6 +229,16 @@ std::vector<EffectiveConfig> ConfigView::describe_broker() const {
         add_default(row, 1, candidates);
         configs.push_back(effective(row, candidates));
     }
+    ConfigMap given = config_.properties();
+    for (const std::string& node : {std::string(), std::to_string(config_.node_id().value())})
+        for (const auto& each : image_.config(ResourceType::broker, node)) given.insert(each);
+    for (const auto& [name, value] : given) {
+        const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
+        if (!row || row->name == name) continue;
+        std::vector<Candidate> candidates;
+        add_broker_candidates(config_, image_, named(*row, name), 1, candidates);
+        configs.push_back(effective(named(*row, name), candidates));
+    }
     for (const wire::UnusedConfig& unused : wire::unused_configs()) {
         if (unused.scope != ConfigScope::broker) continue;
         std::vector<Candidate> candidates;
@@ -238,7 +254,7 @@ std::vector<EffectiveConfig> ConfigView::describe_broker_default() const {
         const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
         const auto* kept = find_kept(ResourceType::broker, name);
         if (!row && !kept) continue;
-        configs.push_back(effective(row ? *row : row_of(*kept),
+        configs.push_back(effective(row ? named(*row, name) : row_of(*kept),
                                     {{{name, value, ConfigSource::dynamic_default_broker}, 1}}));
     }
     return configs;
@@ -263,6 +279,7 @@ Status validate_config(ResourceType type, std::string_view name, std::string_vie
     if (!row) return wire::unknown_config(scope_of(type), name);
     if (auto parsed_value = wire::parse_config(*row, value); !parsed_value.ok())
         return parsed_value.error();
+    if (name == "max.connections.per.ip.overrides") PABAL_TRY(parse_address_limits(value));
     return {};
 }
 

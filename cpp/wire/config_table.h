@@ -78,7 +78,10 @@ std::span<const ConfigRow> config_table();
 // Returns Kafka's other settings. They are accepted in server.properties and have no effect.
 std::span<const UnusedConfig> unused_configs();
 
-// Returns null if the setting is not supported.
+// Removes `listener.name.NAME.[MECHANISM.]` from a setting that a listener can have for itself.
+std::string_view without_listener(std::string_view name);
+// Returns null if the setting is not supported. A listener's setting has the row of the general
+// one.
 const ConfigRow* find_config(ConfigScope scope, std::string_view name);
 // Returns null if the setting is supported, or unknown to Kafka too.
 const UnusedConfig* find_unused_config(ConfigScope scope, std::string_view name);

@@ -117,7 +117,18 @@ std::size_t distance(std::string_view a, std::string_view b) {
 
 }  // namespace
 
+std::string_view without_listener(std::string_view name) {
+    constexpr std::string_view prefix = "listener.name.";
+    if (!name.starts_with(prefix)) return name;
+    std::size_t dot = name.npos;
+    for (const char* kind : {".ssl.", ".sasl.", ".pabal.sasl.", ".principal.builder.",
+                             ".max.connection", ".connections.max.reauth."})
+        dot = std::min(dot, name.find(kind, prefix.size()));
+    return dot == name.npos ? name : name.substr(dot + 1);
+}
+
 const ConfigRow* find_config(ConfigScope scope, std::string_view name) {
+    if (scope == ConfigScope::broker) name = without_listener(name);
     for (const ConfigRow& row : config_table())
         if (row.scope == scope && row.name == name) return &row;
     return nullptr;
