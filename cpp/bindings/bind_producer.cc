@@ -115,9 +115,10 @@ public:
     embedded::BulkDelivery send_many(const std::string& topic, const py::list& values,
                                      const std::optional<py::list>& keys,
                                      const py::object& partition,
-                                     const std::optional<py::list>& timestamps, bool wait) {
+                                     const std::optional<py::list>& timestamps, bool wait,
+                                     const py::object& headers) {
         check();
-        return send_lists(appender_, topic, values, keys, partition, timestamps, wait);
+        return send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait);
     }
     embedded::BulkDelivery send_arrow(const std::string& topic, const py::object& data,
                                       const py::object& partition, bool wait) {
@@ -345,7 +346,8 @@ void bind_producer(py::module_& module) {
                                    return bound(self, &send_at_once_definition);
                                })
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),
-             py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true)
+             py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true,
+             py::arg("headers") = py::none())
         .def("send_arrow", &Producer::send_arrow, py::arg("topic"), py::arg("data"),
              py::arg("partition"), py::arg("wait") = true)
         .def("partitions", &Producer::partitions, py::arg("topic"))

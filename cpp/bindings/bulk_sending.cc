@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "bindings/arrow_source.h"
 #include "bindings/byte_argument.h"
+#include "bindings/send_arguments.h"
 #include "bindings/waiting.h"
 #include "embedded/producer.h"
 
@@ -78,12 +79,16 @@ std::size_t result(const BulkDelivery& delivery, const py::object& timeout) {
 
 BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, const py::list& values,
                         const std::optional<py::list>& keys, const py::object& partition,
-                        const std::optional<py::list>& timestamps, bool wait) {
+                        const std::optional<py::list>& timestamps, const py::object& headers,
+                        bool wait) {
     const std::size_t count = values.size();
     ASSERT((!keys || keys->size() == count) && (!timestamps || timestamps->size() == count),
            "keys and timestamps have the length of values");
     BulkDelivery delivery;
     std::vector<NewRecord> records;
+    HeadersArgument held_headers;
+    std::span<const record::RecordHeader> shared_headers;
+    if (!headers.is_none()) shared_headers = held_headers.convert(headers);
     // A list has a partition for each record.
     const bool has_partitions = PyList_CheckExact(partition.ptr());
     const std::size_t step = has_partitions ? 1 : records_per_lock;
@@ -100,6 +105,7 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
                 record.value = item_bytes(values, index, "value", &held);
                 if (keys) record.key = item_bytes(*keys, index, "key", &held);
                 record.timestamp = now;
+                record.headers = shared_headers;
                 if (timestamps) {
                     PyObject* time =
                         PyList_GET_ITEM(timestamps->ptr(), static_cast<Py_ssize_t>(index));

@@ -21,7 +21,8 @@ embedded::BulkDelivery send_lists(embedded::RecordAppender& appender, const std:
                                   const pybind11::list& values,
                                   const std::optional<pybind11::list>& keys,
                                   const pybind11::object& partition,
-                                  const std::optional<pybind11::list>& timestamps, bool wait);
+                                  const std::optional<pybind11::list>& timestamps,
+                                  const pybind11::object& headers, bool wait);
 
 // Sends the rows of a table, a data frame or an array in Arrow's layout.
 embedded::BulkDelivery send_arrow(embedded::RecordAppender& appender, const std::string& topic,

@@ -68,15 +68,14 @@ void SendArguments::convert() {
     if (given_[partition_at] != Py_None) {
         partition_ = integer_argument(given_[partition_at], "partition");
     }
-    if (given_[headers_at] != Py_None) convert_headers(given_[headers_at]);
+    if (given_[headers_at] != Py_None) record_.headers = headers_.convert(given_[headers_at]);
     Py_ssize_t size = 0;
     const char* name = PyUnicode_AsUTF8AndSize(given_[topic_at], &size);
     if (name == nullptr) throw py::error_already_set();
     topic_ = {name, static_cast<std::size_t>(size)};
 }
 
-// Accepts pairs of a name and a value, or a dict.
-void SendArguments::convert_headers(py::handle from) {
+std::span<const record::RecordHeader> HeadersArgument::convert(py::handle from) {
     header_pairs_ = py::reinterpret_steal<py::object>(
         py::isinstance<py::dict>(from)
             ? PyDict_Items(from.ptr())
@@ -95,7 +94,7 @@ void SendArguments::convert_headers(py::handle from) {
         if (!value->take(PyTuple_GET_ITEM(pair, 1), "header value")) throw py::error_already_set();
         headers_.push_back({std::string_view(name, static_cast<std::size_t>(size)), value->view()});
     }
-    record_.headers = headers_;
+    return headers_;
 }
 
 }  // namespace pabal::bindings

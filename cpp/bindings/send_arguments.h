@@ -16,6 +16,17 @@
 
 namespace pabal::bindings {
 
+class HeadersArgument {
+public:
+    // Accepts pairs of a name and a value, or a dict. The result is valid as long as this object.
+    std::span<const record::RecordHeader> convert(pybind11::handle from);
+
+private:
+    std::vector<record::RecordHeader> headers_;
+    std::vector<std::unique_ptr<ByteArgument>> header_values_;
+    pybind11::object header_pairs_;
+};
+
 class SendArguments {
 public:
     // Must be called once, before the first object is made.
@@ -43,14 +54,11 @@ private:
     // the pointers is enough in most calls.
     static inline PyObject* interned_names_[count_] = {};
     static Position position_of(PyObject* name);
-    void convert_headers(pybind11::handle from);
 
     PyObject* given_[count_] = {nullptr, Py_None, Py_None, Py_None, Py_None, Py_None};
     ByteArgument value_;
     ByteArgument key_;
-    std::vector<record::RecordHeader> headers_;
-    std::vector<std::unique_ptr<ByteArgument>> header_values_;
-    pybind11::object header_pairs_;
+    HeadersArgument headers_;
 
     std::string_view topic_;
     std::optional<std::int64_t> partition_;
