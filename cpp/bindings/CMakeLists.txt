@@ -3,7 +3,7 @@ set(PYBIND11_FINDPYTHON ON)
 find_package(pybind11 2.13 CONFIG REQUIRED)
 
 # Code that runs rarely is optimized lightly, like SELDOM in cmake/PabalTargets.cmake.
-set(seldom bind_admin.cc bind_batch_codecs.cc bind_broker.cc)
+set(seldom bind_admin.cc bind_batch_codecs.cc bind_broker.cc bind_security.cc)
 list(TRANSFORM seldom PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 add_library(_core_seldom OBJECT ${seldom})
 target_compile_options(_core_seldom PRIVATE $<$<CONFIG:Release>:-Og>)

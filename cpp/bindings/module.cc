@@ -21,6 +21,7 @@ PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
     // From Python 3.13 on, the entry point always runs in the main interpreter.
     if (!require_main_interpreter()) throw pybind11::error_already_set();
     module.doc() = "The native part of pabal. Private: use the classes of the package.";
+    pabal::bindings::bind_security(module);
     pabal::bindings::bind_broker(module);
     pabal::bindings::bind_admin(module);
     pabal::bindings::bind_partitioner(module);

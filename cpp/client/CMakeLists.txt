@@ -1,1 +1,1 @@
-pabal_folder(client LINKS controller rpc record io wire base SELDOM admin*.cc)
+pabal_folder(client LINKS controller rpc record io wire security base SELDOM admin*.cc)

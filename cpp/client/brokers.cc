@@ -60,8 +60,8 @@ bool may_succeed_later(ErrorCode code) {
     return is_retriable(code) || code == ErrorCode::broker_not_available;
 }
 
-Brokers::Brokers(io::Clock* clock, io::Network* network, Prng random, Options options)
-    : clock_(clock), network_(network), random_(random), options_(std::move(options)) {}
+Brokers::Brokers(const io::Ports* ports, Prng random, Options options)
+    : clock_(&ports->clock), ports_(ports), random_(random), options_(std::move(options)) {}
 
 Brokers::~Brokers() = default;
 
@@ -120,18 +120,14 @@ void Brokers::learn(BrokerId broker, std::string host, std::int32_t port) {
 io::Task<Result<std::shared_ptr<Channel>>> Brokers::open(io::Address address, Instant deadline) {
     if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
     const Duration limit = std::min(options_.connect_timeout, request_time(deadline));
-    std::string client_id = options_.client_id;
-    auto opened = co_await Channel::open(clock_, network_, std::move(address), std::move(client_id),
-                                         clock_->now() + limit);
+    auto opened = co_await rpc::Connection::open(ports_, std::move(address), options_.client_id,
+                                                 clock_->now() + limit, options_.credentials);
     if (!opened.ok()) co_return opened.error();
-    const std::shared_ptr<Channel> channel = *opened;
-    if (closed_) {
-        co_await channel->stop();
-        co_return Error{ErrorCode::network_exception, "the client is closed"};
-    }
+    if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
+    std::shared_ptr<Channel> channel = Channel::of(clock_, std::move(**opened), options_.client_id);
     std::erase_if(opened_, [](const auto& old) { return !old->is_open() && old.use_count() == 1; });
     opened_.push_back(channel);
-    co_return opened;
+    co_return channel;
 }
 
 std::shared_ptr<Channel> Brokers::keep(std::shared_ptr<Channel>& place,
@@ -188,6 +184,7 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::any_channel(Instant deadline
             share_of_time(clock_->now(), deadline, index + 1 == candidates.size());
         auto opened = co_await open(std::move(address), limit);
         if (opened.ok()) co_return keep(any_, std::move(*opened));
+        if (rpc::is_login_failure(opened.error().code)) co_return opened;
         if (opened.error().code == ErrorCode::unsupported_version) code = opened.error().code;
         failures += (failures.empty() ? "" : "; ") + opened.error().message;
     }

@@ -61,9 +61,10 @@ public:
         Duration metadata_max_age = Duration::seconds(300);
         // Lets brokers create unknown topics if auto.create.topics.enable is true.
         bool create_topics = true;
+        std::shared_ptr<rpc::Credentials> credentials;
     };
 
-    Brokers(io::Clock* clock, io::Network* network, Prng random, Options options);
+    Brokers(const io::Ports* ports, Prng random, Options options);
     ~Brokers();
 
     // Requests the metadata of these topics from any broker. Errors: broker_not_available with
@@ -144,7 +145,7 @@ private:
     std::shared_ptr<Channel> keep(std::shared_ptr<Channel>& place, std::shared_ptr<Channel> opened);
 
     io::Clock* clock_;
-    io::Network* network_;
+    const io::Ports* ports_;
     Prng random_;
     Options options_;
     bool closed_ = false;

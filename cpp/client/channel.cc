@@ -11,47 +11,54 @@ constexpr std::size_t length_bytes = 4;
 constexpr std::size_t input_size = 64 << 10;
 // After this many bytes, other tasks of the shard get a turn.
 constexpr std::size_t bytes_per_turn = 4 << 20;
-
-Error connection_lost(const IoError& error) {
-    return {ErrorCode::network_exception, error.message};
-}
+constexpr Duration login_timeout = Duration::seconds(30);
 
 }  // namespace
 
-Channel::Channel(io::Clock* clock, std::unique_ptr<io::Stream> stream, io::Address address,
-                 std::string client_id)
+Channel::Channel(io::Clock* clock, rpc::Connection&& connection, std::string client_id)
     : clock_(*clock),
-      stream_(std::move(stream)),
-      address_(std::move(address)),
+      stream_(connection.release()),
+      address_(connection.address()),
       client_id_(std::move(client_id)),
       tasks_(clock),
+      served_(connection.served()),
+      session_(connection.session()),
       input_(input_size) {}
 
 Channel::~Channel() = default;
 
-io::Task<Result<std::shared_ptr<Channel>>> Channel::open(io::Clock* clock, io::Network* network,
-                                                         io::Address address, std::string client_id,
-                                                         Instant deadline) {
-    auto stream = co_await network->connect(address, deadline);
-    if (!stream.ok()) {
-        co_return Error{ErrorCode::broker_not_available, stream.error().message};
-    }
+std::shared_ptr<Channel> Channel::of(io::Clock* clock, rpc::Connection&& connection,
+                                     std::string client_id) {
     std::shared_ptr<Channel> channel(
-        new Channel(clock, std::move(*stream), std::move(address), std::move(client_id)));
+        new Channel(clock, std::move(connection), std::move(client_id)));
     channel->tasks_.start(read_all(channel));
-    auto negotiated = co_await channel->negotiate(deadline);
-    if (!negotiated.ok()) {
-        co_await channel->stop();
-        co_return negotiated.error();
-    }
-    co_return channel;
+    return channel;
 }
 
-io::Task<Status> Channel::negotiate(Instant deadline) {
-    auto request = rpc::ServedVersions::request();
-    auto response = co_await call<rpc::VersionsResponse>(std::move(request), deadline);
-    if (!response.ok()) co_return response.error();
-    co_return served_.learn(*response, address_);
+io::Task<void> Channel::log_in_again(std::shared_ptr<Channel> self) {
+    self->logging_in_ = true;
+    const Instant deadline = self->clock_.now() + login_timeout;
+    const auto calls = rpc::Session::Calls::of(self.get(), deadline);
+    Status renewed = co_await self->session_.log_in(calls, deadline);
+    if (!renewed.ok()) self->fail(renewed.error());
+    self->logging_in_ = false;
+    self->held_back_count_ = 0;
+    self->outgoing_.append(std::exchange(self->held_back_, Rope()));
+    self->start_writing();
+}
+
+io::Task<void> Channel::await_response(PendingCall* pending, Instant deadline) {
+    const Duration allowed = deadline - clock_.now();
+    // The pauses that a quota causes do not count towards the time-out.
+    for (Instant limit = deadline; !pending->answered.is_open();) {
+        co_await pending->answered.opened(limit);
+        if (pending->answered.is_open()) break;
+        if (session_.throttled_until() + allowed <= limit) co_return time_out(pending);
+        limit = session_.throttled_until() + allowed;
+    }
+    if (!pending->failure || !lost_) co_return;
+    auto explained = co_await session_.explain(*pending->failure, deadline);
+    pending->failure = std::move(explained);
 }
 
 void Channel::begin(wire::Writer* writer, PendingCall* pending) {
@@ -61,6 +68,7 @@ void Channel::begin(wire::Writer* writer, PendingCall* pending) {
 }
 
 void Channel::submit(Rope frame, PendingCall* pending) {
+    if (is_open() && session_.should_log_in_again()) tasks_.start(log_in_again(shared_from_this()));
     if (failure_) {
         if (pending != nullptr) {
             pending->failure = failure_;
@@ -68,8 +76,21 @@ void Channel::submit(Rope frame, PendingCall* pending) {
         }
         return;
     }
+    const bool is_login = pending && (pending->api == wire::ApiKey::sasl_handshake ||
+                                      pending->api == wire::ApiKey::sasl_authenticate);
+    if (logging_in_ && !is_login) {
+        held_back_.append(std::move(frame));
+        if (pending) pending_.push_back(pending);
+        held_back_count_ += pending != nullptr;
+        return;
+    }
     outgoing_.append(std::move(frame));
-    if (pending != nullptr) pending_.push_back(pending);
+    if (pending)
+        pending_.insert(pending_.end() - static_cast<std::ptrdiff_t>(held_back_count_), pending);
+    start_writing();
+}
+
+void Channel::start_writing() {
     if (writing_) return;
     writing_ = true;
     tasks_.start(write_all(shared_from_this()));
@@ -105,7 +126,7 @@ io::Task<void> Channel::write_all(std::shared_ptr<Channel> self) {
     while (!self->outgoing_.empty() && self->is_open()) {
         Rope rope = std::exchange(self->outgoing_, Rope());
         auto written = co_await self->stream_->write(std::move(rope), Instant::never());
-        if (!written.ok()) self->fail(connection_lost(written.error()));
+        if (!written.ok()) self->fail(rpc::connection_error(written.error()));
     }
     self->writing_ = false;
 }
@@ -114,12 +135,13 @@ io::Task<void> Channel::read_all(std::shared_ptr<Channel> self) {
     while (self->is_open()) {
         auto readable = co_await self->stream_->readable(Instant::never());
         if (!readable.ok()) {
-            self->fail(connection_lost(readable.error()));
+            self->fail(rpc::connection_error(readable.error()));
             break;
         }
         bool drained = false;
         while (!drained && self->is_open()) {
             const auto taken = self->take_input();
+            self->lost_ = !taken.ok();
             if (!taken.ok()) self->fail(taken.error());
             drained = !taken.ok() || *taken;
             io::Turn turn(self->clock_);
@@ -135,7 +157,7 @@ Result<bool> Channel::take_input() {
         const MutableByteView room =
             large ? large_.view().subspan(large_bytes_) : input_.view().subspan(input_bytes_);
         const auto read = stream_->read_some(room);
-        if (!read.ok()) return connection_lost(read.error());
+        if (!read.ok()) return rpc::connection_error(read.error());
         if (read->end_of_stream) {
             return Error{ErrorCode::network_exception,
                          io::text(address_) + " closed the connection"};
@@ -191,7 +213,7 @@ Status Channel::take_frames() {
 }
 
 Status Channel::receive(Bytes frame) {
-    if (pending_.empty()) {
+    if (pending_.size() <= held_back_count_) {
         return Error{ErrorCode::invalid_request,
                      io::text(address_) + " sent a response without a request"};
     }

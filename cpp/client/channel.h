@@ -14,7 +14,7 @@
 #include "io/gate.h"
 #include "io/network.h"
 #include "io/task.h"
-#include "rpc/served_versions.h"
+#include "rpc/connection.h"
 #include "wire/api_table.h"
 #include "wire/header.h"
 #include "wire/reader.h"
@@ -33,11 +33,9 @@ public:
     // A larger response is considered invalid.
     static constexpr std::size_t max_response_bytes = 512u << 20;
 
-    // Connects and requests the broker's versions (KIP-35). Errors: broker_not_available with the
-    // address and the reason; request_timed_out.
-    static io::Task<Result<std::shared_ptr<Channel>>> open(io::Clock* clock, io::Network* network,
-                                                           io::Address address,
-                                                           std::string client_id, Instant deadline);
+    // Takes over a connection that was just opened.
+    static std::shared_ptr<Channel> of(io::Clock* clock, rpc::Connection&& connection,
+                                       std::string client_id);
     ~Channel();
 
     // Sends `request` in the highest version that both sides support and waits for the response.
@@ -57,8 +55,7 @@ public:
         begin(&writer, &pending);
         encode(writer, request, *version);
         submit(writer.take(), &pending);
-        co_await pending.answered.opened(deadline);
-        if (!pending.answered.is_open()) time_out(&pending);
+        co_await await_response(&pending, deadline);
         if (pending.failure) co_return *pending.failure;
         wire::Reader reader(std::move(pending.response_body));
         Response response;
@@ -67,6 +64,7 @@ public:
             fail(body.error());
             co_return body.error();
         }
+        session_.received(response);
         co_return response;
     }
 
@@ -87,7 +85,7 @@ public:
     bool is_open() const { return !failure_; }
     const io::Address& address() const { return address_; }
     // Returns the number of bytes that wait to be written.
-    std::size_t unsent_bytes() const { return outgoing_.size(); }
+    std::size_t unsent_bytes() const { return outgoing_.size() + held_back_.size(); }
     // Closes the connection. Pending calls end with `why`.
     void fail(Error why);
     // Does the same and waits until all tasks of this connection have ended.
@@ -106,8 +104,7 @@ private:
         std::optional<Error> failure;
     };
 
-    Channel(io::Clock* clock, std::unique_ptr<io::Stream> stream, io::Address address,
-            std::string client_id);
+    Channel(io::Clock* clock, rpc::Connection&& connection, std::string client_id);
 
     template <class Request>
     Result<int> version_of(const Request& request) const {
@@ -118,7 +115,9 @@ private:
     void begin(wire::Writer* writer, PendingCall* pending);
     void submit(Rope frame, PendingCall* pending);
     void time_out(PendingCall* pending);
-    io::Task<Status> negotiate(Instant deadline);
+    void start_writing();
+    io::Task<void> await_response(PendingCall* pending, Instant deadline);
+    static io::Task<void> log_in_again(std::shared_ptr<Channel> self);
     static io::Task<void> write_all(std::shared_ptr<Channel> self);
     static io::Task<void> read_all(std::shared_ptr<Channel> self);
     // Reads the bytes that have arrived. Returns false if there may be more.
@@ -134,9 +133,15 @@ private:
     TaskGroup tasks_;
     std::int32_t last_correlation_id_ = 0;
     rpc::ServedVersions served_;
+    rpc::Session session_;
     std::deque<PendingCall*> pending_;  // In the order of their requests.
     Rope outgoing_;
     bool writing_ = false;
+    // The requests that wait while the login is repeated; they are the last of `pending_`.
+    bool logging_in_ = false;
+    Rope held_back_;
+    std::size_t held_back_count_ = 0;
+    bool lost_ = false;  // The failure came from the broker's side.
     std::optional<Error> failure_;
     // Small frames are cut out of `input_`. A larger frame is read into `large_`, a buffer of its
     // own.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/refusal.h"
 #include "wire/list_offsets.h"
 #include "wire/offset_for_leader_epoch.h"
 
@@ -21,21 +22,21 @@ constexpr const char* fetch_replaced = "a newer fetch replaces this one";
 
 }  // namespace
 
-Consumer::Consumer(io::Clock* clock, io::Network* network, Prng random, Options options,
+Consumer::Consumer(const io::Ports* ports, Prng random, Options options,
                    std::shared_ptr<FetchedRecords> records)
-    : clock_(*clock),
+    : clock_(ports->clock),
       options_(std::move(options)),
       member_random_(random.fork("member")),
       records_(std::move(records)),
-      brokers_(clock, network, random.fork("brokers"), options_.brokers),
-      tasks_(clock),
+      brokers_(ports, random.fork("brokers"), options_.brokers),
+      tasks_(&clock_),
       metadata_(
-          clock, &brokers_, &tasks_, [this] { return assigned_topics(); },
+          &clock_, &brokers_, &tasks_, [this] { return assigned_topics(); },
           std::bind_front(&Consumer::metadata_refreshed, this)),
-      membership_(GroupMembership::make(clock, member_random_, options_.group, &brokers_,
+      membership_(GroupMembership::make(&clock_, member_random_, options_.group, &brokers_,
                                         records_.get(), &tasks_)),
       decoder_({options_.read_committed, options_.check_crcs}),
-      timer_(clock, [this] { pump(); }) {}
+      timer_(&clock_, [this] { pump(); }) {}
 
 Consumer::~Consumer() = default;
 
@@ -169,6 +170,7 @@ io::Task<void> Consumer::fetch_from(Node* node) {
         auto channel = co_await brokers_.channel(node->broker, Purpose::data);
         if (stopping_) break;
         bool served = channel.ok();
+        if (!served && rpc::is_login_failure(channel.error().code)) records_->fail(channel.error());
         if (served) {
             if (node->channel != *channel) {
                 node->channel = *channel;
@@ -409,7 +411,7 @@ void Consumer::postpone(const FetchTarget& target, ErrorCode code, bool leader_k
     if (!moved) {
         records_->fail(Error{code, "cannot fetch " + text(target.name) + " at offset " +
                                        std::to_string(target.offset) + ": " +
-                                       std::string(error_message(code))});
+                                       refusal_text(code, "READ", target.name.topic)});
     } else if (!leader_known) {
         metadata_.request();
     }
@@ -527,6 +529,9 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
     Error last{ErrorCode::leader_not_available, "no partition has a leader"};
     for (int attempt = 0; !stopping_; ++attempt) {
         if (attempt > 0) {
+            if (rpc::is_login_failure(last.code) ||
+                last.code == ErrorCode::topic_authorization_failed)
+                break;
             const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);
             if (!may_retry) break;
             std::set<std::string> topics;
@@ -556,8 +561,8 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
                                    text(name) + " does not exist"}
                            : Error{ErrorCode::leader_not_available, text(name) + " has no leader"};
             if (topic != nullptr && topic->error != ErrorCode::none) {
-                last = Error{topic->error,
-                             name.topic + ": " + std::string(error_message(topic->error))};
+                last = Error{topic->error, name.topic + ": " +
+                                               refusal_text(topic->error, "DESCRIBE", name.topic)};
             }
         }
         if (complete) co_return offsets;
@@ -599,9 +604,10 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
                             answered[index] = true;
                             continue;
                         }
-                        last = Error{
-                            partition.error_code,
-                            text(name) + ": " + std::string(error_message(partition.error_code))};
+                        last =
+                            Error{partition.error_code,
+                                  text(name) + ": " +
+                                      refusal_text(partition.error_code, "DESCRIBE", name.topic)};
                         if (!leader_may_have_moved(partition.error_code)) co_return last;
                     }
                 }
@@ -628,7 +634,7 @@ io::Task<Result<std::size_t>> Consumer::partition_count(std::string topic, Durat
             }
             if (metadata->error != ErrorCode::none) {
                 last = Error{metadata->error,
-                             topic + ": " + std::string(error_message(metadata->error))};
+                             topic + ": " + refusal_text(metadata->error, "DESCRIBE", topic)};
             }
         }
         if (!may_succeed_later(last.code)) co_return last;
@@ -663,7 +669,7 @@ void Consumer::metadata_refreshed(const std::vector<std::string>& topics, const 
         const auto* topic = brokers_.topic(name);
         if (topic == nullptr || topic->error == ErrorCode::none || is_retriable(topic->error))
             continue;
-        records_->fail({topic->error, name + ": " + std::string(error_message(topic->error))});
+        records_->fail({topic->error, name + ": " + refusal_text(topic->error, "READ", name)});
     }
     pump();
 }

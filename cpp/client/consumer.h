@@ -47,7 +47,7 @@ public:
         bool check_crcs = true;
     };
 
-    Consumer(io::Clock* clock, io::Network* network, Prng random, Options options,
+    Consumer(const io::Ports* ports, Prng random, Options options,
              std::shared_ptr<FetchedRecords> records);
     ~Consumer();
 

@@ -1,4 +1,5 @@
 #include "client/find_coordinator.h"
+#include "client/refusal.h"
 
 namespace pabal::client {
 
@@ -15,14 +16,16 @@ wire::FindCoordinatorResponse::Coordinator coordinator_in(wire::FindCoordinatorR
 
 io::Task<Result<BrokerId>> find_coordinator(Brokers* brokers, CoordinatorKind kind, std::string key,
                                             Duration timeout) {
-    FindCoordinator request(kind, std::move(key));
+    FindCoordinator request(kind, key);
     auto response =
         co_await brokers->call_any<wire::FindCoordinatorResponse>(std::move(request), timeout);
     if (!response.ok()) co_return response.error();
     auto found = coordinator_in(std::move(*response));
     if (found.error_code != ErrorCode::none) {
-        co_return Error{found.error_code,
-                        found.error_message.value_or(std::string(error_message(found.error_code)))};
+        co_return Error{
+            found.error_code,
+            found.error_message.value_or(refusal_text(
+                found.error_code, kind == CoordinatorKind::group ? "READ" : "WRITE", key))};
     }
     brokers->learn(found.node_id, std::move(found.host), found.port);
     co_return found.node_id;

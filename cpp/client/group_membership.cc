@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <map>
 
+#include <fmt/format.h>
 #include "client/classic_member.h"
 #include "client/consumer_group_member.h"
 #include "client/find_coordinator.h"
+#include "client/refusal.h"
 #include "client/retry.h"
 
 namespace pabal::client {
@@ -42,7 +44,11 @@ bool GroupMembership::coordinator_is_unavailable(ErrorCode code) {
 Error GroupMembership::refusal(ErrorCode code, const std::optional<std::string>& message) const {
     const bool has_message = message && !message->empty();
     return {code, "group " + options_.group_id + ": " +
-                      (has_message ? *message : std::string(error_message(code)))};
+                      (has_message ? *message
+                                   : refusal_text(code, "READ",
+                                                  code == ErrorCode::topic_authorization_failed
+                                                      ? fmt::to_string(fmt::join(topics_, " or "))
+                                                      : options_.group_id))};
 }
 
 void GroupMembership::subscribe(std::vector<std::string> topics, std::string pattern) {

@@ -4,6 +4,7 @@
 
 #include "client/group_membership.h"
 #include "client/offset_fetch.h"
+#include "client/refusal.h"
 #include "wire/offset_commit.h"
 
 namespace pabal::client {
@@ -143,7 +144,11 @@ io::Task<Status> GroupMembership::send_commit(std::vector<CommittedPosition> pos
                 const bool may_exist = is_unknown_topic(code) && ++unknown_count < most_unknown;
                 return Verdict{code,
                                "cannot commit " + text(name) + " for group " + options_.group_id +
-                                   ": " + std::string(error_message(code)),
+                                   ": " +
+                                   refusal_text(code, "READ",
+                                                code == ErrorCode::topic_authorization_failed
+                                                    ? "partitions of the commit"
+                                                    : options_.group_id),
                                may_exist || code == ErrorCode::stale_member_epoch};
             }
         }
@@ -205,7 +210,11 @@ io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::committed(
             }
         }
         verdict.message = "cannot fetch the committed offsets of group " + options_.group_id +
-                          ": " + std::string(error_message(verdict.code));
+                          ": " +
+                          refusal_text(verdict.code, "DESCRIBE",
+                                       verdict.code == ErrorCode::topic_authorization_failed
+                                           ? "partitions of the request"
+                                           : options_.group_id);
         verdict.should_retry = verdict.code == ErrorCode::unknown_topic_id ||
                                verdict.code == ErrorCode::unstable_offset_commit ||
                                verdict.code == ErrorCode::stale_member_epoch;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/crc32c.h"
+#include "client/refusal.h"
 #include "record/record_batch.h"
 #include "wire/init_producer_id.h"
 #include "wire/produce.h"
@@ -28,17 +29,17 @@ std::vector<PartitionIndex> with_leader(const Brokers::Topic& topic) {
 
 }  // namespace
 
-Producer::Producer(io::Clock* clock, io::Network* network, Prng random, Options options,
+Producer::Producer(const io::Ports* ports, Prng random, Options options,
                    std::shared_ptr<RecordAccumulator> accumulator)
-    : clock_(*clock),
+    : clock_(ports->clock),
       options_(std::move(options)),
       accumulator_(std::move(accumulator)),
-      brokers_(clock, network, random.fork("brokers"), options_.brokers),
-      tasks_(clock),
+      brokers_(ports, random.fork("brokers"), options_.brokers),
+      tasks_(&clock_),
       metadata_(
-          clock, &brokers_, &tasks_, [this] { return accumulator_->topic_names(); },
+          &clock_, &brokers_, &tasks_, [this] { return accumulator_->topic_names(); },
           std::bind_front(&Producer::metadata_refreshed, this)),
-      timer_(clock, [this] { pump(); }) {
+      timer_(&clock_, [this] { pump(); }) {
     if (options_.transactional_id.empty()) return;
     Transactions::Options transaction_options;
     transaction_options.transactional_id = options_.transactional_id;
@@ -393,7 +394,11 @@ void Producer::answered(wire::ProduceResponse& response,
                 *batch->lane->topic->name, partition.index, partition.current_leader.leader_id,
                 partition.current_leader.leader_epoch);
             std::string message = partition.error_message.value_or("");
-            if (message.empty()) message = std::string(error_message(code));
+            if (message.empty())
+                message = refusal_text(code, "WRITE",
+                                       code == ErrorCode::topic_authorization_failed
+                                           ? *batch->lane->topic->name
+                                           : options_.transactional_id);
             refused(std::move(batch), Error{code, std::move(message)}, leader_known);
         }
     }
@@ -623,6 +628,9 @@ io::Task<void> Producer::connect(Link* link) {
         ++link->failures;
         link->not_before = clock_.now() + brokers_.backoff(link->failures);
         metadata_.request();
+        if (rpc::is_login_failure(opened.error().code))
+            for (auto& batch : take_waiting(Instant::never()))
+                give_up(std::move(batch), opened.error());
     }
     timer_.wake_at(clock_.now());
 }
@@ -637,7 +645,7 @@ void Producer::metadata_refreshed(const std::vector<std::string>& topics, const 
         } else if (topic != nullptr && code == ErrorCode::none && !topic->partitions.empty()) {
             accumulator_->set_partitions(name, topic->partitions.size(), with_leader(*topic));
         } else {
-            accumulator_->set_error(name, Error{code, std::string(error_message(code))});
+            accumulator_->set_error(name, Error{code, refusal_text(code, "WRITE", name)});
         }
     }
     pump();
@@ -656,9 +664,11 @@ io::Task<void> Producer::init_producer_id() {
     } else {
         ++producer_id_failures_;
         producer_id_not_before_ = clock_.now() + brokers_.backoff(producer_id_failures_);
-        Error error = response.ok() ? Error{response->error_code,
-                                            std::string(error_message(response->error_code))}
-                                    : response.error();
+        Error error = response.ok()
+                          ? Error{response->error_code,
+                                  refusal_text(response->error_code,
+                                               "WRITE on any topic, nor for IDEMPOTENT_WRITE", "")}
+                          : response.error();
         if (!may_succeed_later(error.code)) {
             error.message =
                 "cannot get a producer id, which enable_idempotence needs: " + error.message;

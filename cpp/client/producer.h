@@ -57,7 +57,7 @@ public:
         Duration transaction_timeout = Duration::seconds(60);
     };
 
-    Producer(io::Clock* clock, io::Network* network, Prng random, Options options,
+    Producer(const io::Ports* ports, Prng random, Options options,
              std::shared_ptr<RecordAccumulator> accumulator);
     ~Producer();
 

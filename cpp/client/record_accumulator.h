@@ -32,6 +32,7 @@
 #include "client/delivery.h"
 #include "client/delivery_log.h"
 #include "record/record.h"
+#include "rpc/credentials.h"
 
 namespace pabal::client {
 
@@ -104,7 +105,8 @@ struct ProducedTopic {
     bool is_refused() const {
         return error && (error->code == ErrorCode::invalid_topic_exception ||
                          error->code == ErrorCode::topic_authorization_failed ||
-                         error->code == ErrorCode::unsupported_version);
+                         error->code == ErrorCode::unsupported_version ||
+                         rpc::is_login_failure(error->code));
     }
     bool metadata_missing = true;
     // In bytes. Less than the option after brokers rejected a batch as too large.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "client/refusal.h"
 #include "wire/add_offsets_to_txn.h"
 #include "wire/add_partitions_to_txn.h"
 #include "wire/end_txn.h"
@@ -47,6 +48,16 @@ ErrorCode code_in(const wire::TxnOffsetCommitResponse& response) {
     return ErrorCode::none;
 }
 
+std::string transaction_refusal(ErrorCode code, CoordinatorKind kind, const std::string& key,
+                                const std::string& transactional_id) {
+    const bool of_group = kind == CoordinatorKind::group;
+    if (code == ErrorCode::topic_authorization_failed)
+        return refusal_text(code, of_group ? "READ" : "WRITE", "partitions of the transaction");
+    if (code == ErrorCode::group_authorization_failed)
+        return refusal_text(code, "READ", of_group ? key : "of the consumer");
+    return refusal_text(code, "WRITE", transactional_id);
+}
+
 }  // namespace
 
 Transactions::Transactions(Brokers* brokers, Options options)
@@ -77,7 +88,9 @@ io::Task<Result<Response>> Transactions::call_coordinator(CoordinatorKind kind, 
             if (code == ErrorCode::invalid_producer_epoch) code = ErrorCode::producer_fenced;
             if (code != ErrorCode::concurrent_transactions) coordinators_.erase(place);
             error =
-                response.ok() ? Error{code, std::string(error_message(code))} : response.error();
+                response.ok()
+                    ? Error{code, transaction_refusal(code, kind, key, options_.transactional_id)}
+                    : response.error();
         }
         if (!may_succeed_later(error.code)) break;
         const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);

@@ -1,4 +1,4 @@
-pabal_folder(embedded LINKS node client record metadata os kv io base)
+pabal_folder(embedded LINKS node client record metadata os kv io security base)
 
 # The core, to which the extension and the server link. An installation contains it once, as
 # libpabal.so, which exports the symbols marked with PABAL_EXPORTED. The folder base has no state,

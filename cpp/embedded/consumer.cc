@@ -68,8 +68,7 @@ Consumer::Consumer(client::Consumer::Options options)
     records_ = std::make_shared<client::FetchedRecords>([waker = waker_] { waker->wake(waker); });
     const Prng random = parts->ports.ports().random.fork("consumer");
     parts->ports.shard().run([&] {
-        parts->consumer = std::make_unique<client::Consumer>(&parts->ports.ports().clock,
-                                                             &parts->ports.ports().network, random,
+        parts->consumer = std::make_unique<client::Consumer>(&parts->ports.ports(), random,
                                                              std::move(options), records_);
     });
 }

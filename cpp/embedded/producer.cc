@@ -38,8 +38,7 @@ Producer::Producer(client::Producer::Options options, client::RecordAccumulator:
         [parts] { parts->ports.shard().post([parts] { parts->producer->pump(); }); },
         [notice = notice_] { notice->ring(); });
     parts->ports.shard().run([&] {
-        parts->producer = std::make_unique<client::Producer>(&parts->ports.ports().clock,
-                                                             &parts->ports.ports().network, random,
+        parts->producer = std::make_unique<client::Producer>(&parts->ports.ports(), random,
                                                              std::move(options), records_);
     });
 }

@@ -9,6 +9,7 @@ namespace pabal::rpc {
 namespace {
 
 constexpr std::size_t length_bytes = 4;
+constexpr std::uint32_t tls_alert = 0x1503;  // Its first two bytes.
 // The size of the first buffer.
 constexpr std::size_t least_buffer_bytes = 1024;
 // A larger frame gets a buffer of exactly its size, which is not kept.
@@ -21,31 +22,41 @@ Error timed_out(const io::Address& address) {
 }  // namespace
 
 Connection::Connection(std::unique_ptr<io::Stream> stream, io::Address address,
-                       std::string client_id)
-    : stream_(std::move(stream)), address_(std::move(address)), client_id_(std::move(client_id)) {}
+                       std::string client_id, Session session)
+    : stream_(std::move(stream)),
+      address_(std::move(address)),
+      client_id_(std::move(client_id)),
+      session_(std::move(session)) {}
 
 Connection::~Connection() {
     close();
 }
 
 void Connection::close() {
+    closed_ = true;
     if (stream_) stream_->close();
 }
 
 void Connection::reset() {
+    closed_ = true;
     if (stream_) stream_->reset();
 }
 
-io::Task<Result<std::unique_ptr<Connection>>> Connection::open(io::Network* network,
-                                                               io::Address address,
-                                                               std::string client_id,
-                                                               Instant deadline) {
-    auto stream = co_await network->connect(address, deadline);
+io::Task<Result<std::unique_ptr<Connection>>> Connection::open(
+    const io::Ports* ports, io::Address address, std::string client_id, Instant deadline,
+    std::shared_ptr<Credentials> credentials) {
+    auto stream = co_await ports->network.connect(address, deadline);
     if (!stream.ok()) {
         co_return Error{ErrorCode::broker_not_available, stream.error().message};
     }
+    if (credentials && credentials->profile()->tls) {
+        const io::TlsOptions options{credentials->profile()->tls, address.host};
+        auto secured = co_await (*stream)->start_tls(options, deadline);
+        if (!secured.ok()) co_return connection_error(secured.error());
+    }
+    const Session session(ports, address, std::move(credentials));
     std::unique_ptr<Connection> connection(
-        new Connection(std::move(*stream), std::move(address), std::move(client_id)));
+        new Connection(std::move(*stream), std::move(address), std::move(client_id), session));
     auto negotiated = co_await connection->negotiate(deadline);
     if (!negotiated.ok()) co_return negotiated.error();
     co_return connection;
@@ -55,7 +66,13 @@ io::Task<Status> Connection::negotiate(Instant deadline) {
     auto request = ServedVersions::request();
     auto response = co_await call<VersionsResponse>(std::move(request), deadline);
     if (!response.ok()) co_return response.error();
-    co_return served_.learn(*response, address_);
+    Status learned = served_.learn(*response, address_);
+    if (!learned.ok() || !session_.uses_sasl()) co_return learned;
+    co_return co_await log_in(deadline);
+}
+
+io::Task<Status> Connection::log_in(Instant deadline) {
+    return session_.log_in(Session::Calls::of(this, deadline), deadline);
 }
 
 Result<int> Connection::version_of(wire::ApiKey api) const {
@@ -82,9 +99,22 @@ Status Connection::check_header(wire::Reader* reader, wire::ApiKey api, int vers
 }
 
 io::Task<Status> Connection::write(Rope frame, Instant deadline) {
+    if (unanswered_count_ == 0 && session_.should_log_in_again()) {
+        Status renewed = co_await log_in(deadline);
+        if (!renewed.ok()) co_return renewed;
+    }
+    ++unanswered_count_;
     auto written = co_await stream_->write(std::move(frame), deadline);
-    if (!written.ok()) co_return lost(written.error());
+    if (!written.ok()) co_return connection_error(written.error());
     co_return Status();
+}
+
+io::Task<Result<Bytes>> Connection::read_response(wire::ApiKey api, Instant deadline) {
+    auto frame = co_await read_frame(deadline);
+    --unanswered_count_;
+    if (frame.ok() || closed_ || api == wire::ApiKey::sasl_handshake) co_return frame;
+    auto error = co_await session_.explain(frame.error(), deadline);
+    co_return error;
 }
 
 // Reads one response, and bytes of the next one if the buffer has room for them. After the first
@@ -98,6 +128,9 @@ io::Task<Result<Bytes>> Connection::read_frame(Instant deadline) {
         if (!length_known && filled >= length_bytes) {
             std::uint32_t size = 0;
             for (std::size_t at = 0; at < length_bytes; ++at) size = size << 8 | buffer.data()[at];
+            if (size >> 16 == tls_alert)
+                co_return security::login_failure(
+                    io::text(address_) + " uses TLS; set security.protocol to SSL or SASL_SSL");
             if (size > max_response_bytes) {
                 co_return Error{ErrorCode::invalid_request,
                                 io::text(address_) + " announces a response that is too large: " +
@@ -109,12 +142,12 @@ io::Task<Result<Bytes>> Connection::read_frame(Instant deadline) {
         }
         if (filled >= needed) break;
         auto readable = co_await stream_->readable(deadline);
-        if (!readable.ok()) co_return lost(readable.error());
+        if (!readable.ok()) co_return connection_error(readable.error());
         if (!*readable) co_return timed_out(address_);
         const auto read = stream_->read_some(buffer.view().subspan(filled));
-        if (!read.ok()) co_return lost(read.error());
+        if (!read.ok()) co_return connection_error(read.error());
         if (read->end_of_stream) {
-            co_return lost(IoError{0, io::text(address_) + " closed the connection"});
+            co_return connection_error(IoError{0, io::text(address_) + " closed the connection"});
         }
         filled += read->count;
     }
@@ -146,10 +179,6 @@ Buffer Connection::larger(Buffer small, std::size_t filled, std::size_t needed) 
     Buffer buffer(needed > kept_buffer_bytes ? needed : std::bit_ceil(needed));
     std::memcpy(buffer.data(), small.data(), filled);
     return buffer;
-}
-
-Error Connection::lost(const IoError& error) const {
-    return {ErrorCode::network_exception, error.message};
 }
 
 }  // namespace pabal::rpc

@@ -13,6 +13,7 @@
 #include "io/network.h"
 #include "io/task.h"
 #include "rpc/served_versions.h"
+#include "rpc/session.h"
 #include "wire/api_table.h"
 #include "wire/header.h"
 #include "wire/reader.h"
@@ -25,12 +26,11 @@ public:
     // A larger response is considered invalid.
     static constexpr std::size_t max_response_bytes = 256u << 20;
 
-    // Connects and requests the broker's versions. Errors: broker_not_available with the address
-    // and the reason; request_timed_out.
-    static io::Task<Result<std::unique_ptr<Connection>>> open(io::Network* network,
-                                                              io::Address address,
-                                                              std::string client_id,
-                                                              Instant deadline);
+    // Connects, requests the broker's versions and logs in. `ports` outlive the connection. Errors:
+    // broker_not_available with the address and the reason; request_timed_out; is_login_failure.
+    static io::Task<Result<std::unique_ptr<Connection>>> open(
+        const io::Ports* ports, io::Address address, std::string client_id, Instant deadline,
+        std::shared_ptr<Credentials> credentials = nullptr);
     ~Connection();
 
     // Sends `request` and waits for its response. After any error except unsupported_version, the
@@ -57,12 +57,12 @@ public:
     // sent.
     template <class Request>
     io::Task<Result<Sent>> send(Request request, Instant deadline) {
-        const auto version = version_of(Request::api_key);
+        const auto version = version_of(request.api_key);
         if (!version.ok()) co_return version.error();
         // Some requests have fields that depend on the version.
         if constexpr (requires { request.fill(0); }) request.fill(*version);
         wire::Writer writer;
-        Sent sent{Request::api_key, *version, begin(&writer, Request::api_key, *version)};
+        Sent sent{request.api_key, *version, begin(&writer, request.api_key, *version)};
         encode(writer, request, *version);
         Rope frame = writer.take();
         auto written = co_await write(std::move(frame), deadline);
@@ -71,7 +71,7 @@ public:
     }
     template <class Response>
     io::Task<Result<Response>> receive(Sent sent, Instant deadline) {
-        auto reply = co_await read_frame(deadline);
+        auto reply = co_await read_response(sent.api, deadline);
         if (!reply.ok()) co_return reply.error();
         wire::Reader reader(*reply);
         const Status header = check_header(&reader, sent.api, sent.version, sent.correlation_id);
@@ -79,33 +79,42 @@ public:
         Response response;
         const Status body = decode(reader, response, sent.version);
         if (!body.ok()) co_return body.error();
+        session_.received(response);
         co_return response;
     }
 
     const io::Address& address() const { return address_; }
     const ServedVersions& served() const { return served_; }
+    const Session& session() const { return session_; }
+    // Gives up the stream. No response may be outstanding, and no call may follow.
+    std::unique_ptr<io::Stream> release() { return std::move(stream_); }
     // Closes the connection. A pending call ends with an error.
     void close();
     // Does the same abruptly: the peer sees a reset.
     void reset();
 
 private:
-    Connection(std::unique_ptr<io::Stream> stream, io::Address address, std::string client_id);
+    Connection(std::unique_ptr<io::Stream> stream, io::Address address, std::string client_id,
+               Session session);
 
     Result<int> version_of(wire::ApiKey api) const;
     std::int32_t begin(wire::Writer* writer, wire::ApiKey api, int version);
     Status check_header(wire::Reader* reader, wire::ApiKey api, int version,
                         std::int32_t correlation_id) const;
     io::Task<Status> write(Rope frame, Instant deadline);
+    io::Task<Result<Bytes>> read_response(wire::ApiKey api, Instant deadline);
     io::Task<Result<Bytes>> read_frame(Instant deadline);
     Buffer take_buffer();
     static Buffer larger(Buffer small, std::size_t filled, std::size_t needed);
     io::Task<Status> negotiate(Instant deadline);
-    Error lost(const IoError& error) const;
+    io::Task<Status> log_in(Instant deadline);
 
     std::unique_ptr<io::Stream> stream_;
     io::Address address_;
     std::string client_id_;
+    Session session_;
+    bool closed_ = false;
+    std::size_t unanswered_count_ = 0;
     std::int32_t last_correlation_id_ = 0;
     ServedVersions served_;
     // The buffer of the last frame, for reuse when no slice refers to it any more, and the position

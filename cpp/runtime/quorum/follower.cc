@@ -85,13 +85,18 @@ io::Task<bool> Quorum::connect(raft::FetchAsk ask, io::Address address) {
     const Instant deadline = ports_.clock.now() + patience;
     std::string client_id = "pabal-quorum-" + std::to_string(options_.node_id.value());
     io::Address target = address;
-    auto opened = co_await rpc::Connection::open(&ports_.network, std::move(target),
-                                                 std::move(client_id), deadline);
+    auto opened = co_await rpc::Connection::open(&ports_, std::move(target), std::move(client_id),
+                                                 deadline, options_.credentials.controllers);
     if (opened.ok()) {
         fetch_connection_ = std::move(*opened);
         co_return true;
     }
     if (stopped_ || fetch_outdated_) co_return false;
+    if (rpc::is_login_failure(opened.error().code) && options_.log &&
+        login_failure_ != opened.error().message) {
+        login_failure_ = opened.error().message;
+        options_.log->warning("could not log in to a controller", {{"reason", login_failure_}});
+    }
     const bool of_leader = fetching_from_ != no_broker && leader() == fetching_from_;
     if (of_leader && opened.error().code == ErrorCode::broker_not_available) {
         // A refused connection proves that the process has died; a timeout does not.

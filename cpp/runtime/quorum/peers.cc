@@ -22,8 +22,11 @@ struct Peers::Waiting {
     io::Gate gate;
 };
 
-Peers::Peers(io::Clock* clock, io::Network* network, std::string client_id)
-    : clock_(clock), network_(network), client_id_(std::move(client_id)) {}
+Peers::Peers(const io::Ports* ports, std::string client_id, rpc::NodeCredentials credentials)
+    : clock_(&ports->clock),
+      ports_(ports),
+      client_id_(std::move(client_id)),
+      credentials_(std::move(credentials)) {}
 
 Peers::~Peers() {
     ASSERT(calls_ == 0, "stop() ends all calls");
@@ -53,8 +56,11 @@ io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Addre
     if (!stopped_ && !link->connection) {
         const Instant greeted = std::min(deadline, clock_->now() + greeting);
         std::string client_id = client_id_;
-        auto made = co_await rpc::Connection::open(network_, std::move(address),
-                                                   std::move(client_id), greeted);
+        const bool is_broker =
+            key.second == Purpose::participation || key.second == Purpose::markers;
+        const auto credentials = is_broker ? credentials_.brokers : credentials_.controllers;
+        auto made = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
+                                                   greeted, credentials);
         if (!made.ok()) {
             release(link, false);
             co_return made.error();

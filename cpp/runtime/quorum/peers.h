@@ -30,8 +30,8 @@ enum class Purpose {
 
 class Peers {
 public:
-    // Both outlive this object.
-    Peers(io::Clock* clock, io::Network* network, std::string client_id);
+    // The ports outlive this object.
+    Peers(const io::Ports* ports, std::string client_id, rpc::NodeCredentials credentials = {});
     ~Peers();
 
     // Like rpc::Connection::call, over the connection for `address` and `purpose`. Waits until
@@ -70,8 +70,9 @@ private:
     void release(std::shared_ptr<Link> link, bool usable);
 
     io::Clock* clock_;
-    io::Network* network_;
+    const io::Ports* ports_;
     std::string client_id_;
+    rpc::NodeCredentials credentials_;
     std::map<Key, std::shared_ptr<Link>> links_;
     std::size_t calls_ = 0;  // In progress.
     bool stopped_ = false;

@@ -65,8 +65,8 @@ Quorum::Quorum(io::Ports ports, QuorumOptions options)
       machine_(options_.node_id, options_.directory_id, options_.settings,
                ports_.random.fork("raft")),
       random_(ports_.random.fork("quorum")),
-      peers_(&ports_.clock, &ports_.network,
-             "pabal-quorum-" + std::to_string(options_.node_id.value())) {
+      peers_(&ports_, "pabal-quorum-" + std::to_string(options_.node_id.value()),
+             options_.credentials) {
     for (const raft::VoterEndpoint& own : options_.settings.endpoints)
         if (own.name == options_.listener) addresses_[options_.node_id] = {own.host, own.port};
     for (const QuorumOptions::Member& voter : options_.voters) addresses_[voter.id] = voter.address;

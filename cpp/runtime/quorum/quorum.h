@@ -83,6 +83,7 @@ struct QuorumOptions {
     bool adds_itself = false;  // A controller that is not a voter adds itself (KIP-1186).
     raft::Settings settings;
     Duration request_timeout = Duration::seconds(2);
+    rpc::NodeCredentials credentials;
     const Logger* log = nullptr;  // Outlives the quorum. May be null.
 
     // All options but `cluster_id`, `directory_id` and `log`, which are not in the configuration.
@@ -308,6 +309,7 @@ private:
     io::Condition sync_ended_;
 
     Peers peers_;
+    std::string login_failure_;  // The last one that was logged.
     std::map<BrokerId, io::Address> addresses_;
     // By voter: failed attempts since it last responded. They select the address to try next.
     std::map<BrokerId, std::size_t> misses_;

@@ -42,8 +42,10 @@ void FollowerFetchRequest::fill(int version) {
 }
 
 Fetcher::Fetcher(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-                 const Logger* log, BrokerId leader, std::int32_t number)
+                 const Logger* log, BrokerId leader, std::int32_t number,
+                 std::shared_ptr<rpc::Credentials> credentials)
     : ports_(ports),
+      credentials_(std::move(credentials)),
       config_(config),
       partitions_(partitions),
       log_(log),
@@ -218,8 +220,8 @@ io::Task<bool> Fetcher::connect() {
     io::Address address = address_;
     std::string client_id = client_id_;
     const auto deadline = ports_->clock.now() + connect_timeout;
-    auto opened = co_await rpc::Connection::open(&ports_->network, std::move(address),
-                                                 std::move(client_id), deadline);
+    auto opened = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
+                                                 deadline, credentials_);
     if (!opened.ok()) {
         if (!unreachable_logged_) {
             unreachable_logged_ = true;

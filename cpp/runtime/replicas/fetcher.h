@@ -46,7 +46,8 @@ class Fetcher {
 public:
     // All arguments outlive this object. `number` distinguishes the fetchers of one leader.
     Fetcher(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-            const Logger* log, BrokerId leader, std::int32_t number);
+            const Logger* log, BrokerId leader, std::int32_t number,
+            std::shared_ptr<rpc::Credentials> credentials);
     ~Fetcher();
     Fetcher(const Fetcher&) = delete;
     Fetcher& operator=(const Fetcher&) = delete;
@@ -111,6 +112,7 @@ private:
     bool has_changes() const { return !pending_.empty() || !forgotten_.empty(); }
 
     io::Ports* ports_;
+    std::shared_ptr<rpc::Credentials> credentials_;
     const metadata::BrokerConfig* config_;
     Partitions* partitions_;
     const Logger* log_;

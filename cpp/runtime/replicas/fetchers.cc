@@ -10,8 +10,9 @@
 namespace pabal::runtime {
 
 Fetchers::Fetchers(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-                   const Logger* log)
+                   const Logger* log, std::shared_ptr<rpc::Credentials> credentials)
     : ports_(ports),
+      credentials_(std::move(credentials)),
       config_(config),
       partitions_(partitions),
       log_(log),
@@ -79,7 +80,8 @@ void Fetchers::assign(const TopicPartition& id) {
     const Key key{partition->metadata_leader(), number};
     auto& fetcher = fetchers_[key];
     if (!fetcher) {
-        fetcher = std::make_unique<Fetcher>(ports_, config_, partitions_, log_, key.first, number);
+        fetcher = std::make_unique<Fetcher>(ports_, config_, partitions_, log_, key.first, number,
+                                            credentials_);
     }
     const auto found = assigned_.find(id);
     if (found != assigned_.end() && found->second != fetcher.get()) withdraw(id);

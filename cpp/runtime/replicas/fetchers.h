@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "io/task.h"
 #include "metadata/cluster_delta.h"
+#include "rpc/credentials.h"
 #include "runtime/replicas/fetcher.h"
 
 namespace pabal::runtime {
@@ -20,7 +21,7 @@ class Fetchers {
 public:
     // All arguments outlive this object.
     Fetchers(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-             const Logger* log);
+             const Logger* log, std::shared_ptr<rpc::Credentials> credentials = nullptr);
     ~Fetchers();
     Fetchers(const Fetchers&) = delete;
     Fetchers& operator=(const Fetchers&) = delete;
@@ -43,6 +44,7 @@ private:
     io::Task<void> end(bool killed);
 
     io::Ports* ports_;
+    std::shared_ptr<rpc::Credentials> credentials_;
     const metadata::BrokerConfig* config_;
     Partitions* partitions_;
     const Logger* log_;

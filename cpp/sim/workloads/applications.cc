@@ -22,6 +22,7 @@ struct Application : PlainSeat {
 
     std::string group;
     std::shared_ptr<client::FetchedRecords> records;
+    io::Ports ports = client.ports();
     std::unique_ptr<client::Consumer> consumer;  // Null for the writer.
 };
 
@@ -49,9 +50,9 @@ private:
         options.group.heartbeat_interval = Duration::milliseconds(500);
         seat->records = std::make_shared<client::FetchedRecords>(
             [seat] { seat->client.clock().post([seat] { seat->consumer->pump(); }); });
-        seat->consumer = std::make_unique<client::Consumer>(
-            &seat->client.clock(), &seat->client.network(), seat->client.random().fork("consumer"),
-            std::move(options), seat->records);
+        seat->consumer =
+            std::make_unique<client::Consumer>(&seat->ports, seat->client.random().fork("consumer"),
+                                               std::move(options), seat->records);
     }
 
     io::Task<void> step(Application* seat) override {

@@ -30,6 +30,7 @@ public:
     std::int32_t id() const { return id_; }
     io::Clock& clock() { return process_->clock(); }
     io::Network& network() { return process_->ports().network; }
+    io::Ports ports() { return process_->ports(); }
     // `route` finds the right broker for a request; `wire` is for requests that any broker can
     // answer.
     Route& route() { return route_; }
@@ -106,6 +107,7 @@ std::unique_ptr<Workload> make_consume(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_commit_offsets(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_join_groups(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_delete_records(Load& load, const WorkloadSpec& spec);
+std::unique_ptr<Workload> make_change_acls(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_change_topics(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_change_voters(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_reassign(Load& load, const WorkloadSpec& spec);

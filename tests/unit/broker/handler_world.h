@@ -29,7 +29,7 @@ public:
         quorum.emplace(*ports, runtime::QuorumOptions::of(config));
         publisher.emplace(*ports, config, &*quorum, &log);
         controller.emplace(*ports, config, &*quorum, &*publisher, runtime::ControllerOptions());
-        peers.emplace(&ports->clock, &ports->network, "test");
+        peers.emplace(&*ports, "test");
         link.emplace(&ports->clock, &*controller, &*quorum, &*publisher, &*peers);
         producer_ids.emplace(&ports->clock, &*link, BrokerId(0), [] { return BrokerEpoch(-1); });
         topic_creation.emplace(&ports->clock, &*link, &config, &log);

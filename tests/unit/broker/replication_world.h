@@ -126,7 +126,7 @@ public:
         n.publisher.emplace(*n.ports, n.config, &*n.quorum, &n.log);
         n.controller.emplace(*n.ports, n.config, &*n.quorum, &*n.publisher,
                              runtime::ControllerOptions());
-        n.peers.emplace(&n.ports->clock, &n.ports->network, "test");
+        n.peers.emplace(&*n.ports, "test");
         n.link.emplace(&n.ports->clock, &*n.controller, &*n.quorum, &*n.publisher, &*n.peers);
         n.producer_ids.emplace(&n.ports->clock, &*n.link, n.id, [] { return BrokerEpoch(-1); });
         n.topic_creation.emplace(&n.ports->clock, &*n.link, &n.config, &n.log);

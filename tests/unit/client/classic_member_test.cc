@@ -187,8 +187,8 @@ protected:
             if (member) member->wake();
         });
     }};
-    Brokers brokers{
-        &client->clock(), &client->ports().network, Prng(1), {{{"broker", ScriptedBroker::port}}}};
+    io::Ports ports = client->ports();
+    Brokers brokers{&ports, Prng(1), {{{"broker", ScriptedBroker::port}}}};
     TaskGroup tasks{&client->clock()};
     std::vector<std::string> told;
 };

@@ -32,7 +32,7 @@ public:
 
     TopicClient(io::Ports* ports, Run run, io::Address broker, TopicId* topic)
         : ports_(ports), run_(std::move(run)), topic_(topic) {
-        connection_ = get(rpc::Connection::open(&ports->network, broker, "test", deadline()));
+        connection_ = get(rpc::Connection::open(&*ports, broker, "test", deadline()));
     }
     ~TopicClient() { run_(close()); }
 

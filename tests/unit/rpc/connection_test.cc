@@ -69,7 +69,7 @@ protected:
             Address address = (*listener)->local();
             std::string client_id = "test";
             auto connection =
-                co_await Connection::open(&world_.network(), address, client_id, soon());
+                co_await Connection::open(&world_.node().ports(), address, client_id, soon());
             REQUIRE(connection.ok());
             std::vector<Connection::Sent> sent;
             for (std::size_t i = 0; i < counts.size(); ++i) {
@@ -121,7 +121,8 @@ TEST_F(RpcConnectionTest, an_impossible_length_is_rejected_before_memory_is_allo
         io::detach(serve(&world_.clock(), listener->get(), bytes, 1000, soon(), &ended));
         Address address = (*listener)->local();
         std::string client_id = "test";
-        auto connection = co_await Connection::open(&world_.network(), address, client_id, soon());
+        auto connection =
+            co_await Connection::open(&world_.node().ports(), address, client_id, soon());
         REQUIRE(!connection.ok());
         EXPECT_EQ(connection.error().code, ErrorCode::invalid_request);
         EXPECT_NE(connection.error().message.find("2147483647"), std::string::npos)

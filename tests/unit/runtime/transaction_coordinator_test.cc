@@ -33,7 +33,7 @@ protected:
     void begin() {
         groups = std::make_unique<GroupCoordinator>(&*world.ports, &world.config,
                                                     world.partitions.get(), &world.log);
-        peers = std::make_unique<Peers>(&world.ports->clock, &world.ports->network, "test");
+        peers = std::make_unique<Peers>(&*world.ports, "test");
         transactions = std::make_unique<TransactionCoordinator>(
             &*world.ports, &world.config, world.partitions.get(), groups.get(), peers.get(),
             [this](Instant) { return next_id(); }, &world.log);

@@ -1,0 +1,40 @@
+#include <pybind11/stl.h>
+
+#include "bindings/module.h"
+#include "bindings/released.h"
+#include "bindings/waiting.h"
+#include "embedded/security.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+std::shared_ptr<rpc::Credentials> load_credentials(security::Texts settings) {
+    const auto loaded = [&] {
+        const Released released;
+        return embedded::load_credentials(std::move(settings));
+    }();
+    if (!loaded.ok()) raise(loaded.error());
+    return *loaded;
+}
+
+std::pair<std::string, std::string> issue_certificate(
+    std::vector<std::pair<std::string, std::string>> subject, std::vector<std::string> hosts,
+    std::int64_t not_before, std::int64_t not_after, std::optional<std::string> issuer) {
+    const auto issued = embedded::new_certificate({subject, hosts, not_before, not_after, issuer});
+    if (!issued.ok()) raise(issued.error());
+    return *issued;
+}
+
+}  // namespace
+
+void bind_security(py::module_& module) {
+    py::class_<rpc::Credentials, std::shared_ptr<rpc::Credentials>>(module, "Credentials")
+        .def(py::init(&load_credentials), py::arg("settings"))
+        .def("set_token", &rpc::Credentials::set_token, py::arg("token"), py::arg("extensions"));
+    module.def("issue_certificate", &issue_certificate, py::arg("subject"), py::arg("hosts"),
+               py::arg("not_before"), py::arg("not_after"), py::arg("issuer"));
+}
+
+}  // namespace pabal::bindings

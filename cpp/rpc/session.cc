@@ -1,0 +1,72 @@
+#include "rpc/session.h"
+
+#include <fmt/ranges.h>
+
+#include "rpc/connection.h"
+
+namespace pabal::rpc {
+
+Error connection_error(const IoError& error) {
+    if (error.errno_value == EPROTO) return security::login_failure(error.message);
+    return {ErrorCode::network_exception, error.message};
+}
+
+io::Task<Status> Session::log_in(Calls calls, Instant deadline) {
+    renew_at_ = Instant::never();
+    const auto profile = credentials_->profile();
+    const std::string failed = "cannot log in to " + io::text(address_) +
+                               (profile->user.empty() ? "" : " as " + profile->user) + ": ";
+    auto client = co_await credentials_->sasl_client(ports_, deadline);
+    if (!client.ok()) co_return client.error();
+    wire::SaslHandshakeRequest choice;
+    choice.mechanism = profile->mechanism;
+    auto offer = co_await calls.handshake(choice);
+    if (!offer.ok()) co_return offer.error();
+    if (offer->error_code == ErrorCode::unsupported_sasl_mechanism)
+        co_return Error{offer->error_code,
+                        fmt::format("{}the listener does not offer {}, only {}", failed,
+                                    choice.mechanism, fmt::join(offer->mechanisms, ", "))};
+    if (offer->error_code != ErrorCode::none)
+        co_return security::login_failure(
+            failed + "the listener does not use SASL; check the port and security.protocol");
+
+    wire::SaslAuthenticateResponse last;
+    Result<std::optional<std::string>> next = Error();
+    std::function<void()> step = [&] { next = (*client)(last.auth_bytes.text()); };
+    for (;;) {
+        co_await ports_->compute(step);
+        if (!next.ok()) co_return security::login_failure(failed + next.error().message);
+        if (!*next) break;
+        wire::SaslAuthenticateRequest request;
+        request.auth_bytes = Bytes::copy_of(**next);
+        auto response = co_await calls.authenticate(request);
+        if (!response.ok()) co_return response.error();
+        last = std::move(*response);
+        if (last.error_code != ErrorCode::none)
+            co_return security::login_failure(failed +
+                                              last.error_message.value_or("the broker refused"));
+    }
+    if (last.session_lifetime_ms > 0)
+        renew_at_ = ports_->clock.now() + Duration::milliseconds(last.session_lifetime_ms / 5 * 4);
+    co_return Status();
+}
+
+io::Task<Error> Session::explain(Error error, Instant deadline) {
+    const bool got_only_versions = response_count_ == 1;
+    if (!got_only_versions || error.code != ErrorCode::network_exception || uses_sasl())
+        co_return error;
+    const Instant limit = std::min(deadline, ports_->clock.now() + Duration::seconds(2));
+    const std::string client_id = "pabal";
+    auto probe = co_await Connection::open(ports_, address_, client_id, limit, credentials_);
+    if (!probe.ok()) co_return error;
+    const wire::SaslHandshakeRequest no_mechanism;
+    const Calls calls = Calls::of(probe->get(), limit);
+    auto offer = co_await calls.handshake(no_mechanism);
+    if (!offer.ok() || offer->mechanisms.empty()) co_return error;
+    co_return security::login_failure(
+        fmt::format("{} requires a login with {}; set security.protocol to {}", io::text(address_),
+                    fmt::join(offer->mechanisms, " or "),
+                    credentials_ && credentials_->profile()->tls ? "SASL_SSL" : "SASL_PLAINTEXT"));
+}
+
+}  // namespace pabal::rpc

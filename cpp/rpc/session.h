@@ -1,0 +1,72 @@
+// What a client has to remember about one connection besides its requests: when it has to log in
+// again (KIP-368), and how long the broker holds it back for a quota (KIP-219).
+#pragma once
+
+#include <functional>
+
+#include "rpc/credentials.h"
+#include "wire/sasl_authenticate.h"
+#include "wire/sasl_handshake.h"
+
+namespace pabal::rpc {
+
+// Translates the error of a stream.
+Error connection_error(const IoError& error);
+
+class Session {
+public:
+    // The two requests of a login, as the connection sends them.
+    struct Calls {
+        std::function<io::Task<Result<wire::SaslHandshakeResponse>>(wire::SaslHandshakeRequest)>
+            handshake;
+        std::function<io::Task<Result<wire::SaslAuthenticateResponse>>(
+            wire::SaslAuthenticateRequest)>
+            authenticate;
+
+        template <class Link>
+        static Calls of(Link* link, Instant deadline) {
+            return {[=](auto request) {
+                        return link->template call<wire::SaslHandshakeResponse>(std::move(request),
+                                                                                deadline);
+                    },
+                    [=](auto request) {
+                        return link->template call<wire::SaslAuthenticateResponse>(
+                            std::move(request), deadline);
+                    }};
+        }
+    };
+
+    // `credentials` may be null.
+    Session(const io::Ports* ports, io::Address address, std::shared_ptr<Credentials> credentials)
+        : ports_(ports), address_(std::move(address)), credentials_(std::move(credentials)) {}
+
+    bool uses_sasl() const { return credentials_ && !credentials_->profile()->mechanism.empty(); }
+    io::Task<Status> log_in(Calls calls, Instant deadline);
+    bool should_log_in_again() const {
+        return renew_at_ != Instant::never() && renew_at_ <= ports_->clock.now();
+    }
+    // A listener with SASL just closes the connection of a client that does not log in. If `error`
+    // may mean that, asks the listener for its mechanisms and returns a better error.
+    io::Task<Error> explain(Error error, Instant deadline);
+
+    template <class Response>
+    void received(const Response& response) {
+        ++response_count_;
+        if constexpr (requires { response.throttle_time_ms; }) {
+            if (response.throttle_time_ms > 0)
+                throttled_until_ =
+                    ports_->clock.now() + Duration::milliseconds(response.throttle_time_ms);
+        }
+    }
+    Instant throttled_until() const { return throttled_until_; }
+
+private:
+    const io::Ports* ports_;
+    io::Address address_;
+    std::shared_ptr<Credentials> credentials_;
+    Instant renew_at_ = Instant::never();
+    Instant throttled_until_;
+    std::uint64_t response_count_ = 0;
+};
+
+}  // namespace pabal::rpc
