@@ -21,20 +21,25 @@ std::int32_t frame_length(const std::uint8_t* at) {
 // length; the rest is then read directly into the frame's own buffer.
 constexpr std::size_t first_look_bytes = 4096;
 
+constexpr std::int32_t tls_handshake = 0x1603;  // Its first two bytes.
+
 // How long a response may wait to share a write with those of the next Produce requests.
 constexpr Duration output_delay = Duration::microseconds(250);
 
 }  // namespace
 
 Connection::Connection(const ConnectionShared& shared, std::unique_ptr<io::Stream> stream,
-                       Peer peer)
+                       Peer peer, std::shared_ptr<const ListenerSecurity> security, Duration delay)
     : shared_(shared),
       stream_(std::move(stream)),
       peer_(std::move(peer)),
+      login_(security ? std::make_unique<Login>(security, &peer_) : nullptr),
+      logged_in_(!login_),
+      begin_at_(shared.context->clock.now() + delay),
       last_active_(shared.context->clock.now()) {}
 
 Connection::~Connection() {
-    if (long_frame_ && long_frame_->reserved) shared_.budget->release(long_frame_->length);
+    if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);
     for (auto& work : calls_) {
         ASSERT(!work->started || work->done, "a connection outlives its requests");
         shared_.budget->release(work->reserved_bytes);
@@ -42,17 +47,62 @@ Connection::~Connection() {
 }
 
 void Connection::leave_shard() {
-    if (long_frame_ && long_frame_->reserved) shared_.budget->release(long_frame_->length);
+    if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);
     stream_->leave_shard();
 }
 
 void Connection::join_shard(const ConnectionShared& shared) {
     shared_ = shared;
     stream_->join_shard(shared_.context->partitions.ports().network);
-    if (long_frame_ && long_frame_->reserved) shared_.budget->reserve_present(long_frame_->length);
+    if (long_frame_) shared_.budget->reserve_present(long_frame_->reserved_bytes);
+}
+
+io::Task<void> Connection::begin() {
+    io::Clock* clock = &shared_.context->clock;
+    const Instant begin_at = *std::exchange(begin_at_, std::nullopt);
+    if (begin_at > clock->now() && !input_ended_ && !broken_)
+        co_await ending_.wait(clock, begin_at);
+    if (!login_ || input_ended_) co_return;
+    login_timer_ = clock->at(clock->now() + login_->listener().login_timeout, [this] {
+        refuse("the client did not log in within pabal.login.timeout.ms");
+        reset();
+    });
+    waiting_input_ = true;
+    co_await login_->begin(shared_.context, stream_.get());
+    waiting_input_ = false;
+    co_await follow_login();
+}
+
+// Acts on the end of a login. Only this connection waits out the delay of a failed one.
+io::Task<void> Connection::follow_login() {
+    io::Clock* clock = &shared_.context->clock;
+    logged_in_ |= login_->is_complete();
+    if (logged_in_ || login_->has_failed()) clock->cancel(std::exchange(login_timer_, 0));
+    if (!login_->has_failed()) co_return;
+    input_ended_ = true;
+    unparsed_ = Bytes();
+    const Instant until = clock->now() + login_->listener().failure_delay;
+    if (!broken_) co_await ending_.wait(clock, until);
+}
+
+void Connection::throttle(Duration pause) {
+    io::Clock& clock = shared_.context->clock;
+    throttled_until_ = std::max(throttled_until_, clock.now() + pause);
+    clock.cancel(throttle_timer_);
+    throttle_timer_ = clock.at(throttled_until_, [this] {
+        throttle_timer_ = 0;
+        last_active_ = throttled_until_;
+        wake();
+    });
+}
+
+void Connection::end_waits() {
+    shared_.context->clock.cancel(std::exchange(throttle_timer_, 0));
+    ending_.notify_all();
 }
 
 io::Task<std::optional<io::ShardId>> Connection::run() {
+    if (begin_at_) co_await begin();
     while (!broken_) {
         if (since_turn_bytes_ >= shared_.turn->bytes()) {
             since_turn_bytes_ = 0;
@@ -84,7 +134,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         if (may_read() && (input_ready_ || !unparsed_.empty())) continue;
         release_read_buffer();
         since_turn_bytes_ = 0;
-        if (calls_.empty()) {
+        if (calls_.empty() && !is_throttled()) {
             if (input_ended_ || (end_of_stream_ && unparsed_.empty())) break;
             if (destination_ && !watching_) co_return std::exchange(destination_, std::nullopt);
             bool awaits_memory = long_frame_ && !long_frame_->reserved;
@@ -123,6 +173,8 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         wake_.reset();
     }
     closing_ = true;
+    shared_.context->clock.cancel(login_timer_);
+    end_waits();
     if (broken_) {
         stream_->reset();
     } else {
@@ -166,6 +218,7 @@ bool Connection::working() const {
 
 void Connection::stop() {
     input_ended_ = true;
+    end_waits();
     if (!waiting_input_) {
         wake();
     } else if (served_) {
@@ -176,6 +229,7 @@ void Connection::stop() {
 }
 
 void Connection::reset() {
+    end_waits();
     broken_ = true;
     closing_ = true;
     stream_->reset();
@@ -204,7 +258,7 @@ bool Connection::should_write() {
 }
 
 bool Connection::may_read() const {
-    if (input_ended_ || broken_ || !has_room()) return false;
+    if (input_ended_ || broken_ || !has_room() || is_throttled()) return false;
     if (held_bytes_ >= read_ahead_bytes || destination_) return false;
     if (long_frame_) return long_frame_->reserved;
     return !shared_.budget->exhausted();
@@ -257,17 +311,17 @@ void Connection::read_long_frame() {
     if (read->count < missing.size()) input_ready_ = false;
     if (frame.filled == frame.length) {
         Bytes whole(std::move(frame.content));
-        std::size_t reserved_bytes = frame.length;
+        const std::size_t length = frame.length, reserved_bytes = frame.reserved_bytes;
         long_frame_.reset();
         large_frames_ = true;
-        take_frame(whole.slice(0, reserved_bytes), reserved_bytes, whole);
+        take_frame(whole.slice(0, length), reserved_bytes, whole);
     } else if (read->end_of_stream) {
         end_of_stream_ = true;
     }
 }
 
 void Connection::parse() {
-    while (!unparsed_.empty() && !input_ended_ && has_room()) {
+    while (!unparsed_.empty() && !input_ended_ && has_room() && !is_throttled()) {
         if (unparsed_.size() < sizeof prefix_) {
             prefix_size_ = unparsed_.size();
             std::memcpy(prefix_, unparsed_.data(), prefix_size_);
@@ -275,13 +329,7 @@ void Connection::parse() {
             return;
         }
         std::int32_t stated = frame_length(unparsed_.data());
-        if (stated < 0 || stated > shared_.max_frame_bytes) {
-            refuse(
-                fmt::format("invalid frame length: {} bytes, expected 0 to {} "
-                            "(socket.request.max.bytes)",
-                            stated, shared_.max_frame_bytes));
-            return;
-        }
+        if (!accepts_length(stated)) return;
         auto length = static_cast<std::size_t>(stated);
         Bytes content = unparsed_.slice(sizeof prefix_);
         if (content.size() < length) {
@@ -289,7 +337,7 @@ void Connection::parse() {
             long_frame_->length = length;
             long_frame_->beginning = std::move(content);
             unparsed_ = Bytes();
-            if (shared_.budget->try_reserve(length)) fill_long_frame();
+            if (!logged_in_ || shared_.budget->try_reserve(length)) fill_long_frame();
             return;
         }
         unparsed_ = content.slice(length);
@@ -304,9 +352,25 @@ void Connection::parse() {
     if (input_ended_) unparsed_ = Bytes();
 }
 
+bool Connection::accepts_length(std::int32_t length) {
+    const auto limit = logged_in_ ? static_cast<std::size_t>(shared_.max_frame_bytes)
+                                  : login_->listener().max_login_frame_bytes;
+    if (length >> 16 == tls_handshake && !served_ && calls_.empty()) {
+        // An answer that is not TLS makes the client fail at once, instead of trying again.
+        output_.append(Bytes::copy_of("This listener does not use TLS.\n"));
+        refuse("the client uses TLS, but the listener does not; check its security.protocol");
+    } else if (length < 0 || static_cast<std::size_t>(length) > limit) {
+        refuse(
+            fmt::format("invalid frame length: {} bytes, expected 0 to {} ({})", length, limit,
+                        logged_in_ ? "socket.request.max.bytes" : "sasl.server.max.receive.size"));
+    }
+    return !input_ended_;
+}
+
 void Connection::fill_long_frame() {
     LongFrame& frame = *long_frame_;
     frame.reserved = true;
+    frame.reserved_bytes = logged_in_ ? frame.length : 0;
     frame.content = shared_.frame_buffers->take(frame.length);
     frame.filled = frame.beginning.size();
     if (frame.filled != 0) std::memcpy(frame.content.data(), frame.beginning.data(), frame.filled);
@@ -319,8 +383,11 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
     work->buffer = std::move(buffer);
     work->reserved_bytes = reserved_bytes;
     std::string close_because;
-    if (!shared_.dispatch->open(std::move(frame), &peer_, last_active_, &work->call,
-                                &close_because)) {
+    work->is_bare_message = !logged_in_ && login_->expects_bare_message();
+    if (work->is_bare_message) {
+        work->call.frame = std::move(frame);
+    } else if (!shared_.dispatch->open(std::move(frame), &peer_, last_active_, &work->call,
+                                       &close_because)) {
         shared_.budget->release(reserved_bytes);
         refuse(close_because);
         return;
@@ -335,7 +402,7 @@ void Connection::start_work() {
     for (std::size_t index = 0; index < calls_.size() && !closing_; ++index) {
         Work* work = calls_[index].get();
         if (!work->started) {
-            if (unfinished && !work->call.pipelined()) return;
+            if ((unfinished && !work->call.pipelined()) || is_throttled()) return;
             work->started = true;
             io::detach(work_on(work));
         }
@@ -346,8 +413,20 @@ void Connection::start_work() {
 }
 
 io::Task<void> Connection::work_on(Work* work) {
-    Dispatch::Answer answer = co_await shared_.dispatch->run(&work->call);
-    work->answer = std::move(answer);
+    const RequestContext& request = work->call.request;
+    if (work->is_bare_message) {
+        Rope reply = co_await login_->bare_step(shared_.context, work->call.frame);
+        work->answer.reply = std::move(reply);
+    } else {
+        if (login_) work->answer.close_because = login_->objection(*shared_.context, request);
+        if (work->answer.close_because.empty()) {
+            Dispatch::Answer answer = co_await shared_.dispatch->run(&work->call);
+            work->answer = std::move(answer);
+        }
+    }
+    if (login_ && (!logged_in_ || login_->has_failed()) && work->answer.close_because.empty())
+        co_await follow_login();
+    if (request.throttle > Duration() && !input_ended_ && !closing_) throttle(request.throttle);
     work->done = true;
     if (!work->answer.close_because.empty()) input_ended_ = true;
     wake();
@@ -374,7 +453,9 @@ void Connection::collect_replies() {
         ++output_count_;
         shared_.budget->release(work->reserved_bytes);
         held_bytes_ -= work->reserved_bytes;
-        served_ |= wire::ApiKey{work->call.request.api_key} != wire::ApiKey::api_versions;
+        const wire::ApiKey api{work->call.request.api_key};
+        served_ |= logged_in_ && api != wire::ApiKey::api_versions &&
+                   api != wire::ApiKey::sasl_authenticate;
         const auto favourite = peer_.affinity.request_ended();
         if (favourite && shared_.connections_move && *favourite != shared_.context->siblings.here())
             destination_ = favourite;
@@ -394,7 +475,7 @@ void Connection::collect_replies() {
 
 void Connection::refuse(std::string_view reason) {
     shared_.refused->add();
-    shared_.context->log.warning(
+    shared_.context->warn_of_client(
         "closing a connection",
         {{"peer", peer_.address}, {"listener", peer_.listener_name}, {"reason", reason}});
     input_ended_ = true;

@@ -5,7 +5,8 @@
 // Memory is bounded. An idle connection holds no buffer. A frame reserves its length from the byte
 // budget before its memory is allocated. Reading pauses while the connection holds
 // `read_ahead_frames` requests or `read_ahead_bytes` of them, and while the peer does not read its
-// responses.
+// responses. Until the login is complete, frames are small, are read one at a time, and take
+// nothing from the budget, so that strangers cannot use it up.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +20,9 @@
 #include "broker/byte_budget.h"
 #include "broker/dispatch.h"
 #include "broker/frame_buffers.h"
+#include "broker/login.h"
 #include "broker/request.h"
+#include "io/condition.h"
 #include "io/gate.h"
 #include "io/network.h"
 #include "io/task.h"
@@ -35,6 +38,7 @@ struct LongFrame {
     Bytes beginning;  // The part in the read buffer, until `content` is allocated.
     Buffer content;
     bool reserved = false;
+    std::size_t reserved_bytes = 0;
 };
 
 // The parts that all connections of one shard share.
@@ -56,7 +60,9 @@ public:
     static constexpr std::size_t read_ahead_frames = 64;
     static constexpr std::size_t read_ahead_bytes = 4 << 20;
 
-    Connection(const ConnectionShared& shared, std::unique_ptr<io::Stream> stream, Peer peer);
+    // `security` is null for PLAINTEXT. The connection is served after `delay`.
+    Connection(const ConnectionShared& shared, std::unique_ptr<io::Stream> stream, Peer peer,
+               std::shared_ptr<const ListenerSecurity> security, Duration delay);
     ~Connection();
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
@@ -81,7 +87,7 @@ public:
     // Link time since which the connection is idle. Returns never() while a request is handled or
     // waits for memory, because then the peer waits for this broker.
     Instant idle_since() const {
-        if (waiting_memory_) return Instant::never();
+        if (waiting_memory_ || is_throttled()) return Instant::never();
         return calls_.empty() || writing_ ? last_active_ : Instant::never();
     }
 
@@ -91,12 +97,21 @@ private:
         Dispatch::Answer answer;
         Bytes buffer;  // The frame's own buffer; empty if the frame is part of the read buffer.
         std::size_t reserved_bytes = 0;
+        bool is_bare_message = false;  // Of SASL.
         bool started = false;
         bool done = false;
     };
 
     bool may_read() const;
-    bool has_room() const { return calls_.size() + output_count_ < read_ahead_frames; }
+    bool has_room() const {
+        return calls_.size() + output_count_ < (logged_in_ ? read_ahead_frames : 1);
+    }
+    bool is_throttled() const { return throttle_timer_ != 0; }
+    void throttle(Duration pause);
+    void end_waits();
+    io::Task<void> begin();
+    io::Task<void> follow_login();
+    bool accepts_length(std::int32_t length);
     bool should_write();
     void read_input();
     void read_long_frame();
@@ -116,6 +131,13 @@ private:
     ConnectionShared shared_;
     std::unique_ptr<io::Stream> stream_;
     Peer peer_;
+    std::unique_ptr<Login> login_;  // Null for PLAINTEXT.
+    bool logged_in_;                // Stays true while the login is repeated.
+    std::optional<Instant> begin_at_;
+    io::TimerId login_timer_ = 0;
+    io::TimerId throttle_timer_ = 0;  // No request starts until it fires.
+    Instant throttled_until_;
+    io::Condition ending_;
     std::deque<std::unique_ptr<Work>> calls_;  // In order of arrival; started from the front.
     std::size_t held_bytes_ = 0;               // Reserved by calls_.
     std::uint8_t prefix_[4] = {};              // The next frame's length, as far as it has arrived.

@@ -13,6 +13,7 @@
 #include "base/prng.h"
 #include "io/clock.h"
 #include "io/siblings.h"
+#include "security/token_bucket.h"
 
 namespace pabal::metadata {
 class BrokerConfig;
@@ -30,10 +31,13 @@ class TransactionCoordinator;
 
 namespace pabal::broker {
 
+class Authorizer;
+class ClientQuotas;
 class Dispatch;
 class FetchSessions;
 class LostBrokers;
 class ProducerIds;
+class Security;
 class TopicCreation;
 
 struct Context {
@@ -57,13 +61,19 @@ struct Context {
     runtime::Fetchers* fetchers = nullptr;
     runtime::TransactionCoordinator* transactions = nullptr;
     LostBrokers* lost_brokers = nullptr;
+    Authorizer* authorizer = nullptr;  // Null if everything is allowed.
+    ClientQuotas* quotas = nullptr;
+    Security* security = nullptr;
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
     io::Siblings<Context> siblings{this};
+    security::TokenBucket warnings{};
 
     // Returns the cluster's metadata: all committed records that this broker has applied. Never
     // null.
     std::shared_ptr<const metadata::ClusterImage> image() const;
+    // Logs a warning that clients can cause at will, unless there are too many of them.
+    void warn_of_client(std::string_view event, Logger::Fields fields);
 };
 
 }  // namespace pabal::broker

@@ -15,8 +15,11 @@
 #include "group/consumer/last_heartbeat.h"
 #include "io/gate.h"
 #include "io/turnstile.h"
+#include "security/principal.h"
 
 namespace pabal::broker {
+
+class Login;
 
 // Decides which APIs a listener serves.
 enum class ListenerRole : std::uint8_t { broker, controller };
@@ -27,6 +30,8 @@ struct Peer {
     std::string host;           // Without the port.
     std::string listener_name;  // Such as "PLAINTEXT"; responses contain its endpoints.
     ListenerRole role = ListenerRole::broker;
+    security::Principal principal;
+    Login* login = nullptr;     // Null on a listener without SASL.
     std::string software_name;  // Empty before ApiVersions version 3 (KIP-511).
     std::string software_version;
     // The broker whose heartbeats use this connection, and its epoch.
@@ -66,6 +71,8 @@ struct RequestContext {
     bool close_connection = false;
     // The first error in the response, for metrics and the log.
     ErrorCode first_error = ErrorCode::none;
+    // How long the client has to pause for its quotas (KIP-219).
+    Duration throttle;
 
     // The gate of a delayed response, which waits until something changes. The connection calls
     // `release` when the client sends another request or disconnects.

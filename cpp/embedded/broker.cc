@@ -135,6 +135,7 @@ Result<std::unique_ptr<Broker>> Broker::make(const std::map<std::string, std::st
     node_options.cluster_id = options.cluster_id;
     node_options.host_name = os::host_name();
     node_options.on_failure = options.on_failure;
+    node_options.scram_users = options.scram_users;
     using FirstVoters = node::NodeOptions::FirstVoters;
     if (options.standalone) node_options.first_voters = FirstVoters::this_node;
     if (options.no_initial_controllers) node_options.first_voters = FirstVoters::nobody_yet;

@@ -40,6 +40,7 @@ struct BrokerOptions {
     bool standalone = false;
     bool no_initial_controllers = false;
     std::optional<std::string> initial_controllers;
+    std::vector<std::string> scram_users;  // As in NodeOptions.
 };
 
 // Returns the error for an unknown broker setting, with the most similar name. Returns nothing if

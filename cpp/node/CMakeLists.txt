@@ -1,1 +1,1 @@
-pabal_folder(node LINKS broker runtime log io raft metadata base)
+pabal_folder(node LINKS broker runtime rpc controller log io raft metadata security base)

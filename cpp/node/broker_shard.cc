@@ -31,12 +31,14 @@ auto next_producer_id(BrokerShard* first, Instant deadline) {
 
 }  // namespace
 
-void BrokerShard::make_parts(runtime::Partitions::Options options, const std::string& cluster_id) {
+void BrokerShard::make_parts(runtime::Partitions::Options options, const std::string& cluster_id,
+                             const rpc::NodeCredentials& credentials) {
     store = std::make_unique<runtime::BrokerStore>(
         &ports, config->metadata_log_directory() + std::string(store_directory), *log);
     partitions =
         std::make_unique<runtime::Partitions>(&ports, config, store.get(), log, std::move(options));
-    fetchers = std::make_unique<runtime::Fetchers>(&ports, config, partitions.get(), log);
+    fetchers = std::make_unique<runtime::Fetchers>(&ports, config, partitions.get(), log,
+                                                   credentials.brokers);
     isr_changes = std::make_unique<runtime::IsrChanges>(
         &ports, partitions.get(), config->node_id(), log,
         [this](wire::AlterPartitionRequest request, Instant deadline) {
@@ -46,7 +48,7 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
         isr_changes->want(std::move(partition));
     });
     peers = std::make_unique<runtime::Peers>(
-        &ports.clock, &ports.network, "pabal-node-" + std::to_string(config->node_id().value()));
+        &ports, "pabal-node-" + std::to_string(config->node_id().value()), credentials);
     groups = std::make_unique<runtime::GroupCoordinator>(&ports, config, partitions.get(), log);
     transactions = std::make_unique<runtime::TransactionCoordinator>(
         &ports, config, partitions.get(), groups.get(), peers.get(),
@@ -61,6 +63,8 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
     context = std::unique_ptr<broker::Context>(new broker::Context{
         *config, ports.clock, ports.random.fork("handlers"), nullptr, *partitions, *fetch_sessions,
         nullptr, nullptr, *groups, metrics, *log, config->node_id(), cluster_id});
+    authorizer = broker::Authorizer::create(context.get());
+    context->authorizer = authorizer.get();
     dispatch = std::make_unique<broker::Dispatch>(context.get());
     context->dispatch = dispatch.get();
     context->fetchers = fetchers.get();
@@ -165,6 +169,7 @@ io::Task<void> BrokerShard::drain() {
 void BrokerShard::release() {
     connections.reset();
     dispatch.reset();
+    authorizer.reset();
     context.reset();
     fetch_sessions.reset();
     transactions.reset();

@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "broker/authorizer.h"
 #include "broker/connections.h"
 #include "broker/fetch_sessions.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -22,7 +23,8 @@ struct BrokerShard {
                 const Logger* node_log)
         : ports(std::move(shard_ports)), config(node_config), log(node_log) {}
 
-    void make_parts(runtime::Partitions::Options options, const std::string& cluster_id);
+    void make_parts(runtime::Partitions::Options options, const std::string& cluster_id,
+                    const rpc::NodeCredentials& credentials);
     // Connects each part with its siblings, and creates the parts that depend on that.
     void connect_parts();
     void connect_connections();
@@ -56,6 +58,7 @@ struct BrokerShard {
     std::unique_ptr<runtime::TransactionCoordinator> transactions;
     std::unique_ptr<broker::FetchSessions> fetch_sessions;
     std::unique_ptr<broker::Context> context;
+    std::unique_ptr<broker::Authorizer> authorizer;
     std::unique_ptr<broker::Dispatch> dispatch;
     std::unique_ptr<broker::Connections> connections;
 };

@@ -3,10 +3,13 @@
 #include <deque>
 
 #include "base/probe.h"
+#include "broker/client_quotas.h"
 #include "broker/lost_brokers.h"
 #include "broker/metrics_endpoint.h"
 #include "broker/producer_ids.h"
+#include "broker/security.h"
 #include "broker/topic_creation.h"
+#include "controller/users.h"
 #include "io/gate.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
@@ -95,6 +98,10 @@ struct Node::Parts {
     metadata::BrokerConfig config;
     NodeOptions options;
     Logger log;
+    rpc::NodeCredentials credentials{std::make_shared<rpc::Credentials>(),
+                                     std::make_shared<rpc::Credentials>()};
+    broker::Security security{&ports, &config, &log, credentials};
+    broker::ClientQuotas quotas{config, &ports.clock};
     std::vector<std::unique_ptr<io::Mailbox>> mailboxes;
     std::deque<BrokerShard> shards;
     BrokerShard* first = nullptr;
@@ -171,12 +178,6 @@ io::Task<void> Node::kill() {
 
 Status Node::Parts::bind() {
     for (const metadata::ListenerConfig& listener : config.listeners()) {
-        if (listener.bind.security_protocol != 0) {
-            return Error{
-                ErrorCode::invalid_config,
-                "listener " + listener.bind.name +
-                    " uses TLS or SASL, which this version does not support; use PLAINTEXT"};
-        }
         Bound made;
         made.config = listener;
         io::Address address{listener.bind.host, listener.bind.port};
@@ -209,6 +210,14 @@ Status Node::Parts::bind() {
 }
 
 io::Task<Status> Node::Parts::start() {
+    runtime::ControllerOptions controller_options;
+    for (const std::string& each : options.scram_users) {
+        auto user = controller::parse_scram_user(each);
+        if (!user.ok()) co_return user.error();
+        controller_options.first_records.push_back(std::move(*user));
+    }
+    Status secured = co_await security.start();
+    if (!secured.ok()) co_return secured;
     std::optional<Result<LogDirectories>> claimed;
     Prng random = ports.random.fork("log directories");
     const WallTime now = ports.clock.wall_now();
@@ -233,12 +242,11 @@ io::Task<Status> Node::Parts::start() {
     };
     partition_options.all_directories_failed = [this](std::string why) { failed(why); };
     co_await first->siblings.call_each(&BrokerShard::make_parts, partition_options,
-                                       directories.cluster_id);
+                                       directories.cluster_id, credentials);
     co_await first->siblings.call_each(&BrokerShard::connect_parts);
     co_await first->siblings.call_each(&BrokerShard::connect_connections);
     lost_brokers = std::make_unique<broker::LostBrokers>(&ports.clock);
 
-    runtime::ControllerOptions controller_options;
     controller_options.cluster_id = directories.cluster_id;
     Prng incarnation_random = ports.random.fork("incarnation");
     controller_options.incarnation = incarnation = Uuid::random(incarnation_random);
@@ -260,6 +268,7 @@ io::Task<Status> Node::Parts::start() {
                            options.first_voters == NodeOptions::FirstVoters::nobody_yet;
     for (const metadata::Endpoint& each : controller_options.controller_endpoints)
         quorum_options.settings.endpoints.push_back({each.name, each.host, each.port});
+    quorum_options.credentials = credentials;
     quorum_options.log = &log;
     quorum = std::make_unique<runtime::Quorum>(ports, std::move(quorum_options));
     publisher = std::make_unique<runtime::MetadataPublisher>(ports, config, quorum.get(), &log);
@@ -342,9 +351,12 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     context->link = link.get();
     context->quorum = quorum.get();
     context->lost_brokers = lost_brokers.get();
+    context->security = &security;
+    context->quotas = &quotas;
     // Accepts clients as soon as this broker's partitions are known. Other brokers send clients
     // here once they learn that this broker is unfenced, so it must be ready by then.
     publisher->on_publish([this] {
+        security.apply(*controller->image());
         if (knows_partitions) serve(false);
     });
 }
@@ -471,6 +483,7 @@ io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterD
 }
 
 io::Task<void> Node::Parts::release() {
+    co_await security.stop();
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
     if (first->context) {
@@ -512,6 +525,7 @@ io::Task<std::string> Node::Parts::render_metrics() {
     co_await pass.admitted();
     if (!controller) co_return std::string();
     Metrics sum;
+    security.add_metrics(&sum);
     const auto image = controller->image();
     sum.gauge("pabal_topics", "Topics of the cluster.")
         .set(static_cast<std::int64_t>(image->topic_count()));

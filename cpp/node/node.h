@@ -35,6 +35,8 @@ struct NodeOptions {
     enum class FirstVoters { by_configuration, this_node, named, nobody_yet };
     FirstVoters first_voters = FirstVoters::by_configuration;
     std::string named_voters;  // ID@HOST:PORT:DIRECTORY, separated by commas.
+    // The SCRAM users of a new cluster, as kafka-storage's --add-scram takes them.
+    std::vector<std::string> scram_users;
     // The host name for clients of listeners that are bound to all interfaces and have no
     // advertised address.
     std::string host_name = "localhost";

@@ -31,7 +31,7 @@ def all_outputs(schema):
     outputs.update(cpp_messages.outputs(apis, records))
     outputs.update(cpp_samples.outputs(apis, records))
     outputs.update(api_table.outputs(apis))
-    outputs.update(record_layouts.outputs(records))
+    outputs.update(record_layouts.outputs(apis, records))
     return outputs
 
 

@@ -1,5 +1,5 @@
-"""Generates pabal/record_layouts.py from records/*.rec: tables with which `pabal dump` decodes
-records. One decoder with tables needs less space in the wheel than a decoder for each record."""
+"""Generates pabal/record_layouts.py: tables with which Python decodes records and sends some admin
+requests. One codec with tables is smaller, and quicker to build, than code for each message."""
 
 from text import generated_from
 
@@ -9,6 +9,8 @@ TOPICS = {
     "TRANSACTIONS": ("transaction_state",),
     "SHARE_STATE": ("share_group_state",),
 }
+# The APIs whose messages pabal/admin_requests.py encodes and decodes.
+ADMIN_APIS = (29, 30, 31, 38, 39, 40, 41, 48, 49, 50, 51, 60)
 
 
 def camel(name):
@@ -25,8 +27,13 @@ def default(field):
     if field.struct and field.tag is not None and field.default is None:
         return {}
     if field.default is None:
-        zeros = {"bool": False, "string": "", "bytes": b"", "float64": 0.0,
-                 "uuid": "AAAAAAAAAAAAAAAAAAAAAA"}
+        zeros = {
+            "bool": False,
+            "string": "",
+            "bytes": b"",
+            "float64": 0.0,
+            "uuid": "AAAAAAAAAAAAAAAAAAAAAA",
+        }
         return None if field.nullable else zeros.get(field.type, 0)
     if field.default in ("true", "false"):
         return field.default == "true"
@@ -66,14 +73,21 @@ def table(name, what, kind, rows):
     return f"#: {what}\n{name}: {kind} = {{\n{text}}}\n"
 
 
-def python(records):
-    stems = {id(message): message.source.rsplit("/", 1)[-1].removesuffix(".rec")
-             for message in records}
+def python(apis, records):
+    stems = {
+        id(message): message.source.rsplit("/", 1)[-1].removesuffix(".rec") for message in records
+    }
     tables = [
-        table("METADATA", "The records of ``__cluster_metadata``, by key.",
-              '"dict[int, Layout]"',
-              [(one.key, layout(one)) for one in records
-               if one.kind == "record" and stems[id(one)] == "cluster_metadata"]),
+        table(
+            "METADATA",
+            "The records of ``__cluster_metadata``, by key.",
+            '"dict[int, Layout]"',
+            [
+                (one.key, layout(one))
+                for one in records
+                if one.kind == "record" and stems[id(one)] == "cluster_metadata"
+            ],
+        ),
     ]
     for name, sources in TOPICS.items():
         own = [one for one in records if stems[id(one)] in sources]
@@ -81,21 +95,40 @@ def python(records):
         keys = [one for one in own if one.kind == "key"]
         rows = [(one.key, f"({layout(one)},\n    {layout(values[one.key])})") for one in keys]
         tables.append(
-            table(name, f"Keys and values of the records in {', '.join(sources)}, by type.",
-                  '"dict[int, tuple[Layout, Layout]]"', rows)
+            table(
+                name,
+                f"Keys and values of the records in {', '.join(sources)}, by type.",
+                '"dict[int, tuple[Layout, Layout]]"',
+                rows,
+            )
         )
     tables.append(
-        table("DATA", "Small files, control records and messages of group members, by name.",
-              '"dict[str, Layout]"',
-              [(one.name, layout(one)) for one in records if one.kind == "data"])
+        table(
+            "DATA",
+            "Small files, control records and messages of group members, by name.",
+            '"dict[str, Layout]"',
+            [(one.name, layout(one)) for one in records if one.kind == "data"],
+        )
+    )
+    tables.append(
+        table(
+            "APIS",
+            "Key, request and response of some admin APIs, by name.",
+            '"dict[str, tuple[int, Layout, Layout]]"',
+            [
+                (api.name, f"({api.key}, {layout(api.request)},\n    {layout(api.response)})")
+                for api in apis
+                if api.key in ADMIN_APIS
+            ],
+        )
     )
     body = "\n".join(tables)
     return f'''# {generated_from("records/*.rec")}
-"""The layouts of the records in Kafka's internal topics and small files."""
+"""The layouts of the records in Kafka's internal topics and small files, and of some APIs."""
 
 from typing import Any, NamedTuple
 
-__all__ = ["DATA", "METADATA", "OFFSETS", "SHARE_STATE", "TRANSACTIONS", "Field", "Layout"]
+__all__ = ["APIS", "DATA", "METADATA", "OFFSETS", "SHARE_STATE", "TRANSACTIONS", "Field", "Layout"]
 
 
 class Field(NamedTuple):
@@ -125,5 +158,5 @@ class Layout(NamedTuple):
 {body}'''
 
 
-def outputs(records):
-    return {"python/pabal/record_layouts.py": python(records)}
+def outputs(apis, records):
+    return {"python/pabal/record_layouts.py": python(apis, records)}

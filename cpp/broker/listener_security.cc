@@ -1,0 +1,106 @@
+#include "broker/listener_security.h"
+
+#include "security/text.h"
+
+namespace pabal::broker {
+namespace {
+
+using security::Settings;
+
+// Lets the settings that start with `prefix` replace those without it.
+void prefer(Settings* settings, const security::Texts& all, const std::string& prefix) {
+    for (const auto& [name, value] : all)
+        if (name.starts_with(prefix)) settings->values[name.substr(prefix.size())] = value;
+}
+
+Status make_server(ListenerSecurity* made, const Settings& server) {
+    if (server.uses_tls()) {
+        PABAL_TRY_ASSIGN(made->tls, security::TlsContext::make(security::TlsRole::server, server));
+        PABAL_TRY_ASSIGN(made->principal_rules, security::PrincipalRules::parse(
+                                                    server.text("ssl.principal.mapping.rules")));
+    }
+    for (const Settings& each : made->settings.mechanisms) {
+        auto& mechanism = made->mechanisms[each.text("sasl.mechanism")];
+        PABAL_TRY_ASSIGN(mechanism.server, security::sasl_server(each));
+        mechanism.max_session_ms = each.integer("connections.max.reauth.ms");
+    }
+    if (server.uses_sasl() && made->mechanisms.empty())
+        return security::invalid_setting("sasl.enabled.mechanisms is empty");
+    made->max_login_frame_bytes =
+        static_cast<std::size_t>(server.integer("sasl.server.max.receive.size"));
+    made->login_timeout = Duration::milliseconds(server.integer("pabal.login.timeout.ms"));
+    made->failure_delay =
+        Duration::milliseconds(server.integer("connection.failed.authentication.delay.ms"));
+    made->disconnects_removed_users = server.boolean("pabal.sasl.disconnect.removed.users");
+    return {};
+}
+
+Status make_own_login(ListenerSecurity* made, const Settings& client) {
+    PABAL_TRY_ASSIGN(made->own_login, rpc::Credentials::Profile::make(client));
+    const std::string& mechanism = made->own_login->mechanism;
+    if (!made->mechanisms.empty() && !made->mechanisms.contains(mechanism))
+        return security::invalid_setting(mechanism + " is not in sasl.enabled.mechanisms");
+    if (mechanism == "OAUTHBEARER" && !made->own_login->has_token_source())
+        return security::invalid_setting("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url");
+    return {};
+}
+
+// Names the mechanism with which this node logs in.
+const char* own_mechanism_setting(const Settings& settings) {
+    return settings.boolean("listener.of.controller") ? "sasl.mechanism.controller.protocol"
+                                                      : "sasl.mechanism.inter.broker.protocol";
+}
+
+}  // namespace
+
+Result<ListenerSettings> ListenerSettings::read(const metadata::BrokerConfig& config,
+                                                const security::Texts& node,
+                                                const std::string& name,
+                                                const security::ReadFile& read_file) {
+    Settings general{node};
+    general.values["listener.name"] = name;
+    general.values["listener.of.controller"] =
+        name == config.controller_listener() ? "true" : "false";
+    general.values["security.protocol"] = config.security_protocol(name);
+    if (general.uses_sasl()) general.values.erase("ssl.client.auth");  // KIP-684
+    const std::string prefix = metadata::listener_prefix(name);
+    prefer(&general, node, prefix);
+    const auto of_mechanism = [&](const std::string& mechanism) -> Result<Settings> {
+        Settings own = general;
+        own.values["sasl.mechanism"] = mechanism;
+        prefer(&own, node, prefix + security::to_lower(mechanism) + ".");
+        PABAL_TRY(own.read_files(read_file));
+        return own;
+    };
+
+    ListenerSettings settings;
+    for (const metadata::ListenerConfig& each : config.listeners()) {
+        if (each.bind.name != name) continue;
+        PABAL_TRY_ASSIGN(settings.server, of_mechanism(""));
+        if (!general.uses_sasl()) break;
+        for (const std::string& mechanism : general.list("sasl.enabled.mechanisms")) {
+            PABAL_TRY_ASSIGN(settings.mechanisms.emplace_back(), of_mechanism(mechanism));
+        }
+    }
+    if (name == config.controller_listener() || name == config.inter_broker_listener()) {
+        PABAL_TRY_ASSIGN(settings.client,
+                         of_mechanism(general.text(own_mechanism_setting(general))));
+    }
+    return settings;
+}
+
+Result<std::shared_ptr<const ListenerSecurity>> ListenerSecurity::make(ListenerSettings settings) {
+    ListenerSecurity made{std::move(settings)};
+    if (made.settings.server) PABAL_TRY(make_server(&made, *made.settings.server));
+    if (const auto& client = made.settings.client) {
+        const Status usable = make_own_login(&made, *client);
+        const std::string hint = std::string(" (see ") + own_mechanism_setting(*client) + ")";
+        if (!usable.ok())
+            return security::invalid_setting(
+                "this node cannot connect to other nodes: " + usable.error().message +
+                (client->uses_sasl() ? hint : ""));
+    }
+    return std::make_shared<const ListenerSecurity>(std::move(made));
+}
+
+}  // namespace pabal::broker

@@ -1,0 +1,177 @@
+#include "broker/login.h"
+
+#include "base/big_endian.h"
+#include "broker/security.h"
+#include "runtime/partitions/partitions.h"
+#include "wire/api_table.h"
+
+namespace pabal::broker {
+namespace {
+
+class AccountsInImage final : public security::Accounts {
+public:
+    explicit AccountsInImage(const metadata::ClusterImage& image) : image_(image) {}
+
+    const security::ScramCredential* credential(std::string_view user,
+                                                security::ScramMechanism mechanism) const override {
+        return image_.scram_credential(user, mechanism);
+    }
+    const security::ScramCredential* any_credential() const override {
+        if (!image_.has_scram_users()) return nullptr;
+        return &image_.scram_users().begin()->second.begin()->second;
+    }
+    std::optional<DelegationToken> token(std::string_view id) const override {
+        const auto* found = image_.delegation_token(id);
+        if (!found) return std::nullopt;
+        return DelegationToken{found->owner, found->expires};
+    }
+
+private:
+    const metadata::ClusterImage& image_;
+};
+
+void count_login(Context* context, const Peer& peer, const char* result) {
+    context->metrics
+        .counter("pabal_logins_total", "Logins by TLS or SASL.",
+                 {{"listener", peer.listener_name}, {"result", result}})
+        .add();
+}
+
+}  // namespace
+
+Login::Login(std::shared_ptr<const ListenerSecurity> listener, Peer* peer)
+    : listener_(std::move(listener)), peer_(peer) {
+    if (!listener_->mechanisms.empty()) peer->login = this;
+}
+
+io::Task<void> Login::begin(Context* context, io::Stream* stream) {
+    if (!listener_->tls) co_return;
+    const io::TlsOptions options{.context = listener_->tls, .now = context->clock.wall_now()};
+    const Instant never = Instant::never();  // The connection limits the time of the whole login.
+    auto client = co_await stream->start_tls(options, never);
+    if (!client.ok()) {
+        state_ = State::failed;
+        // Health checks connect and leave without a word.
+        if (client.error().errno_value == EPROTO) fail(context, "", client.error().message);
+        co_return;
+    }
+    context->metrics
+        .counter("pabal_kernel_tls_connections_total",
+                 "Connections whose responses the kernel encrypts.")
+        .add(client->kernel_encrypts);
+    if (peer_->login) co_return;
+    const auto principal = client->subject ? listener_->principal_rules.apply(*client->subject)
+                                           : security::Principal();
+    if (principal) {
+        accept(context, {.principal = principal});
+    } else {
+        fail(context, *client->subject, "no rule of ssl.principal.mapping.rules matches");
+    }
+}
+
+std::string Login::objection(const Context& context, const RequestContext& request) const {
+    using enum wire::ApiKey;
+    const wire::ApiKey api{request.api_key};
+    if (is_complete()) {
+        if (api == sasl_handshake) return "";
+        if (request.received > expires_)
+            return "the session has expired, and the client did not log in again";
+        const auto* image = context.applied_image.get();
+        const bool was_removed = account_ && listener_->disconnects_removed_users && image &&
+                                 image->offset() > account_offset_ &&
+                                 !image->scram_credential(peer_->principal.name(), *account_);
+        return was_removed ? peer_->principal.text + " was removed" : "";
+    }
+    if (state_ == State::choosing && (api == api_versions || api == sasl_handshake)) return "";
+    if (state_ == State::exchanging && api == sasl_authenticate) return "";
+    return std::string(wire::find_api(api)->name) +
+           " arrived before the login; the listener uses SASL, so check the client's "
+           "security.protocol";
+}
+
+wire::SaslHandshakeResponse Login::choose(Context* context, const std::string& mechanism,
+                                          int version) {
+    wire::SaslHandshakeResponse response;
+    if (is_complete() && (expires_ == Instant::never() || version == 0)) {
+        response.error_code = ErrorCode::illegal_sasl_state;
+        return response;
+    }
+    is_repeated_ = is_complete();
+    const auto current = context->security->listener(peer_->listener_name);
+    for (const auto& each : current->settings.mechanisms)
+        response.mechanisms.push_back(each.text("sasl.mechanism"));
+    const auto found = current->mechanisms.find(mechanism);
+    if (found == current->mechanisms.end() || (is_repeated_ && mechanism != mechanism_name_)) {
+        response.error_code = ErrorCode::unsupported_sasl_mechanism;
+        fail(context, "",
+             "the client cannot use the SASL mechanism '" + mechanism.substr(0, 32) + "' here");
+        return response;
+    }
+    mechanism_name_ = mechanism;
+    mechanism_ = found->second;
+    is_bare_ = version == 0;
+    state_ = State::exchanging;
+    return response;
+}
+
+io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes message) {
+    const auto image = context->image();
+    const WallTime now = context->clock.wall_now();
+    security::SaslStep result;
+    std::function<void()> work = [&] {
+        result = mechanism_.server(message.text(), AccountsInImage(*image), now);
+    };
+    co_await context->partitions.ports().compute(work);
+    if (result.needs_new_keys) context->security->want_new_keys();
+    if (is_repeated_ && result.principal && result.principal->text != peer_->principal.text)
+        result = security::SaslStep::refused(": a connection cannot change its user",
+                                             result.principal->name());
+    wire::SaslAuthenticateResponse response;
+    response.auth_bytes = Bytes::copy_of(result.reply);
+    if (!result.refusal.empty()) {
+        fail(context, result.user, result.refusal);
+        response.error_code = ErrorCode::sasl_authentication_failed;
+        response.error_message = result.refusal;
+    } else if (result.principal) {
+        account_offset_ = image->offset();
+        response.session_lifetime_ms = accept(context, result);
+    }
+    co_return response;
+}
+
+io::Task<Rope> Login::bare_step(Context* context, Bytes message) {
+    const auto on_first = std::bind_front(&Login::step, this);
+    auto response = co_await context->siblings.call(io::first_shard, on_first, message);
+    if (has_failed()) co_return Rope();
+    Buffer length(4);
+    store_big_endian(length.data(), static_cast<std::int32_t>(response.auth_bytes.size()));
+    Rope frame{Bytes(std::move(length))};
+    frame.append(response.auth_bytes);
+    co_return frame;
+}
+
+std::int64_t Login::accept(Context* context, const security::SaslStep& step) {
+    std::int64_t lifetime_ms =
+        mechanism_.max_session_ms > 0 ? mechanism_.max_session_ms : INT64_MAX;
+    if (step.expires)
+        lifetime_ms = std::clamp<std::int64_t>(
+            step.expires->milliseconds - context->clock.wall_now().milliseconds, 1, lifetime_ms);
+    expires_ = context->clock.now() + Duration::milliseconds(lifetime_ms);
+    peer_->principal = *step.principal;
+    account_ = step.account;
+    state_ = State::complete;
+    mechanism_ = {};
+    count_login(context, *peer_, is_repeated_ ? "repeated" : "accepted");
+    return lifetime_ms == INT64_MAX ? 0 : lifetime_ms;
+}
+
+void Login::fail(Context* context, std::string_view user, std::string_view reason) {
+    state_ = State::failed;
+    count_login(context, *peer_, "refused");
+    context->warn_of_client("refused a login", {{"peer", peer_->address},
+                                                {"listener", peer_->listener_name},
+                                                {"user", user.substr(0, 256)},
+                                                {"reason", reason}});
+}
+
+}  // namespace pabal::broker

@@ -1,0 +1,214 @@
+#include "broker/security.h"
+
+#include <set>
+
+#include "rpc/http.h"
+#include "security/jaas.h"
+#include "security/jwt.h"
+#include "wire/config_table.h"
+
+namespace pabal::broker {
+namespace {
+
+constexpr Duration key_fetch_timeout = Duration::seconds(5);
+
+// Returns the defaults, the properties and the dynamic settings, each replacing those before.
+security::Texts all_settings(const metadata::BrokerConfig& config, security::Texts dynamic) {
+    dynamic.insert(config.properties().begin(), config.properties().end());
+    for (const wire::ConfigRow& row : wire::config_table())
+        if (row.scope == wire::ConfigScope::broker && row.default_value)
+            dynamic.emplace(row.name, *row.default_value);
+    return dynamic;
+}
+
+// Returns an empty text unless the mechanism gets its keys by HTTP.
+std::string key_set_url(const security::Settings& mechanism) {
+    const std::string url = mechanism.text(security::key_set_setting);
+    return mechanism.text("sasl.mechanism") == "OAUTHBEARER" && !security::path_in(url) ? url : "";
+}
+
+}  // namespace
+
+Security::Security(const io::Ports* ports, const metadata::BrokerConfig* config, const Logger* log,
+                   rpc::NodeCredentials credentials)
+    : ports_(ports), config_(config), log_(log), credentials_(std::move(credentials)) {
+    std::set<std::string> names{config->controller_listener()};
+    for (const auto& each : config->listeners()) names.insert(each.bind.name);
+    for (const std::string& name : names)
+        if (config->security_protocol(name) != "PLAINTEXT") listeners_.push_back({name});
+}
+
+io::Task<Status> Security::start() {
+    Status loaded = co_await reload();
+    if (!loaded.ok() || listeners_.empty()) co_return loaded;
+    co_await fetch_key_sets();
+    watching_ = true;
+    io::detach(watch());
+    co_return Status();
+}
+
+io::Task<void> Security::stop() {
+    stopping_ = true;
+    changed_.notify_all();
+    while (watching_) co_await changed_.wait(&ports_->clock);
+}
+
+std::shared_ptr<const ListenerSecurity> Security::listener(const std::string& name) const {
+    const auto found = std::ranges::find(listeners_, name, &Listener::name);
+    return found == listeners_.end() ? nullptr : found->current;
+}
+
+void Security::apply(const metadata::ClusterImage& image) {
+    const auto& own =
+        image.config(metadata::ResourceType::broker, std::to_string(config_->node_id().value()));
+    if (own == dynamic_) return;
+    dynamic_ = own;
+    next_reload_ = Instant();
+    changed_.notify_all();
+}
+
+io::Task<Status> Security::validate(Changes changes) {
+    security::Texts dynamic = dynamic_;
+    for (const auto& [name, value] : changes) {
+        if (!name.starts_with("listener.name.") && !name.starts_with("ssl.") &&
+            !name.starts_with("sasl."))
+            continue;
+        dynamic.erase(name);
+        if (value) dynamic.emplace(name, *value);
+        // Kafka's operators write the same path again after they have replaced a key store.
+        next_reload_ = Instant();
+    }
+    if (next_reload_ != Instant()) co_return Status();
+    changed_.notify_all();
+    for (std::size_t index = 0; index < listeners_.size(); ++index) {
+        auto loaded = co_await load(listeners_[index], dynamic);
+        if (!loaded.ok()) co_return Error{ErrorCode::invalid_request, loaded.error().message};
+    }
+    co_return Status();
+}
+
+void Security::want_new_keys() {
+    // The pause keeps clients from flooding the identity provider through the broker.
+    next_fetch_ = std::min(
+        next_fetch_,
+        last_fetch_ + Duration::milliseconds(config_->integer("pabal.security.reload.ms")));
+    changed_.notify_all();
+}
+
+void Security::add_metrics(Metrics* sum) const {
+    for (const Listener& each : listeners_) {
+        if (!each.current || !each.current->tls) continue;
+        sum->gauge("pabal_certificate_expiry_timestamp_seconds",
+                   "When the listener's certificate expires.", {{"listener", each.name}})
+            .set(each.current->tls->valid_until.milliseconds / 1000);
+    }
+}
+
+io::Task<void> Security::watch() {
+    while (!stopping_) {
+        const Instant due = std::min(next_fetch_, next_reload_);
+        if (due > ports_->clock.now()) {
+            co_await changed_.wait(&ports_->clock, due);
+        } else if (due == next_fetch_) {
+            co_await fetch_key_sets();
+        } else {
+            auto logged = co_await reload();
+            static_cast<void>(logged);
+        }
+    }
+    watching_ = false;
+    changed_.notify_all();
+}
+
+io::Task<Status> Security::reload() {
+    next_reload_ =
+        ports_->clock.now() + Duration::milliseconds(config_->integer("pabal.security.reload.ms"));
+    Status status;
+    for (std::size_t index = 0; index < listeners_.size(); ++index) {
+        Listener* each = &listeners_[index];
+        auto loaded = co_await load(*each, dynamic_);
+        if (loaded.ok()) {
+            install(each, *loaded);
+            continue;
+        }
+        status = loaded.error();
+        if (std::exchange(each->problem, loaded.error().message) != loaded.error().message &&
+            each->current)
+            log_->warning("keeping the previous security settings", {{"reason", each->problem}});
+    }
+    co_return status;
+}
+
+io::Task<Security::Loaded> Security::load(Listener listener, security::Texts dynamic) {
+    const security::Texts key_sets = key_sets_;
+    const auto read_and_make = [&]() -> Loaded {
+        const auto read = [this](const std::string& path) {
+            return io::read_file(ports_->disk, path, security::max_file_bytes);
+        };
+        PABAL_TRY_ASSIGN(
+            auto settings,
+            ListenerSettings::read(*config_, all_settings(*config_, dynamic), listener.name, read));
+        for (security::Settings& mechanism : settings.mechanisms)
+            if (const auto set = key_sets.find(key_set_url(mechanism)); set != key_sets.end())
+                mechanism.files[security::key_set_setting] = set->second;
+        if (listener.current && listener.current->settings == settings) return listener.current;
+        return ListenerSecurity::make(std::move(settings));
+    };
+    Loaded loaded = Error();
+    std::function<void()> work = [&] { loaded = read_and_make(); };
+    co_await ports_->disk.run(work);
+    if (loaded.ok()) co_return loaded;
+    co_return security::invalid_setting("listener " + listener.name + ": " +
+                                        loaded.error().message);
+}
+
+void Security::install(Listener* listener, std::shared_ptr<const ListenerSecurity> loaded) {
+    listener->problem.clear();
+    if (loaded == listener->current) return;
+    if (listener->current)
+        log_->info("loaded new security settings", {{"listener", listener->name}});
+    listener->current = loaded;
+    if (listener->name == config_->controller_listener())
+        credentials_.controllers->use(loaded->own_login);
+    if (listener->name == config_->inter_broker_listener())
+        credentials_.brokers->use(loaded->own_login);
+    const WallTime now = ports_->clock.wall_now();
+    if (const auto& tls = loaded->tls; tls && (now < tls->valid_from || now > tls->valid_until))
+        log_->warning(now < tls->valid_from ? "the certificate is not valid yet"
+                                            : "the certificate has expired",
+                      {{"listener", listener->name}, {"subject", tls->subject}});
+}
+
+// A broker starts even while the identity provider is down, and keeps the keys that it has.
+io::Task<void> Security::fetch_key_sets() {
+    last_fetch_ = ports_->clock.now();
+    next_fetch_ = Instant::never();
+    std::vector<rpc::HttpRequest> requests;
+    for (const Listener& each : listeners_) {
+        for (const security::Settings& mechanism : each.current->settings.mechanisms) {
+            if (key_set_url(mechanism).empty()) continue;
+            requests.push_back(
+                {.url = key_set_url(mechanism), .tls = *security::jaas_options(mechanism)});
+            const auto refresh = Duration::milliseconds(
+                mechanism.integer("sasl.oauthbearer.jwks.endpoint.refresh.ms"));
+            next_fetch_ =
+                std::min(next_fetch_, last_fetch_ + std::max(refresh, Duration::seconds(1)));
+        }
+    }
+    for (std::size_t index = 0; index < requests.size() && !stopping_; ++index) {
+        const Instant deadline = ports_->clock.now() + key_fetch_timeout;
+        auto body = co_await rpc::http_call(ports_, requests[index], deadline);
+        const auto keys = body.ok() ? security::parse_key_set(*body) : body.error();
+        if (keys.ok()) {
+            key_sets_[requests[index].url] = *body;
+        } else {
+            log_->warning("could not fetch the keys of OAUTHBEARER",
+                          {{"url", requests[index].url}, {"reason", keys.error().message}});
+            want_new_keys();
+        }
+    }
+    auto logged = co_await reload();
+    static_cast<void>(logged);
+}
+
+}  // namespace pabal::broker

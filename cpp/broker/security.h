@@ -1,0 +1,65 @@
+// Keeps the security of a node's listeners up to date with its settings, its files and the key sets
+// of OAUTHBEARER. A change applies to later logins; one that cannot be loaded is logged and changes
+// nothing. Lives on the first shard, and leaves the loading to the disk pool.
+#pragma once
+
+#include "base/log.h"
+#include "base/metrics.h"
+#include "broker/listener_security.h"
+#include "io/condition.h"
+
+namespace pabal::broker {
+
+class Security {
+public:
+    // Nothing removes a dynamic setting.
+    using Changes = std::map<std::string, std::optional<std::string>>;
+
+    // The pointers outlive this object, which fills `credentials`.
+    Security(const io::Ports* ports, const metadata::BrokerConfig* config, const Logger* log,
+             rpc::NodeCredentials credentials);
+
+    io::Task<Status> start();
+    io::Task<void> stop();
+
+    // Returns null for a listener with PLAINTEXT.
+    std::shared_ptr<const ListenerSecurity> listener(const std::string& name) const;
+    // Takes over this node's dynamic settings.
+    void apply(const metadata::ClusterImage& image);
+    // Checks whether the listeners would work with these changes of the node's dynamic settings.
+    io::Task<Status> validate(Changes changes);
+    // Fetches the key sets soon, because a token was signed with an unknown key.
+    void want_new_keys();
+    void add_metrics(Metrics* sum) const;
+
+private:
+    using Loaded = Result<std::shared_ptr<const ListenerSecurity>>;
+    struct Listener {
+        std::string name;
+        std::shared_ptr<const ListenerSecurity> current;
+        std::string problem;  // The last one that was logged.
+    };
+
+    io::Task<void> watch();
+    // Returns the last error.
+    io::Task<Status> reload();
+    io::Task<Loaded> load(Listener listener, security::Texts dynamic);
+    void install(Listener* listener, std::shared_ptr<const ListenerSecurity> loaded);
+    io::Task<void> fetch_key_sets();
+
+    const io::Ports* ports_;
+    const metadata::BrokerConfig* config_;
+    const Logger* log_;
+    rpc::NodeCredentials credentials_;
+    std::vector<Listener> listeners_;
+    security::Texts dynamic_;
+    security::Texts key_sets_;  // By URL.
+    Instant next_reload_;
+    Instant last_fetch_;
+    Instant next_fetch_;
+    bool watching_ = false;
+    bool stopping_ = false;
+    io::Condition changed_;
+};
+
+}  // namespace pabal::broker
