@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/probe.h"
+#include "broker/security.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 #include "runtime/controller/controller.h"
@@ -13,6 +14,8 @@ namespace {
 
 // The pause after a failed accept, for example when no file descriptor is left.
 constexpr Duration accept_retry = Duration::milliseconds(100);
+// How often a full listener checks whether its limit was raised.
+constexpr Duration limit_check = Duration::seconds(1);
 
 }  // namespace
 
@@ -44,7 +47,7 @@ Connections::Connections(Context* context, Dispatch* dispatch)
 }
 
 Connections::~Connections() {
-    ASSERT(open_count_ == 0 && accepting_count_ == 0, "connections end before their node");
+    ASSERT(count() == 0 && accepting_count_ == 0, "connections end before their node");
 }
 
 void Connections::serve(std::unique_ptr<io::Listener> listener, std::string name,
@@ -58,23 +61,24 @@ void Connections::serve(std::unique_ptr<io::Listener> listener, std::string name
     io::detach(accept_from(listeners_.back().get()));
 }
 
-std::int64_t Connections::limit(std::string_view name) const {
-    auto image = context_->image();
-    return metadata::ConfigView(context_->config, *image).broker_integer(name);
-}
-
 io::Task<void> Connections::accept_from(Accepting* accepting) {
     while (!stops(accepting->role)) {
-        if (static_cast<std::int64_t>(open_count_) >= limit("max.connections")) {
-            context_->log.warning("reached max.connections: new connections have to wait",
-                                  {{"listener", accepting->name}, {"open", open_count_}});
-            co_await room_.wait(&context_->clock);
+        if (!limits_.has_room(accepting->name)) {
+            context_->warn_of_client("reached max.connections: new connections have to wait",
+                                     {{"listener", accepting->name}, {"open", count()}});
+            const Instant look_again = context_->clock.now() + limit_check;
+            co_await room_.wait(&context_->clock, look_again);
             continue;
         }
         auto stream = co_await accepting->listener->accept();
         if (stops(accepting->role)) break;
         if (stream.ok()) {
             admit(std::move(*stream), *accepting);
+            const Instant next = context_->clock.now() + limits_.accepted(accepting->name);
+            io::Turn turn(context_->clock);
+            co_await turn;
+            while (context_->clock.now() < next && !stops(accepting->role))
+                co_await room_.wait(&context_->clock, next);
             continue;
         }
         context_->log.warning("could not accept a connection",
@@ -92,22 +96,22 @@ void Connections::admit(std::unique_ptr<io::Stream> stream, const Accepting& acc
     peer.host = stream->peer().host;
     peer.listener_name = accepting.name;
     peer.role = accepting.role;
-    std::size_t& from_host = per_host_[peer.host];
-    if (static_cast<std::int64_t>(from_host) >= limit("max.connections.per.ip")) {
-        context_->log.warning("refused a connection: its host reached max.connections.per.ip",
-                              {{"peer", peer.address}, {"open", from_host}});
-        if (from_host == 0) per_host_.erase(peer.host);
+    const Result<Duration> delay = limits_.admit(peer);
+    if (!delay.ok()) {
+        context_->warn_of_client("refused a connection: " + delay.error().message,
+                                 {{"peer", peer.address}});
         stream->close();
         return;
     }
-    from_host += 1;
+    auto security = context_->security ? context_->security->listener(accepting.name) : nullptr;
     accepted_->add();
     open_->add(1);
-    ++open_count_;
     const io::ShardId shard =
         peer.role == ListenerRole::broker ? next_shard_++ % siblings.count() : io::first_shard;
-    io::detach(serve_connection(
-        std::make_unique<Connection>(shared_, std::move(stream), std::move(peer)), shard));
+    io::detach(
+        serve_connection(std::make_unique<Connection>(shared_, std::move(stream), std::move(peer),
+                                                      std::move(security), *delay),
+                         shard));
 }
 
 // Travels with the connection, and returns to the first shard at its end.
@@ -128,8 +132,7 @@ io::Task<void> Connections::serve_connection(std::unique_ptr<Connection> connect
     co_await here->siblings.hop_to(io::first_shard);
     if (peer.heartbeat_of != no_broker && phase_ < Phase::stopped)
         context_->controller->connection_lost(peer.heartbeat_of, peer.heartbeat_epoch);
-    if (--per_host_[peer.host] == 0) per_host_.erase(peer.host);
-    --open_count_;
+    limits_.ended(peer);
     open_->add(-1);
     room_.notify_all();
     note_end();
@@ -183,7 +186,7 @@ void Connections::apply_phase(Connection& connection) const {
 }
 
 io::Task<bool> Connections::ended(Instant deadline) {
-    while (open_count_ != 0 || accepting_count_ != 0) {
+    while (count() != 0 || accepting_count_ != 0) {
         bool ended = co_await ended_.wait(&context_->clock, deadline);
         if (!ended) co_return false;
     }
@@ -191,7 +194,7 @@ io::Task<bool> Connections::ended(Instant deadline) {
 }
 
 void Connections::note_end() {
-    if (open_count_ == 0 && accepting_count_ == 0) ended_.notify_all();
+    if (count() == 0 && accepting_count_ == 0) ended_.notify_all();
 }
 
 // One timer checks all connections for idleness, so requests need no timer of their own.

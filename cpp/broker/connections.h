@@ -1,5 +1,5 @@
-// The client connections of one shard, and the listeners that accept them. Enforces
-// max.connections and max.connections.per.ip, closes connections that were idle for
+// The client connections of one shard, and the listeners that accept them. Applies
+// ConnectionLimits, closes connections that were idle for
 // connections.max.idle.ms, and closes all of them when the node stops. The first shard accepts and
 // counts all connections and deals them out in turns. The functions from `serve` to `count` are
 // called there, and act on all shards.
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "broker/connection.h"
+#include "broker/connection_limits.h"
 #include "io/condition.h"
 #include "io/network.h"
 #include "io/task.h"
@@ -39,7 +40,7 @@ public:
     // Waits until all connections have ended. Returns false if the deadline passed first.
     io::Task<bool> ended(Instant deadline);
 
-    std::size_t count() const { return open_count_; }
+    std::size_t count() const { return limits_.count(); }
     const ByteBudget& budget() const { return budget_; }
 
     io::Siblings<Connections> siblings{this};
@@ -57,7 +58,6 @@ private:
     // Serves a connection on this shard until it ends or wants to move.
     io::Task<std::optional<io::ShardId>> host(Connection* connection);
     void admit(std::unique_ptr<io::Stream> stream, const Accepting& accepting);
-    std::int64_t limit(std::string_view name) const;
     void for_each(const std::function<void(Connection&)>& action);
     bool stops(ListenerRole role) const {
         return phase_ >= (role == ListenerRole::broker ? Phase::clients_stopped : Phase::stopped);
@@ -77,9 +77,8 @@ private:
     std::vector<std::unique_ptr<Accepting>> listeners_;
     std::size_t accepting_count_ = 0;                   // Running calls of accept_from.
     std::map<std::uint64_t, Connection*> connections_;  // On this shard.
-    std::size_t open_count_ = 0;                        // On all shards.
+    ConnectionLimits limits_{context_};
     io::ShardId next_shard_ = io::first_shard;
-    std::map<std::string, std::size_t> per_host_;
     std::uint64_t next_id_ = 0;
     io::TimerId sweep_timer_ = 0;
     io::Condition room_;  // For another connection.
