@@ -16,8 +16,10 @@
 #include <vector>
 
 #include "base/log.h"
+#include "bin/outside_settings.h"
 #include "bin/properties_file.h"
 #include "embedded/broker.h"
+#include "embedded/security.h"
 
 namespace {
 
@@ -32,28 +34,15 @@ pabal::WallTime wall_now() {
     return {std::chrono::duration_cast<std::chrono::milliseconds>(now).count()};
 }
 
-bool read_file(const std::string& path, std::string* text) {
-    std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"),
-                                                         &std::fclose);
-    if (!file) return false;
-    char bytes[4096];
-    std::size_t count = 0;
-    while ((count = std::fread(bytes, 1, sizeof bytes, file.get())) != 0)
-        text->append(bytes, count);
-    return std::ferror(file.get()) == 0;
-}
-
 pabal::Result<Properties> gather(const std::string& config_path,
                                  const std::vector<std::string>& overrides) {
     using pabal::Error;
     using pabal::ErrorCode;
     Properties properties;
     if (!config_path.empty()) {
-        std::string text;
-        if (!read_file(config_path, &text))
-            return Error{ErrorCode::invalid_config,
-                         config_path + " cannot be read: " + std::strerror(errno)};
-        auto parsed = pabal::bin::parse_properties(text);
+        const auto text = pabal::embedded::read_small_file(config_path);
+        if (!text.ok()) return Error{ErrorCode::invalid_config, text.error().message};
+        auto parsed = pabal::bin::parse_properties(*text);
         if (!parsed.ok())
             return Error{ErrorCode::invalid_config, config_path + ": " + parsed.error().message};
         properties = std::move(*parsed);
@@ -65,6 +54,8 @@ pabal::Result<Properties> gather(const std::string& config_path,
                          "--override " + each + " is not of the form NAME=VALUE"};
         properties[each.substr(0, equals)] = each.substr(equals + 1);
     }
+    PABAL_TRY(pabal::bin::resolve_providers(&properties));
+    pabal::bin::find_jaas_file(&properties);
     return properties;
 }
 
@@ -122,6 +113,11 @@ int main(int argument_count, char** arguments) {
                               "Format for joining an existing quorum");
     alone->excludes(named)->excludes(none);
     named->excludes(none);
+    std::vector<std::string> scram_users;
+    app.add_option("--add-scram", scram_users,
+                   "'SCRAM-SHA-256=[name=NAME,password=PASSWORD]': a user of a new cluster; may be "
+                   "repeated; pass the same to each controller")
+        ->allow_extra_args(false);
     app.add_option("--log-level", level_name, "The least severe level that is logged to stderr")
         ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
     app.add_option(
@@ -152,6 +148,7 @@ int main(int argument_count, char** arguments) {
     options.is_server = true;
     options.cluster_id = cluster_id;
     options.standalone = standalone;
+    options.scram_users = scram_users;
     options.no_initial_controllers = no_initial_controllers;
     options.initial_controllers = initial_controllers;
     options.on_failure = [&failed](const std::string&) {

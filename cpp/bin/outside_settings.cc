@@ -1,0 +1,69 @@
+#include "bin/outside_settings.h"
+
+#include <cstdlib>
+
+#include "bin/properties_file.h"
+#include "embedded/security.h"
+#include "security/text.h"
+
+namespace pabal::bin {
+namespace {
+
+using security::invalid_setting;
+
+// `reference` is [PATH:]KEY.
+Result<std::string> provide(std::string_view java_class, const std::string& reference) {
+    const std::size_t colon = reference.find(':');
+    const std::string path = reference.substr(0, colon), key = reference.substr(colon + 1);
+    if (java_class.ends_with(".EnvVarConfigProvider")) {
+        if (const char* value = std::getenv(key.c_str())) return std::string(value);
+        return invalid_setting("the environment variable " + key + " is not set");
+    }
+    const bool is_directory = java_class.ends_with(".DirectoryConfigProvider");
+    if (!is_directory && !java_class.ends_with(".FileConfigProvider"))
+        return invalid_setting(
+            "its provider must be Kafka's FileConfigProvider, DirectoryConfigProvider or "
+            "EnvVarConfigProvider");
+    const auto content = embedded::read_small_file(is_directory ? path + "/" + key : path);
+    if (!content.ok()) return invalid_setting(content.error().message);
+    if (is_directory) return *content;
+    PABAL_TRY_ASSIGN(auto values, parse_properties(*content));
+    if (!values.contains(key)) return invalid_setting(path + " does not set " + key);
+    return values[key];
+}
+
+}  // namespace
+
+Status resolve_providers(std::map<std::string, std::string>* properties) {
+    const std::string names = (*properties)["config.providers"];
+    for (const std::string_view each : security::split(names, ',')) {
+        const std::string provider(security::trim(each)), opening = "${" + provider + ":";
+        const std::string java_class = (*properties)["config.providers." + provider + ".class"];
+        if (provider.empty()) continue;
+        for (auto& [name, value] : *properties) {
+            for (std::size_t at = 0; (at = value.find(opening, at)) != value.npos;) {
+                const std::size_t begin = at + opening.size(), end = value.find('}', at);
+                if (end == value.npos) break;
+                const auto provided =
+                    provide(security::trim(java_class), value.substr(begin, end - begin));
+                if (!provided.ok()) return invalid_setting(name + ": " + provided.error().message);
+                value.replace(at, end + 1 - at, *provided);
+                at += provided->size();
+            }
+        }
+    }
+    std::erase_if(*properties,
+                  [](const auto& each) { return each.first.starts_with("config.providers"); });
+    return {};
+}
+
+void find_jaas_file(std::map<std::string, std::string>* properties) {
+    const char* options = std::getenv("KAFKA_OPTS");
+    for (std::string_view each : security::split(options ? options : "", ' ')) {
+        if (!security::skip(&each, "-Djava.security.auth.login.config=")) continue;
+        security::skip(&each, "file:");
+        properties->emplace("pabal.jaas.file", each);
+    }
+}
+
+}  // namespace pabal::bin

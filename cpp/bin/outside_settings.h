@@ -1,0 +1,18 @@
+// The two ways in which Kafka's installations keep secrets out of server.properties.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "base/result.h"
+
+namespace pabal::bin {
+
+// Replaces ${NAME:[PATH:]KEY} for the providers in config.providers (KIP-421), and removes their
+// settings. Kafka's providers for files, directories and the environment are supported.
+Status resolve_providers(std::map<std::string, std::string>* properties);
+
+// Sets pabal.jaas.file from -Djava.security.auth.login.config in KAFKA_OPTS.
+void find_jaas_file(std::map<std::string, std::string>* properties);
+
+}  // namespace pabal::bin
