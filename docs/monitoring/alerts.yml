@@ -83,3 +83,11 @@ groups:
         annotations:
           summary: "Requests fill the memory of {{ $labels.instance }}"
           description: "At queued.max.request.bytes (256 MiB by default) new requests have to wait."
+
+      - alert: PabalCertificateExpires
+        expr: pabal_certificate_expiry_timestamp_seconds{job="pabal"} - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires soon"
+          description: "Clients cannot connect once it has expired."
