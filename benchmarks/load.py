@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import mmap
 import statistics
 import tempfile
 import time
@@ -69,6 +70,16 @@ class Sample:
 def medians(runs: Sequence[Figures]) -> Figures:
     """The median of each figure."""
     return {name: statistics.median(run[name] for run in runs) for name in runs[0]}
+
+
+def touch_free_memory() -> None:
+    """Uses the memory that a closed loop will fill, and frees it again.
+
+    A virtual machine may return free memory to its host. Without this, a run would measure how fast
+    the host provides it.
+    """
+    flags = mmap.MAP_PRIVATE | mmap.MAP_POPULATE
+    mmap.mmap(-1, 3 * STORED_LIMIT_BYTES, flags).close()
 
 
 class Clients:

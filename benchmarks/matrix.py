@@ -10,7 +10,14 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from benchmarks.load import STORED_LIMIT_BYTES, Figures, connected, loading, medians
+from benchmarks.load import (
+    STORED_LIMIT_BYTES,
+    Figures,
+    connected,
+    loading,
+    medians,
+    touch_free_memory,
+)
 from benchmarks.options import Options
 from benchmarks.plots import factors
 from benchmarks.raw import CORES
@@ -91,6 +98,7 @@ def measure_cell(target: Target, workload: Workload, seconds: float) -> Figures:
         with connected(topic, workload, LOAD_CORES) as clients:
             clients.measure(seconds / 4, RATE)
             steady = clients.measure(seconds, RATE)
+            touch_free_memory()
             clients.measure(min(seconds / 4, 0.3))
             before = sum(map(compiler_seconds, topic.pids))
             full = clients.measure(seconds / 2)

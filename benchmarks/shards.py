@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from benchmarks.load import Figures, loading, medians
+from benchmarks.load import Figures, loading, medians, touch_free_memory
 from benchmarks.options import Options
 from benchmarks.plots import bars
 from benchmarks.raw import CORES
@@ -71,6 +71,8 @@ def scaling(
     for _ in range(runs):
         for name, target, cores in setups(targets, workload):
             with loading(target, workload, cores) as clients:
+                if workload.batch_bytes:
+                    touch_free_memory()
                 clients.measure(min(seconds / 3, 0.3))
                 results[name].append(clients.measure(seconds).throughput())
     return results
