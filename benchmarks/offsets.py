@@ -10,14 +10,16 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import statistics
 import time
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from benchmarks.clusters import Cluster, cluster_makers, wait_until
 from benchmarks.group_scale import FIND_COORDINATOR, OFFSET_COMMIT, commit_body, position
-from benchmarks.report import Report
+from benchmarks.report import Report, progress
 from benchmarks.servers import Server, makers, resident_bytes
 from benchmarks.wire import Connection, text
 
@@ -27,6 +29,7 @@ OFFSET = 9
 SAMPLE_GROUPS = 200
 WRITERS = 4
 TIMED_COMMITS = 2_000
+KAFKA_HEAP = "4g"  # With the 1 GB of the other benchmarks, Kafka stops answering.
 
 
 class Client:
@@ -139,13 +142,16 @@ def run(runs: int, group_count: int = GROUPS) -> None:
     report = Report(f"{group_count * OFFSETS_OF_GROUP:,} offsets in {group_count:,} groups")
     groups = [f"group-{number}" for number in range(group_count)]
     config = {"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "50"}
-    for _ in range(runs):
-        for make in makers():
-            with contextlib.closing(make(config)) as server:
-                measure_server(report, server, groups)
-        for make_cluster in cluster_makers():
-            with contextlib.closing(make_cluster()) as cluster:
-                measure_move(report, cluster, groups)
+    with mock.patch.dict(os.environ, _JAVA_OPTIONS=f"-Xmx{KAFKA_HEAP}"):
+        for step in progress("offsets", ["one broker", "three brokers"] * runs):
+            if step == "one broker":
+                for make in makers():
+                    with contextlib.closing(make(config)) as server:
+                        measure_server(report, server, groups)
+            else:
+                for make_cluster in cluster_makers():
+                    with contextlib.closing(make_cluster()) as cluster:
+                        measure_move(report, cluster, groups)
     report.print()
 
 
