@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/time.h"
+#include "metadata/access_policy.h"
 
 namespace pabal::group {
 
@@ -39,6 +41,8 @@ struct Settings {
     // (KIP-848).
     bool may_upgrade = true;
     bool may_downgrade = true;
+    // With an authorizer, regular expressions match only topics that their subscribers may see.
+    std::optional<metadata::AccessPolicy> access;
 };
 
 }  // namespace pabal::group

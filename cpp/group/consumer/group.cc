@@ -9,7 +9,6 @@
 #include "group/consumer/assignor.h"
 #include "group/consumer/member.h"
 #include "group/consumer/metadata_hash.h"
-#include "group/consumer/topic_pattern.h"
 #include "group/group_record.h"
 #include "metadata/cluster_image.h"
 
@@ -118,6 +117,8 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
         refuse(caller.call, pattern_status.error().code, pattern_status.error().message, effects);
         return Duration();
     }
+    const bool new_identity = settings_->access && (member->principal != caller.principal ||
+                                                    member->client_host != caller.client_host);
     const Change changed = update(member, request, caller);
     // An earlier heartbeat that still waits needs no response: its connection is closed.
     member->delayed_heartbeat = 0;
@@ -125,7 +126,10 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
     begin_session(member, moment);
     if (changed != Change::none) write_metadata(*member, effects);
     const std::int32_t epoch_before = epoch_;
-    refresh(changed == Change::subscription, image, moment, effects);
+    const bool subscriptions_changed =
+        changed == Change::subscription ||
+        (new_identity && match_patterns(true, image, moment, effects));
+    refresh(subscriptions_changed, image, moment, effects);
 
     std::optional<Assignment> owned;
     if (request.topic_partitions) owned = from_wire(*request.topic_partitions);
@@ -253,13 +257,6 @@ ErrorCode ConsumerGroup::check_heartbeat_epoch(const Member& member, const Reque
     return missed_response ? ErrorCode::none : ErrorCode::fenced_member_epoch;
 }
 
-Status ConsumerGroup::check_pattern(const Request& request) const {
-    const std::string expression = request.subscribed_topic_regex.value_or("");
-    if (expression.empty() || matched_.count(expression) > 0) return Status();
-    const auto pattern = TopicPattern::parse(expression);
-    return pattern.ok() ? Status() : Status(pattern.error());
-}
-
 ConsumerGroup::Change ConsumerGroup::update(Member* member, const Request& request,
                                             const Caller& caller) {
     Member updated = *member;
@@ -277,6 +274,7 @@ ConsumerGroup::Change ConsumerGroup::update(Member* member, const Request& reque
     if (request.server_assignor) updated.server_assignor = request.server_assignor;
     updated.client_id = caller.client_id;
     updated.client_host = caller.client_host;
+    updated.principal = caller.principal;
     updated.classic.reset();
     updated.join_by = Instant::never();
     updated.sync_by = Instant::never();
@@ -457,42 +455,11 @@ void ConsumerGroup::remove_member(const std::string& id, Effects* effects) {
 
 void ConsumerGroup::metadata_changed(const metadata::ClusterImage& image, Moment moment,
                                      Effects* effects) {
-    match_patterns(true, image, moment, effects);
+    const bool rematched = match_patterns(true, image, moment, effects);
     if (members_.empty()) return;
-    if (metadata_hash(subscriptions(image).all, image) == metadata_hash_) return;
+    if (!rematched && metadata_hash(subscriptions(image).all, image) == metadata_hash_) return;
     refresh(true, image, moment, effects);
     answer_delayed_heartbeats(moment, effects);
-}
-
-void ConsumerGroup::match_patterns(bool match_all, const metadata::ClusterImage& image,
-                                   Moment moment, Effects* effects) {
-    std::set<std::string> used;
-    for (const auto& [id, member] : members_) {
-        if (!member->pattern.empty()) used.insert(member->pattern);
-    }
-    std::erase_if(matched_, [&](const auto& each) {
-        if (used.count(each.first) > 0) return false;
-        effects->records.push_back(to_record(ConsumerPattern{id_, each.first, std::nullopt}));
-        return true;
-    });
-    for (const std::string& expression : used) {
-        const auto previous = matched_.find(expression);
-        if (previous != matched_.end() && !match_all) continue;
-        std::set<std::string> names;
-        auto pattern = TopicPattern::parse(expression);
-        if (pattern.ok()) {
-            for (const auto& [name, topic] : image.topic_ids()) {
-                if (pattern->matches(name)) names.insert(name);
-            }
-        }
-        if (previous != matched_.end() && previous->second == names) continue;
-        wire::ConsumerGroupRegularExpressionValue value;
-        value.topics.assign(names.begin(), names.end());
-        value.version = image.offset().value();
-        value.timestamp = moment.wall.milliseconds;
-        effects->records.push_back(to_record(ConsumerPattern{id_, expression, std::move(value)}));
-        matched_[expression] = std::move(names);
-    }
 }
 
 ConsumerGroup::Subscriptions ConsumerGroup::subscriptions(
@@ -520,7 +487,7 @@ ConsumerGroup::Subscriptions ConsumerGroup::subscriptions(
 void ConsumerGroup::refresh(bool changed, const metadata::ClusterImage& image, Moment moment,
                             Effects* effects) {
     if (changed) {
-        match_patterns(false, image, moment, effects);
+        match_patterns(settings_->access.has_value(), image, moment, effects);
         ++epoch_;
         metadata_hash_ = metadata_hash(subscriptions(image).all, image);
         wire::ConsumerGroupMetadataValue value;

@@ -59,6 +59,7 @@ struct Caller {
     std::string client_id;
     std::string client_host;
     Instant received;  // Link time.
+    std::string principal{};
 };
 
 class ConsumerGroup {
@@ -99,7 +100,8 @@ public:
                            bool* older_epoch) const;
     ErrorCode check_partition_commit(const std::string& member, std::int32_t epoch,
                                      const TopicPartition& partition) const;
-    // Updates the target assignment after topics were created, deleted or extended.
+    // Updates the target assignment after topics were created, deleted or extended, or ACLs
+    // changed.
     void metadata_changed(const metadata::ClusterImage& image, Moment moment, Effects* effects);
     wire::ConsumerGroupDescribeResponse::DescribedGroup describe(
         const metadata::ClusterImage& image) const;
@@ -232,8 +234,8 @@ private:
     };
     Subscriptions subscriptions(const metadata::ClusterImage& image) const;
     // Matches new regular expressions against the topic names, or all of them with `match_all`, and
-    // removes those that are no longer used.
-    void match_patterns(bool match_all, const metadata::ClusterImage& image, Moment moment,
+    // removes those that are no longer used. Returns whether the topics of one have changed.
+    bool match_patterns(bool match_all, const metadata::ClusterImage& image, Moment moment,
                         Effects* effects);
     std::string assignor() const;
     wire::ConsumerGroupHeartbeatResponse response_for(const Member& member,

@@ -29,6 +29,7 @@ struct ConsumerMember {
     std::optional<std::string> rack_id;
     std::string client_id;
     std::string client_host;
+    std::string principal;  // Not in the log: empty until the first heartbeat to this coordinator.
     std::int32_t rebalance_timeout_ms = -1;
     std::vector<std::string> topic_names;  // Sorted.
     std::string pattern;                   // A regular expression for topic names, or empty.

@@ -13,6 +13,7 @@ namespace {
 
 group::Settings settings_of(const metadata::BrokerConfig& config) {
     group::Settings settings;
+    settings.access = metadata::AccessPolicy::of(config);
     settings.min_session_timeout_ms =
         static_cast<std::int32_t>(config.integer("group.min.session.timeout.ms"));
     settings.max_session_timeout_ms =
@@ -157,7 +158,7 @@ void GroupCoordinator::apply(const metadata::ClusterDelta& delta,
     for (const CoordinatedTopic::Pointer& each : topic_.held()) {
         if (!each->is_loaded()) continue;
         auto& active = static_cast<Active&>(*each);
-        if (delta.topics.empty()) {
+        if (delta.topics.empty() && !delta.security) {
             active.machine.learn_settings(image_);
             continue;
         }
