@@ -1,45 +1,83 @@
 // The common part of AlterConfigs and IncrementalAlterConfigs. As in Kafka, the settings of one
-// broker can be changed only through that broker or through a controller.
+// broker can be changed only through that broker, which validates them, or through a controller.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "broker/access.h"
 #include "broker/control_calls.h"
-#include "metadata/cluster_image.h"
+#include "broker/security.h"
+#include "controller/configs.h"
+#include "metadata/record.h"
 
 namespace pabal::broker {
 
-// Moves the resources of other brokers from `message` into a response that rejects them.
-template <class Response, class Request>
-Response reject_other_brokers(const Context& context, const RequestContext& request,
-                              Request* message) {
-    Response response;
-    if (request.peer->role == ListenerRole::controller) return response;
-    const std::string own = std::to_string(context.broker_id.value());
-    auto& resources = message->resources;
-    auto is_other = [&](const auto& resource) {
-        return resource.resource_type == static_cast<std::int8_t>(metadata::ResourceType::broker) &&
-               !resource.resource_name.empty() && resource.resource_name != own;
-    };
-    for (const auto& resource : resources) {
-        if (!is_other(resource)) continue;
-        auto& result = response.responses.emplace_back();
+// Moves the resources for which `check` returns an error from `message` into `response`.
+template <class Request, class Response, class Check>
+void reject_resources(Request* message, Response* response, Check check) {
+    std::erase_if(message->resources, [&](const auto& resource) {
+        const Status status = check(resource.resource_type, resource.resource_name);
+        if (status.ok()) return false;
+        auto& result = response->responses.emplace_back();
         result.resource_type = resource.resource_type;
         result.resource_name = resource.resource_name;
-        result.error_code = ErrorCode::invalid_request;
-        result.error_message =
-            "Unexpected broker id, expected " + own + ", but received " + resource.resource_name;
+        set_error(&result, status.error());
+        return true;
+    });
+}
+
+inline bool is_one_broker(std::int8_t type, const std::string& name) {
+    return metadata::ResourceType{type} == metadata::ResourceType::broker && !name.empty();
+}
+
+template <class Request, class Response>
+void reject_other_brokers(const Context& context, const RequestContext& request, Request* message,
+                          Response* response) {
+    if (request.peer->role == ListenerRole::controller) return;
+    const std::string own = std::to_string(context.broker_id.value());
+    reject_resources(message, response, [&](std::int8_t type, const std::string& name) -> Status {
+        if (!is_one_broker(type, name) || name == own) return Status();
+        return Error{ErrorCode::invalid_request,
+                     "Unexpected broker id, expected " + own + ", but received " + name};
+    });
+}
+
+// Returns the values that the controller would set or delete for the broker `id`.
+template <class Request>
+auto changes_of_broker(const Context& context, const std::string& id, Request message) {
+    std::erase_if(message.resources, [&](const auto& resource) {
+        return !is_one_broker(resource.resource_type, id) || resource.resource_name != id;
+    });
+    message.validate_only = false;
+    const auto planned = controller::alter_configs(message, context.config, *context.image());
+    std::map<std::string, std::optional<std::string>> changes;
+    for (const metadata::Record& record : planned.records) {
+        if (const auto* setting = std::get_if<wire::ConfigRecord>(&record.content))
+            changes[setting->name] = setting->value;
     }
-    std::erase_if(resources, is_other);
-    return response;
+    return changes;
 }
 
 template <class Response, class Request>
 io::Task<Response> alter_configs(Context* context, RequestContext* request, Request message) {
-    Response response = reject_other_brokers<Response>(*context, *request, &message);
+    const Access access(context, request);
+    const std::string own = std::to_string(context->broker_id.value());
+    Response response;
+    reject_resources(&message, &response, [&](std::int8_t type, const std::string& name) {
+        return access.check_config_resource(type, name);
+    });
+    reject_other_brokers(*context, *request, &message, &response);
+    auto changes = changes_of_broker(*context, own, message);
+    if (context->security && !changes.empty()) {
+        const Status valid = co_await context->security->validate(std::move(changes));
+        reject_resources(&message, &response, [&](std::int8_t type, const std::string& name) {
+            return is_one_broker(type, name) && name == own ? valid : Status();
+        });
+    }
     if (!message.resources.empty() || response.responses.empty()) {
         const std::int32_t timeout_ms = 0;
         auto altered =

@@ -1,6 +1,6 @@
 // Requests that only a controller can answer. If the request came through a controller listener,
 // this node's controller answers it. Otherwise it is forwarded to the active controller, together
-// with the client's host and id.
+// with the client's principal, host and id.
 #pragma once
 
 #include <algorithm>
@@ -25,24 +25,32 @@ inline runtime::CallContext control_call(const Context& context, std::int32_t ti
     return call;
 }
 
+inline runtime::ControllerLink::Client client_of(const RequestContext& request) {
+    return {request.version, request.peer->host, request.client_id, request.peer->principal};
+}
+
 // Returns the controller's response. `context` and `request` must outlive the task.
 template <class Response, class Request>
 io::Task<Response> ask_controller(Context* context, RequestContext* request, Request message,
                                   std::int32_t timeout_ms) {
     runtime::CallContext call = control_call(*context, timeout_ms);
     if (request->peer->role == ListenerRole::controller || !context->link) {
+        call.principal = request->peer->principal;
+        call.client_id = request->client_id;
         auto response =
             co_await context->controller->answer(std::move(message), request->version, call);
         co_return response;
     }
-    runtime::ControllerLink::Client client;
-    client.version = request->version;
-    client.host = request->peer->host;
-    client.id = request->client_id;
+    runtime::ControllerLink::Client client = client_of(*request);
     Request sent = message;
     auto response = co_await context->link->forward<Response>(std::move(sent), std::move(client),
                                                               call.deadline);
-    if (!response.ok()) co_return refuse<Response>(message, response.error());
+    if (!response.ok()) co_return refuse<Response>(message, request->version, response.error());
+    if constexpr (requires { response->throttle_time_ms; }) {
+        // The controller limits the rate of changes to topics (KIP-599).
+        request->throttle =
+            std::max(request->throttle, Duration::milliseconds(response->throttle_time_ms));
+    }
     co_return std::move(*response);
 }
 

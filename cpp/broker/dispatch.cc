@@ -4,14 +4,20 @@
 
 #include <map>
 
+#include "broker/access.h"
+#include "broker/authorizer.h"
+#include "broker/client_quotas.h"
+#include "broker/refusals.h"
 #include "broker/routing.h"
 #include "wire/add_offsets_to_txn.h"
 #include "wire/add_partitions_to_txn.h"
 #include "wire/add_raft_voter.h"
 #include "wire/allocate_producer_ids.h"
+#include "wire/alter_client_quotas.h"
 #include "wire/alter_configs.h"
 #include "wire/alter_partition.h"
 #include "wire/alter_partition_reassignments.h"
+#include "wire/alter_user_scram_credentials.h"
 #include "wire/api_table.h"
 #include "wire/api_versions.h"
 #include "wire/assign_replicas_to_dirs.h"
@@ -21,23 +27,31 @@
 #include "wire/consumer_group_describe.h"
 #include "wire/consumer_group_heartbeat.h"
 #include "wire/controller_registration.h"
+#include "wire/create_acls.h"
+#include "wire/create_delegation_token.h"
 #include "wire/create_partitions.h"
 #include "wire/create_topics.h"
+#include "wire/delete_acls.h"
 #include "wire/delete_groups.h"
 #include "wire/delete_records.h"
 #include "wire/delete_topics.h"
+#include "wire/describe_acls.h"
+#include "wire/describe_client_quotas.h"
 #include "wire/describe_cluster.h"
 #include "wire/describe_configs.h"
+#include "wire/describe_delegation_token.h"
 #include "wire/describe_groups.h"
 #include "wire/describe_log_dirs.h"
 #include "wire/describe_producers.h"
 #include "wire/describe_quorum.h"
 #include "wire/describe_topic_partitions.h"
 #include "wire/describe_transactions.h"
+#include "wire/describe_user_scram_credentials.h"
 #include "wire/elect_leaders.h"
 #include "wire/end_quorum_epoch.h"
 #include "wire/end_txn.h"
 #include "wire/envelope.h"
+#include "wire/expire_delegation_token.h"
 #include "wire/fetch.h"
 #include "wire/fetch_snapshot.h"
 #include "wire/find_coordinator.h"
@@ -60,6 +74,9 @@
 #include "wire/produce.h"
 #include "wire/reader.h"
 #include "wire/remove_raft_voter.h"
+#include "wire/renew_delegation_token.h"
+#include "wire/sasl_authenticate.h"
+#include "wire/sasl_handshake.h"
 #include "wire/sync_group.h"
 #include "wire/txn_offset_commit.h"
 #include "wire/unregister_broker.h"
@@ -82,6 +99,42 @@ struct Dispatch::Row {
     std::map<ErrorCode, Counter*> errors;
 };
 
+namespace {
+
+template <class Response>
+Rope encoded(const Dispatch::Call& call, const Response& response) {
+    if (call.request.suppress_reply) return {};
+    wire::Writer writer;
+    begin_response(writer, *call.row->api, call.request.version, call.request.correlation_id);
+    encode(writer, response, call.request.version);
+    return writer.take();
+}
+
+// Returns false, and the refusal in `response`, if the client lacks a right for the whole request.
+template <class Response, class Request>
+bool authorize(Context* context, RequestContext* request, const Request& message,
+               Response* response) {
+    constexpr ApiRights rights = rights_of(Request::api_key);
+    static_assert(rights.listed, "every API needs a row in broker/api_rights.h");
+    constexpr bool on_transaction = rights.dispatch_checks(AclResource::transactional_id);
+    constexpr bool on_group = rights.dispatch_checks(AclResource::group);
+    if constexpr (on_transaction || on_group || rights.dispatch_checks(AclResource::cluster)) {
+        if (!context->authorizer) return true;
+        std::string_view transactional_id, group;
+        if constexpr (on_transaction) transactional_id = message.transactional_id;
+        if constexpr (on_group) group = message.group_id;
+        const Status allowed = Access(context, request).check_request(transactional_id, group);
+        if (!allowed.ok()) {
+            request->failed(allowed.error().code);
+            *response = refuse<Response>(message, request->version, allowed.error());
+            return false;
+        }
+    }
+    return true;
+}
+
+}  // namespace
+
 template <class Request, class Response,
           io::Task<Response> (*handle)(Context*, RequestContext*, Request)>
 io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
@@ -97,9 +150,17 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
                         call->request.version, decoded.error().message);
         co_return accounted(*call, std::move(answer));
     }
+    Usage usage(context_, &call->request, &message);
     Visit visit(context_, &call->request, shard_for(*context_, message));
     co_await visit.begin();
-    Response response = co_await handle(visit.context(), &call->request, std::move(message));
+    if constexpr (rights_of(Request::api_key).forwarded) {
+        Authorizer* authorizer = visit.context()->authorizer;
+        if (authorizer) co_await authorizer->catch_up(call->request.peer);
+    }
+    co_await usage.measure(visit.context());
+    Response response;
+    if (authorize(visit.context(), &call->request, message, &response))
+        response = co_await handle(visit.context(), &call->request, std::move(message));
     co_await visit.end();
     if (call->request.close_connection) {
         answer.close_because =
@@ -107,12 +168,12 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
                         call->row->api->name, error_name(call->request.first_error));
         co_return accounted(*call, std::move(answer));
     }
-    if (call->request.suppress_reply) co_return accounted(*call, std::move(answer));
     if constexpr (requires { response.error_code; }) call->request.failed(response.error_code);
-    wire::Writer writer;
-    begin_response(writer, *call->row->api, call->request.version, call->request.correlation_id);
-    encode(writer, response, call->request.version);
-    answer.reply = writer.take();
+    answer.reply = encoded(*call, response);
+    if (usage.has_quota()) {
+        co_await usage.charge(answer.reply.size());
+        if (tell_throttle(call->request, &response)) answer.reply = encoded(*call, response);
+    }
     co_return accounted(*call, std::move(answer));
 }
 

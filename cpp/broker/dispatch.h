@@ -1,6 +1,6 @@
-// Turns request frames into responses: reads the header, decodes the request, runs the API's
-// handler and encodes its response. The program links only if every API that the table lists as
-// served has a handler.
+// Turns request frames into responses: reads the header, decodes and authorizes the request, runs
+// the API's handler and encodes its response. The program links only if every API that the table
+// lists as served has a handler.
 #pragma once
 
 #include <cstdint>

@@ -164,6 +164,12 @@ void FetchSession::stop_waiting(io::Gate* gate) {
     if (waiting_ == gate) waiting_ = nullptr;
 }
 
+void FetchSession::judge_by(const metadata::Acls& acls) {
+    if (acls.is_copy_of(judged_by_)) return;
+    judged_by_ = acls;
+    for (FetchedPartition* partition : in_order()) add_pending(partition);
+}
+
 FetchSessions::FetchSessions(std::size_t max_sessions, Prng random)
     : max_sessions_(max_sessions), random_(random) {}
 
@@ -227,12 +233,18 @@ void FetchSessions::close(std::int32_t id) {
     sessions_.erase(id);
 }
 
+bool FetchSessions::contains(std::int32_t id, std::string_view principal) const {
+    const auto found = sessions_.find(id);
+    return found != sessions_.end() && found->second->principal == principal;
+}
+
 std::shared_ptr<FetchSession> FetchSessions::hand_over(std::int32_t id, io::Mailbox* mailbox) {
     const auto closed = sessions_.extract(id);
     if (!closed || closed.mapped().use_count() > 1) return nullptr;
     FetchSession& old = *closed.mapped();
     auto copy = std::make_shared<FetchSession>(old.uses_topic_ids_, mailbox);
     copy->id_ = id;
+    copy->principal = old.principal;
     copy->epoch_ = old.epoch_;
     copy->created_ = old.created_;
     copy->last_used_ = old.last_used_;

@@ -18,6 +18,7 @@
 #include "base/prng.h"
 #include "base/time.h"
 #include "io/mailbox.h"
+#include "metadata/acls.h"
 #include "runtime/partitions/partition.h"
 
 namespace pabal::io {
@@ -126,6 +127,11 @@ public:
     void stop_waiting(io::Gate* gate);
     // While other shards read its partitions, no other request may use the session.
     void set_reading(bool reading) { reading_ = reading; }
+    // Makes all partitions pending if the ACLs have changed since the last call, so that the client
+    // learns of a revoked right even for idle partitions.
+    void judge_by(const metadata::Acls& acls);
+
+    std::string principal;  // For other principals, the session does not exist.
 
 private:
     friend class FetchSessions;
@@ -160,6 +166,7 @@ private:
     io::Gate* waiting_ = nullptr;
     bool woken_ = false;
     bool reading_ = false;
+    metadata::Acls judged_by_;
 };
 
 // The fetch sessions of one shard. Their number is limited by its share of
@@ -182,11 +189,11 @@ public:
     std::int32_t keep(std::shared_ptr<FetchSession> session, Instant now);
     void close(std::int32_t id);
     void close_all() { sessions_.clear(); }
+    bool contains(std::int32_t id, std::string_view principal) const;
 
     // A session follows its connection to another shard. `hand_over` closes the session and returns
     // a copy for the shard of `mailbox`; null if there is no such session, or a request is using
     // it.
-    bool contains(std::int32_t id) const { return sessions_.contains(id); }
     std::shared_ptr<FetchSession> hand_over(std::int32_t id, io::Mailbox* mailbox);
     void take_over(std::shared_ptr<FetchSession> session, Instant now);
 

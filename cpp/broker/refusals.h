@@ -1,45 +1,64 @@
-// Error responses for requests that no controller answered. Where a response has no error of its
-// own, each of its items carries the error.
+// Responses to requests that are not carried out: the client lacks a right, or no controller
+// answered. The error is in the same fields as in Kafka.
 #pragma once
 
-#include <type_traits>
+#include <vector>
 
 #include "base/result.h"
-
-namespace pabal::wire {
-struct AlterConfigsRequest;
-struct AlterConfigsResponse;
-struct CreatePartitionsRequest;
-struct CreatePartitionsResponse;
-struct CreateTopicsRequest;
-struct CreateTopicsResponse;
-struct DeleteTopicsRequest;
-struct DeleteTopicsResponse;
-struct IncrementalAlterConfigsRequest;
-struct IncrementalAlterConfigsResponse;
-}  // namespace pabal::wire
+#include "broker/access.h"
+#include "broker/dispatch.h"
 
 namespace pabal::broker {
 
-wire::AlterConfigsResponse refusal(const wire::AlterConfigsRequest& request, const Error& error);
-wire::CreatePartitionsResponse refusal(const wire::CreatePartitionsRequest& request,
-                                       const Error& error);
-wire::CreateTopicsResponse refusal(const wire::CreateTopicsRequest& request, const Error& error);
-wire::DeleteTopicsResponse refusal(const wire::DeleteTopicsRequest& request, const Error& error);
-wire::IncrementalAlterConfigsResponse refusal(const wire::IncrementalAlterConfigsRequest& request,
-                                              const Error& error);
+// Sets the error of a response or of one of its items, with the message if there is a field for it.
+template <class Item>
+void set_error(Item* item, const Error& error) {
+    item->error_code = error.code;
+    if constexpr (requires { item->error_message; }) item->error_message = error.message;
+}
 
-// Returns a response to `request` that carries `error`, either once for the whole response or for
-// each item.
+// Moves the topics for which the client lacks the API's right from `topics` to `results`.
+template <class Topics, class Results>
+void refuse_topics(const Access& access, Topics* topics, Results* results) {
+    std::erase_if(*topics, [&](const auto& topic) {
+        const Status allowed = access.check(AclResource::topic, topic.name);
+        if (allowed.ok()) return false;
+        results->emplace_back().name = topic.name;
+        set_error(&results->back(), allowed.error());
+        return true;
+    });
+}
+
+// The APIs whose responses need more than one error at the top.
+#define PABAL_REFUSAL(Name)                                                           \
+    wire::Name##Response refusal_for(const wire::Name##Request& request, int version, \
+                                     const Error& error)
+PABAL_REFUSAL(AlterClientQuotas);
+PABAL_REFUSAL(AlterConfigs);
+PABAL_REFUSAL(AlterPartitionReassignments);
+PABAL_REFUSAL(AlterUserScramCredentials);
+PABAL_REFUSAL(CreateAcls);
+PABAL_REFUSAL(CreatePartitions);
+PABAL_REFUSAL(CreateTopics);
+PABAL_REFUSAL(DeleteAcls);
+PABAL_REFUSAL(DeleteTopics);
+PABAL_REFUSAL(DescribeUserScramCredentials);
+PABAL_REFUSAL(ElectLeaders);
+PABAL_REFUSAL(IncrementalAlterConfigs);
+PABAL_REFUSAL(JoinGroup);
+PABAL_REFUSAL(OffsetCommit);
+PABAL_REFUSAL(TxnOffsetCommit);
+PABAL_REFUSAL(WriteTxnMarkers);
+#undef PABAL_REFUSAL
+
 template <class Response, class Request>
-Response refuse(const Request& request, const Error& error) {
-    if constexpr (requires(Response response) { response.error_code; }) {
-        Response response;
-        response.error_code = error.code;
-        if constexpr (requires { response.error_message; }) response.error_message = error.message;
-        return response;
+Response refuse(const Request& request, int version, const Error& error) {
+    if constexpr (requires { refusal_for(request, version, error); }) {
+        return refusal_for(request, version, error);
     } else {
-        return refusal(request, error);
+        Response response;
+        set_error(&response, error);
+        return response;
     }
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/refusals.h"
+#include "broker/control_calls.h"
 #include "metadata/broker_config.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
@@ -13,6 +13,7 @@ namespace pabal::broker {
 
 struct TopicCreation::Creation {
     std::vector<std::string> names;
+    std::optional<runtime::ControllerLink::Client> client;
     std::map<std::string, ErrorCode> refused;
     io::Condition ended;
     bool done = false;
@@ -27,9 +28,11 @@ TopicCreation::~TopicCreation() {
 }
 
 io::Task<std::map<std::string, ErrorCode>> TopicCreation::create(std::vector<std::string> names,
+                                                                 const RequestContext* request,
                                                                  Instant deadline) {
     std::vector<std::shared_ptr<Creation>> awaited;
     auto started = std::make_shared<Creation>();
+    if (request) started->client = client_of(*request);
     for (std::string& name : names) {
         auto found = running_.find(name);
         if (found == running_.end()) {
@@ -95,12 +98,20 @@ wire::CreateTopicsRequest TopicCreation::request_for(const std::vector<std::stri
 io::Task<void> TopicCreation::carry_out(std::shared_ptr<Creation> creation) {
     wire::CreateTopicsRequest request = request_for(creation->names);
     const Instant deadline = clock_->now() + Duration::seconds(30);
-    runtime::ControllerLink::Client client;
-    client.version = wire::CreateTopicsRequest::max_version;
-    auto answered =
-        co_await link_->forward<wire::CreateTopicsResponse>(request, std::move(client), deadline);
+    // This version counts towards the client's quota, but is never refused for it (KIP-599).
+    constexpr int version = 5;
+    Result<wire::CreateTopicsResponse> answered = Error();
+    if (creation->client) {
+        runtime::ControllerLink::Client client = *creation->client;
+        client.version = version;
+        answered = co_await link_->forward<wire::CreateTopicsResponse>(request, std::move(client),
+                                                                       deadline);
+    } else {
+        answered = co_await link_->call<wire::CreateTopicsResponse>(request, deadline);
+        if (answered.ok()) co_await link_->catch_up();
+    }
     const wire::CreateTopicsResponse response =
-        answered.ok() ? std::move(*answered) : refusal(request, answered.error());
+        answered.ok() ? std::move(*answered) : refusal_for(request, version, answered.error());
     for (const auto& topic : response.topics) {
         if (topic.error_code == ErrorCode::none) {
             log_->info("created a missing topic",

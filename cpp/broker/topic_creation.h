@@ -29,6 +29,8 @@ struct CreateTopicsRequest;
 
 namespace pabal::broker {
 
+struct RequestContext;
+
 class TopicCreation {
 public:
     // All arguments must outlive this object.
@@ -38,8 +40,10 @@ public:
 
     // Creates the topics `names`, which must be valid names. Returns the errors of those that the
     // controller refused. Stops waiting at `deadline`; the creation then continues in the
-    // background.
+    // background. They are created in the name of the client of `request`, or of this broker if
+    // that is null.
     io::Task<std::map<std::string, ErrorCode>> create(std::vector<std::string> names,
+                                                      const RequestContext* request,
                                                       Instant deadline);
     // Waits until no creation runs. The controller link must have been stopped.
     io::Task<void> idle();

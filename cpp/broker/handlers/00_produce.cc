@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "base/probe.h"
+#include "broker/access.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
 #include "record/record_batch.h"
@@ -126,15 +127,18 @@ public:
         : context_(context),
           request_(request),
           message_(message),
+          access_(context, request),
           acks_(static_cast<RequiredAcks>(message->acks)) {}
 
     // Gives each partition its place in the response, and adds those that need further steps to
     // `batches`.
     void split(wire::ProduceResponse* response, Batches* batches) {
         response->responses.reserve(message_->topic_data.size());
+        const Status transaction = check_transactional_id();
         for (auto& data : message_->topic_data) {
             const runtime::Topic* topic = find_topic(data.name, data.topic_id);
-            const Error refusal = refusal_of(topic);
+            const Error refusal =
+                transaction.ok() ? refusal_of(topic, data.name) : transaction.error();
             auto& topic_response = response->responses.emplace_back();
             topic_response.name = std::move(data.name);
             topic_response.topic_id = data.topic_id;
@@ -233,7 +237,24 @@ private:
         return by_id() ? context_->partitions.topic(id) : context_->partitions.topic(name);
     }
 
-    Error refusal_of(const runtime::Topic* topic) const {
+    // As in Kafka, the transactional id matters only if the request has a transactional batch.
+    Status check_transactional_id() const {
+        if (!access_.is_restricted() || !message_->transactional_id) return Status();
+        for (const auto& topic : message_->topic_data) {
+            for (const auto& partition : topic.partition_data) {
+                if (transactional(one_piece(partition.records)))
+                    return access_.check(AclResource::transactional_id,
+                                         *message_->transactional_id);
+            }
+        }
+        return Status();
+    }
+
+    Error refusal_of(const runtime::Topic* topic, std::string_view name) const {
+        if (access_.is_restricted()) {
+            if (!by_id()) PABAL_TRY(access_.check(AclResource::topic, name));
+            if (by_id() && topic) PABAL_TRY(access_.check_topic_id(topic->id(), topic->name()));
+        }
         if (!is_required_acks(message_->acks)) return {ErrorCode::invalid_required_acks, {}};
         if (!topic)
             return {by_id() ? ErrorCode::unknown_topic_id : ErrorCode::unknown_topic_or_partition,
@@ -313,6 +334,7 @@ private:
     Context* context_;
     RequestContext* request_;
     wire::ProduceRequest* message_;
+    Access access_;
     RequiredAcks acks_;
     bool all_at_once_ = true;
     std::size_t at_once_bytes_ = 0;

@@ -16,6 +16,7 @@
 #include <algorithm>
 
 #include "base/probe.h"
+#include "broker/access.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
 #include "broker/fetch_sessions.h"
@@ -39,13 +40,14 @@ struct Found {
     runtime::ReadOutcome outcome{};
     bool urgent = false;    // The response must not wait.
     bool elsewhere = true;  // Not read yet, or asked of a shard that does not own it.
+    ErrorCode refusal = ErrorCode::none;
 };
 
 class Fetch {
 public:
-    Fetch(Context* context, RequestContext* request, FetchSession* session,
+    Fetch(Context* context, RequestContext* request, const Access* access, FetchSession* session,
           const wire::FetchRequest& message, bool full)
-        : context_(context), request_(request), session_(session), full_(full) {
+        : context_(context), request_(request), access_(access), session_(session), full_(full) {
         follower_.follower = follower_of(message, request->version);
         if (is_follower() && request->version >= 15)
             follower_.broker_epoch = message.replica_state.replica_epoch;
@@ -154,12 +156,42 @@ private:
         respond_now_ |= found.urgent;
     }
 
+    // Checks the rights before each read, since a session outlives them.
+    void authorize_found() {
+        const FetchedPartition* previous = nullptr;
+        ErrorCode refusal = ErrorCode::none;
+        for (Found& found : found_) {
+            const FetchedPartition& fetched = *found.partition;
+            if (!previous || previous->topic_id != fetched.topic_id ||
+                previous->topic_name != fetched.topic_name)
+                refusal = refusal_of(fetched);
+            previous = &fetched;
+            found.refusal = refusal;
+        }
+    }
+
+    ErrorCode refusal_of(const FetchedPartition& fetched) const {
+        Status allowed;
+        if (is_follower()) {
+            allowed = access_->check(AclResource::cluster, cluster_resource_name);
+        } else if (!session_->uses_topic_ids()) {
+            allowed = access_->check(AclResource::topic, fetched.topic_name);
+        } else if (const auto* topic = topic_of(*context_, fetched)) {
+            allowed = access_->check(AclResource::topic, topic->name());
+        } else {
+            // The partition's shard may know the topic already, and must not read it unchecked.
+            return ErrorCode::unknown_topic_id;
+        }
+        return allowed.ok() ? ErrorCode::none : ErrorCode::topic_authorization_failed;
+    }
+
     // Reads the partitions in found_. One that has moved is read again on its new shard.
     io::Task<void> read_found() {
         constexpr int most_attempts = 4;
         const auto& shards = context_->siblings;
         std::vector<std::vector<Found*>> by_shard;
         const auto unread = [](const Found& found) { return found.elsewhere; };
+        if (access_->is_restricted()) authorize_found();
         session_->set_reading(true);
         for (int attempt = 0; attempt < most_attempts && std::ranges::any_of(found_, unread);
              ++attempt) {
@@ -234,6 +266,11 @@ private:
     // Looks the partition up, unless that was done before and it is still there.
     ErrorCode resolve(const Context& owner, Found* found) const {
         FetchedPartition* fetched = found->partition;
+        if (found->refusal != ErrorCode::none) {
+            fetched->watch(nullptr, {});
+            found->elsewhere = false;
+            return found->refusal;
+        }
         runtime::Partition* partition = fetched->partition.get();
         const runtime::Topic* topic = nullptr;
         if (!partition || partition->deleted()) {
@@ -307,7 +344,8 @@ private:
             for (const auto& transaction : outcome->aborted_transactions)
                 aborted.push_back({transaction.producer, transaction.first_offset});
         } else if (outcome->error == ErrorCode::unknown_topic_or_partition ||
-                   outcome->error == ErrorCode::unknown_topic_id) {
+                   outcome->error == ErrorCode::unknown_topic_id ||
+                   outcome->error == ErrorCode::topic_authorization_failed) {
             data.aborted_transactions.emplace();  // As in Kafka, empty and not null.
         }
         data.records = std::move(outcome->records);
@@ -325,6 +363,7 @@ private:
 
     Context* context_;
     RequestContext* request_;
+    const Access* access_;
     FetchSession* session_;
     bool full_;  // The response contains all partitions, not only those that changed.
     Isolation isolation_;
@@ -359,10 +398,11 @@ void add_requested(const wire::FetchRequest& message, FetchSession* session) {
 }
 
 // Brings a session here that another shard has, because the client's connection was there.
-io::Task<void> claim_session(Context* context, std::int32_t id) {
+io::Task<void> claim_session(Context* context, std::int32_t id, std::string principal) {
     const auto& shards = context->siblings;
-    const auto hand_over = [id, here = shards.mailbox()](Context* there) {
-        return there->fetch_sessions.hand_over(id, here);
+    const auto hand_over = [id, &principal, here = shards.mailbox()](Context* there) {
+        FetchSessions& sessions = there->fetch_sessions;
+        return sessions.contains(id, principal) ? sessions.hand_over(id, here) : nullptr;
     };
     for (io::ShardId shard = 0; shard < shards.count(); ++shard) {
         if (shard == shards.here()) continue;
@@ -384,12 +424,15 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
         request->failed(metadata.error_code);
         co_return metadata;
     }
+    const Access access(context, request);
+    const std::string& principal = request->peer->principal.text;
     wire::FetchResponse response;
     const bool by_id = request->version >= 13;
     const auto now = context->clock.now();
     auto& sessions = context->fetch_sessions;
-    if (message.session_id != 0 && !sessions.contains(message.session_id))
-        co_await claim_session(context, message.session_id);
+    if (message.session_id != 0 && !sessions.contains(message.session_id, principal))
+        co_await claim_session(context, message.session_id, principal);
+    if (!sessions.contains(message.session_id, principal)) message.session_id = 0;
     std::shared_ptr<FetchSession> session;
     bool full = true;
     if (message.session_epoch == initial_epoch || message.session_epoch == final_epoch) {
@@ -415,7 +458,8 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     const bool continues = !full;
     const auto epoch = session->epoch();
 
-    Fetch fetch(context, request, session.get(), message, full);
+    if (access.is_restricted()) session->judge_by(access.image().acls());
+    Fetch fetch(context, request, &access, session.get(), message, full);
     co_await fetch.read_all();
     const auto deadline = now + Duration::milliseconds(message.max_wait_ms);
     bool waiting = message.max_wait_ms > 0;
@@ -444,6 +488,7 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     if (continues) {
         response.session_id = session->id();
     } else if (message.session_epoch == initial_epoch && session->size() > 0) {
+        session->principal = principal;
         response.session_id = sessions.keep(session, context->clock.now());
     }
     co_return response;

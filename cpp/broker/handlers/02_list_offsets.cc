@@ -10,6 +10,7 @@
 // are local.
 #include <set>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "runtime/partitions/split.h"
 #include "wire/list_offsets.h"
@@ -92,6 +93,7 @@ void look_up(const runtime::Partition& partition, std::int64_t timestamp, Isolat
 
 io::Task<wire::ListOffsetsResponse> handle_list_offsets(Context* context, RequestContext* request,
                                                         wire::ListOffsetsRequest message) {
+    const Access access(context, request);
     wire::ListOffsetsResponse response;
     const auto isolation =
         message.isolation_level == 1 ? Isolation::read_committed : Isolation::read_uncommitted;
@@ -109,11 +111,14 @@ io::Task<wire::ListOffsetsResponse> handle_list_offsets(Context* context, Reques
         auto& topic_response = response.topics.emplace_back();
         topic_response.name = requested_topic.name;
         topic_response.partitions.reserve(requested_topic.partitions.size());
+        const Status allowed = access.check(AclResource::topic, requested_topic.name);
         const auto* topic = context->partitions.topic(requested_topic.name);
         for (const auto& requested : requested_topic.partitions) {
             auto& partition_response = topic_response.partitions.emplace_back();
             partition_response.partition_index = requested.partition_index;
-            if (duplicates.count({requested_topic.name, requested.partition_index}) > 0) {
+            if (!allowed.ok()) {
+                partition_response.error_code = allowed.error().code;
+            } else if (duplicates.count({requested_topic.name, requested.partition_index}) > 0) {
                 partition_response.error_code = ErrorCode::invalid_request;
             } else if (request->version < first_version_of(requested.timestamp)) {
                 partition_response.error_code = ErrorCode::unsupported_version;

@@ -19,10 +19,10 @@
 #include <string>
 
 #include "base/probe.h"
+#include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
 #include "broker/lost_brokers.h"
-#include "broker/operations.h"
 #include "broker/topic_creation.h"
 #include "controller/topic_name.h"
 #include "io/gate.h"
@@ -78,6 +78,24 @@ Topic failed_topic(std::optional<std::string> name, TopicId id, ErrorCode error)
     return topic;
 }
 
+// Moves the topics that the client may not see, or may not create if `creates`, out of `names`.
+std::vector<Topic> take_unauthorized(const Access& access, bool creates,
+                                     std::vector<std::string>* names) {
+    std::vector<Topic> unauthorized;
+    const bool checks_creation =
+        creates &&
+        !access.allows(AclOperation::create, AclResource::cluster, cluster_resource_name);
+    std::erase_if(*names, [&](const std::string& name) {
+        Status allowed = access.check(AclResource::topic, name);
+        if (allowed.ok() && checks_creation && !access.image().topic(name))
+            allowed = access.check(AclOperation::create, AclResource::topic, name);
+        if (!allowed.ok())
+            unauthorized.push_back(failed_topic(name, TopicId(), allowed.error().code));
+        return !allowed.ok();
+    });
+    return unauthorized;
+}
+
 // The longest wait for the election of new leaders.
 constexpr Duration max_election_wait = Duration::milliseconds(250);
 // The client may have noticed the loss of a leader slightly earlier than this broker.
@@ -126,6 +144,7 @@ io::Task<void> await_new_leaders(Context* context, const std::vector<std::string
 
 io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContext* request,
                                                  wire::MetadataRequest message) {
+    const Access access(context, request);
     int version = request->version;
     bool all_topics = !message.topics || (version == 0 && message.topics->empty());
     wire::MetadataResponse response;
@@ -158,9 +177,11 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
     // If a topic is identified by id, names are ignored.
     if (!ids.empty()) names.clear();
 
+    const bool creates = !names.empty() && message.allow_auto_topic_creation &&
+                         context->config.boolean("auto.create.topics.enable");
+    std::vector<Topic> unauthorized = take_unauthorized(access, creates, &names);
     std::map<std::string, ErrorCode> refused;
-    if (!names.empty() && message.allow_auto_topic_creation &&
-        context->config.boolean("auto.create.topics.enable")) {
+    if (creates) {
         std::vector<std::string> missing;
         auto image = context->image();
         for (const std::string& name : names) {
@@ -170,7 +191,8 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         image.reset();
         if (!missing.empty()) {
             Instant deadline = context->clock.now() + Duration::seconds(1);
-            refused = co_await context->topic_creation->create(std::move(missing), deadline);
+            refused =
+                co_await context->topic_creation->create(std::move(missing), request, deadline);
         }
     }
 
@@ -188,12 +210,16 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
     if (all_topics) {
         response.topics.reserve(image->topic_count());
         for (const auto& [name, id] : image->topic_ids()) {
-            response.topics.push_back(describe(*image->topic(id), view, version));
+            if (access.allows(AclResource::topic, name))
+                response.topics.push_back(describe(*image->topic(id), view, version));
         }
     }
     for (const TopicId& id : ids) {
         auto topic = image->topic(id);
-        if (topic) {
+        if (topic && !access.check(AclResource::topic, topic->name).ok()) {
+            unauthorized.push_back(
+                failed_topic(std::nullopt, id, ErrorCode::topic_authorization_failed));
+        } else if (topic) {
             response.topics.push_back(describe(*topic, view, version));
         } else {
             response.topics.push_back(failed_topic(std::nullopt, id, ErrorCode::unknown_topic_id));
@@ -221,11 +247,18 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         context->lost_brokers->add_to(&response, *image, *request->peer);
     if (version >= 8 && message.include_topic_authorized_operations) {
         for (Topic& topic : response.topics) {
-            if (topic.name) topic.topic_authorized_operations = all_topic_operations;
+            if (topic.name)
+                topic.topic_authorized_operations =
+                    access.operations(AclResource::topic, *topic.name);
         }
     }
     if (version >= 8 && version <= 10 && message.include_cluster_authorized_operations)
-        response.cluster_authorized_operations = all_cluster_operations;
+        response.cluster_authorized_operations =
+            access.operations(AclResource::cluster, cluster_resource_name);
+    for (Topic& topic : unauthorized) {
+        request->failed(topic.error_code);
+        response.topics.push_back(std::move(topic));
+    }
     co_return response;
 }
 

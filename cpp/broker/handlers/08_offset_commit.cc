@@ -7,6 +7,7 @@
 // others.
 #include <utility>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/offset_commits.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -16,9 +17,10 @@ namespace pabal::broker {
 
 io::Task<wire::OffsetCommitResponse> handle_offset_commit(Context* context, RequestContext* request,
                                                           wire::OffsetCommitRequest message) {
+    const Access access(context, request);
     constexpr int first_version_with_ids = 10;
-    auto response = refuse_missing_partitions<wire::OffsetCommitResponse>(
-        &message, request->version >= first_version_with_ids, *context->image());
+    auto response = refuse_partitions<wire::OffsetCommitResponse>(
+        &message, request->version >= first_version_with_ids, access, *context->image());
     if (!message.topics.empty()) {
         auto committed = co_await context->groups.commit(std::move(message), request->version);
         merge_commit_errors(committed, &response);

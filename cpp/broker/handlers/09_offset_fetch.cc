@@ -3,6 +3,7 @@
 // 1     one group, topics by name · 2 all topics (null), a top-level error (KIP-88)
 // 5     leader epochs (KIP-320) · 7 only offsets that no open transaction may change (KIP-447)
 // 8     several groups (KIP-709) · 9 member ids and epochs (KIP-848) · 10 topic ids (KIP-848)
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/routing.h"
 #include "metadata/cluster_image.h"
@@ -46,28 +47,31 @@ wire::OffsetFetchResponse with_only_group(FetchedGroup group, int version) {
     return response;
 }
 
-// Adds the names of the topics to `group`. Moves topics with an unknown id into the returned part
-// of the response.
-FetchedTopics resolve_ids(RequestedGroup* group, const metadata::ClusterImage& image) {
-    FetchedTopics unknown;
-    if (!group->topics) return unknown;
+// Adds the names of topics that are given by id. Moves topics with an unknown id, and those that
+// the client may not see, into the returned part of the response.
+FetchedTopics resolve_topics(RequestedGroup* group, bool by_id, const Access& access,
+                             const metadata::ClusterImage& image) {
+    FetchedTopics refused;
+    if (!group->topics) return refused;
     std::erase_if(*group->topics, [&](auto& requested) {
-        if (auto topic = image.topic(requested.topic_id)) {
-            requested.name = topic->name;
-            return false;
-        }
-        auto& topic_response = unknown.emplace_back();
+        const auto topic = by_id ? image.topic(requested.topic_id) : nullptr;
+        if (topic) requested.name = topic->name;
+        Status found = Error{ErrorCode::unknown_topic_id, ""};
+        if (topic || !by_id) found = access.check(AclResource::topic, requested.name);
+        if (found.ok()) return false;
+        auto& topic_response = refused.emplace_back();
+        if (!by_id) topic_response.name = requested.name;
         topic_response.topic_id = requested.topic_id;
         for (const PartitionIndex index : requested.partition_indexes) {
             auto& partition = topic_response.partitions.emplace_back();
             partition.partition_index = index;
             partition.committed_offset = Offset(-1);
             partition.metadata = "";
-            partition.error_code = ErrorCode::unknown_topic_id;
+            partition.error_code = found.error().code;
         }
         return true;
     });
-    return unknown;
+    return refused;
 }
 
 // Adds the ids of the topics. Removes topics that were deleted in the meantime, as they have none.
@@ -79,10 +83,32 @@ void add_ids(FetchedGroup* group, const metadata::ClusterImage& image) {
     });
 }
 
+io::Task<FetchedGroup> fetch_group(Context* context, const Access* access, RequestedGroup group,
+                                   bool by_id, bool require_stable) {
+    FetchedGroup fetched;
+    if (const Status allowed = access->check(AclResource::group, group.group_id); !allowed.ok()) {
+        fetched.group_id = std::move(group.group_id);
+        fetched.error_code = allowed.error().code;
+        co_return fetched;
+    }
+    const FetchedTopics refused = resolve_topics(&group, by_id, *access, *context->image());
+    const io::ShardId shard = shard_of_group(*context, group.group_id);
+    fetched = co_await ask_groups(context, shard, &runtime::GroupCoordinator::fetch,
+                                  std::move(group), require_stable);
+    std::erase_if(fetched.topics, [&](const auto& topic) {
+        return !access->allows(AclResource::topic, topic.name);
+    });
+    if (by_id) add_ids(&fetched, *context->image());
+    if (fetched.error_code == ErrorCode::none)
+        fetched.topics.insert(fetched.topics.end(), refused.begin(), refused.end());
+    co_return fetched;
+}
+
 }  // namespace
 
 io::Task<wire::OffsetFetchResponse> handle_offset_fetch(Context* context, RequestContext* request,
                                                         wire::OffsetFetchRequest message) {
+    const Access access(context, request);
     constexpr int first_version_with_groups = 8;
     constexpr int first_version_with_ids = 10;
     const int version = request->version;
@@ -97,20 +123,8 @@ io::Task<wire::OffsetFetchResponse> handle_offset_fetch(Context* context, Reques
     }
     wire::OffsetFetchResponse response;
     for (auto& group : groups) {
-        auto image = context->image();
-        FetchedTopics unknown;
-        if (version >= first_version_with_ids) unknown = resolve_ids(&group, *image);
-        image.reset();
-        const io::ShardId shard = shard_of_group(*context, group.group_id);
-        FetchedGroup fetched = co_await ask_groups(
-            context, shard, &runtime::GroupCoordinator::fetch, std::move(group), require_stable);
-        if (version >= first_version_with_ids) {
-            image = context->image();
-            add_ids(&fetched, *image);
-            if (fetched.error_code == ErrorCode::none) {
-                fetched.topics.insert(fetched.topics.end(), unknown.begin(), unknown.end());
-            }
-        }
+        FetchedGroup fetched = co_await fetch_group(
+            context, &access, std::move(group), version >= first_version_with_ids, require_stable);
         request->failed(fetched.error_code);
         if (several) {
             response.groups.push_back(std::move(fetched));

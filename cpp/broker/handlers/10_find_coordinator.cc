@@ -6,6 +6,7 @@
 // The coordinator of a group is the leader of the group's partition of __consumer_offsets; that of
 // a transactional id is the leader of its partition of __transaction_state. The first request
 // creates the topic and waits up to a second for it.
+#include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
 #include "broker/topic_creation.h"
@@ -32,6 +33,15 @@ std::string unsupported_type(std::int8_t key_type) {
         return "share groups are not supported yet";
     return "unknown coordinator type " + std::to_string(key_type) +
            ": expected 0 (group) or 1 (transaction)";
+}
+
+Status check_key(const Access& access, KeyType type, std::string_view key) {
+    switch (type) {
+        case KeyType::group: return access.check(AclResource::group, key);
+        case KeyType::transaction: return access.check(AclResource::transactional_id, key);
+        case KeyType::share: return access.check(AclResource::cluster, cluster_resource_name);
+    }
+    return Status();
 }
 
 // Sets the coordinator to the leader of the key's partition of `topic_name`.
@@ -62,26 +72,29 @@ void find(Coordinator* coordinator, std::string_view topic_name,
 
 io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
     Context* context, RequestContext* request, wire::FindCoordinatorRequest message) {
+    const Access access(context, request);
     const KeyType type = static_cast<KeyType>(message.key_type);
     std::string topic;
     if (type == KeyType::group) topic = runtime::group_topic;
     if (type == KeyType::transaction) topic = runtime::transaction_topic;
-    auto image = context->image();
-    if (!topic.empty() && !image->topic(topic)) {
-        std::vector<std::string> missing{topic};
-        Instant deadline = context->clock.now() + Duration::seconds(1);
-        co_await context->topic_creation->create(std::move(missing), deadline);
-        image = context->image();
-    }
-    const ClusterView view(*image, request->peer->listener_name);
+    bool is_missing = !topic.empty() && !context->image()->topic(topic);
     const bool one = request->version < 4;
     if (one) message.coordinator_keys = {std::move(message.key)};
     wire::FindCoordinatorResponse response;
     for (std::string& key : message.coordinator_keys) {
         Coordinator coordinator;
         coordinator.key = std::move(key);
-        if (!topic.empty()) {
-            find(&coordinator, topic, *image, view);
+        const Status allowed = check_key(access, type, coordinator.key);
+        if (!allowed.ok()) {
+            refuse(&coordinator, allowed.error().code, allowed.error().message);
+        } else if (!topic.empty()) {
+            if (std::exchange(is_missing, false)) {
+                std::vector<std::string> missing{topic};
+                Instant deadline = context->clock.now() + Duration::seconds(1);
+                co_await context->topic_creation->create(std::move(missing), nullptr, deadline);
+            }
+            const auto image = context->image();
+            find(&coordinator, topic, *image, ClusterView(*image, request->peer->listener_name));
         } else {
             refuse(&coordinator, ErrorCode::invalid_request, unsupported_type(message.key_type));
         }

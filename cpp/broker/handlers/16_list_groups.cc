@@ -3,6 +3,7 @@
 // 4     states, and a filter for them (KIP-518) · 5 types, and a filter for them (KIP-848)
 #include <algorithm>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -25,17 +26,22 @@ bool passes(const std::vector<std::string>& filter, std::string_view word) {
 
 }  // namespace
 
-io::Task<wire::ListGroupsResponse> handle_list_groups(Context* context, RequestContext*,
+io::Task<wire::ListGroupsResponse> handle_list_groups(Context* context, RequestContext* request,
                                                       wire::ListGroupsRequest message) {
+    const Access access(context, request);
     wire::ListGroupsResponse response;
     for (io::ShardId shard = 0; shard < context->siblings.count(); ++shard) {
         auto part = co_await ask_groups(context, shard, &runtime::GroupCoordinator::list);
-        if (part.error_code != ErrorCode::none) co_return part;
+        if (part.error_code != ErrorCode::none) {
+            part.groups.clear();
+            co_return part;
+        }
         for (auto& group : part.groups) response.groups.push_back(std::move(group));
     }
     std::erase_if(response.groups, [&](const auto& group) {
         return !passes(message.states_filter, group.group_state) ||
-               !passes(message.types_filter, group.group_type);
+               !passes(message.types_filter, group.group_type) ||
+               !access.allows(AclResource::group, group.group_id);
     });
     co_return response;
 }

@@ -3,6 +3,7 @@
 //
 // 4     -1 for the broker's defaults (KIP-464)
 // 5     partitions, replicas and settings in the response (KIP-525) · 7 topic ids (KIP-516)
+#include "broker/access.h"
 #include "broker/control_calls.h"
 #include "broker/dispatch.h"
 #include "wire/create_topics.h"
@@ -11,9 +12,24 @@ namespace pabal::broker {
 
 io::Task<wire::CreateTopicsResponse> handle_create_topics(Context* context, RequestContext* request,
                                                           wire::CreateTopicsRequest message) {
-    const std::int32_t timeout_ms = message.timeout_ms;
-    auto response = co_await ask_controller<wire::CreateTopicsResponse>(
-        context, request, std::move(message), timeout_ms);
+    const Access access(context, request);
+    wire::CreateTopicsResponse response, refused;
+    refuse_topics(access, &message.topics, &refused.topics);
+    if (!message.topics.empty() || refused.topics.empty()) {
+        const std::int32_t timeout_ms = message.timeout_ms;
+        response = co_await ask_controller<wire::CreateTopicsResponse>(
+            context, request, std::move(message), timeout_ms);
+    }
+    for (auto& topic : response.topics) {
+        if (topic.error_code != ErrorCode::none ||
+            access.allows(AclOperation::describe_configs, AclResource::topic, topic.name))
+            continue;
+        topic.topic_config_error_code = ErrorCode::topic_authorization_failed;
+        topic.num_partitions = -1;
+        topic.replication_factor = -1;
+        topic.configs.emplace();
+    }
+    for (auto& topic : refused.topics) response.topics.push_back(std::move(topic));
     for (const auto& topic : response.topics) request->failed(topic.error_code);
     co_return response;
 }

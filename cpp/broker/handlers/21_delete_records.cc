@@ -1,5 +1,6 @@
 // DeleteRecords (KIP-107): raises the log start offset of partitions; -1 stands for the high
 // watermark. The response is sent when the new log start offset is durable on all live replicas.
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "runtime/partitions/split.h"
 #include "wire/delete_records.h"
@@ -43,6 +44,7 @@ io::Task<void> delete_on_shard(Context* context, std::span<Deletions::Part> part
 io::Task<wire::DeleteRecordsResponse> handle_delete_records(Context* context,
                                                             RequestContext* request,
                                                             wire::DeleteRecordsRequest message) {
+    const Access access(context, request);
     wire::DeleteRecordsResponse response;
     Deletions split(&context->partitions);
     response.topics.reserve(message.topics.size());
@@ -50,13 +52,15 @@ io::Task<wire::DeleteRecordsResponse> handle_delete_records(Context* context,
         auto& topic_response = response.topics.emplace_back();
         topic_response.name = requested_topic.name;
         topic_response.partitions.reserve(requested_topic.partitions.size());
+        const Status allowed = access.check(AclResource::topic, requested_topic.name);
         const auto* topic = context->partitions.topic(requested_topic.name);
         for (const auto& requested : requested_topic.partitions) {
             auto& result = topic_response.partitions.emplace_back();
             result.partition_index = requested.partition_index;
             result.low_watermark = Offset(-1);
-            result.error_code =
-                split.add(topic, requested.partition_index, {requested.offset, &result});
+            result.error_code = allowed.ok() ? split.add(topic, requested.partition_index,
+                                                         {requested.offset, &result})
+                                             : allowed.error().code;
         }
     }
     const Duration timeout = Duration::milliseconds(std::max(message.timeout_ms, 0));

@@ -7,6 +7,7 @@
 //
 // A transaction that the previous producer left open is aborted first. The response waits up to a
 // second for that; Kafka makes the client retry.
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/fenced_producer.h"
 #include "broker/producer_ids.h"
@@ -14,11 +15,25 @@
 #include "wire/init_producer_id.h"
 
 namespace pabal::broker {
+namespace {
+
+Status check_producer(const Access& access, const std::optional<std::string>& transactional_id) {
+    if (transactional_id) return access.check(AclResource::transactional_id, *transactional_id);
+    if (access.allows_some(AclOperation::write, AclResource::topic)) return Status();
+    return access.check(AclResource::cluster, cluster_resource_name);
+}
+
+}  // namespace
 
 io::Task<wire::InitProducerIdResponse> handle_init_producer_id(
     Context* context, RequestContext* request, wire::InitProducerIdRequest message) {
     wire::InitProducerIdResponse response;
     response.producer_epoch = no_producer_epoch;
+    const Status allowed = check_producer(Access(context, request), message.transactional_id);
+    if (!allowed.ok()) {
+        response.error_code = allowed.error().code;
+        co_return response;
+    }
     bool has_id = message.producer_id != no_producer_id;
     bool has_epoch = message.producer_epoch != no_producer_epoch;
     if (has_id != has_epoch) {

@@ -2,6 +2,7 @@
 // Consumers and followers use it to find the offset at which their log diverges from the leader's.
 //
 // 3     the replica id
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "runtime/partitions/split.h"
 #include "wire/offset_for_leader_epoch.h"
@@ -28,6 +29,7 @@ void find_epoch_end(runtime::Partition& partition, EpochQuestion& question) {
 
 io::Task<wire::OffsetForLeaderEpochResponse> handle_offset_for_leader_epoch(
     Context* context, RequestContext* request, wire::OffsetForLeaderEpochRequest message) {
+    const Access access(context, request);
     wire::OffsetForLeaderEpochResponse response;
     runtime::Split<EpochQuestion> split(&context->partitions);
     response.topics.reserve(message.topics.size());
@@ -35,11 +37,14 @@ io::Task<wire::OffsetForLeaderEpochResponse> handle_offset_for_leader_epoch(
         auto& topic_response = response.topics.emplace_back();
         topic_response.topic = requested_topic.topic;
         topic_response.partitions.reserve(requested_topic.partitions.size());
+        const Status allowed = access.check(AclResource::topic, requested_topic.topic);
         const auto* topic = context->partitions.topic(requested_topic.topic);
         for (const auto& requested : requested_topic.partitions) {
             auto& result = topic_response.partitions.emplace_back();
             result.partition = requested.partition;
-            result.error_code = split.add(topic, requested.partition, {&requested, &result});
+            result.error_code = allowed.ok()
+                                    ? split.add(topic, requested.partition, {&requested, &result})
+                                    : allowed.error().code;
         }
     }
     co_await split.each(find_epoch_end);

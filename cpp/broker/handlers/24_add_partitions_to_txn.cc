@@ -5,6 +5,7 @@
 // 5     TRANSACTION_ABORTABLE
 //
 // The response waits up to a second while the producer's previous transaction is still ending.
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/fenced_producer.h"
 #include "broker/routing.h"
@@ -31,21 +32,31 @@ transaction::Partitions partitions_of(
     return partitions;
 }
 
-// Returns an error for every partition if one of them does not exist, because then none is added.
-// Returns nothing if all exist.
-Errors missing(const transaction::Partitions& partitions, const metadata::ClusterImage& image) {
+// Returns an error for every partition if one of them is refused, because then none is added.
+// `client` is null for a request of a broker, which has checked the rights of its client.
+std::optional<Errors> refused_partitions(const std::string& id,
+                                         const transaction::Partitions& partitions,
+                                         const Access* client,
+                                         const metadata::ClusterImage& image) {
+    const Status id_allowed = client ? client->check(AclResource::transactional_id, id) : Status();
     Errors errors;
     bool any = false;
     for (const auto& [name, indexes] : partitions) {
-        const auto topic = image.topic(name);
+        const Status allowed =
+            client && id_allowed.ok() ? client->check(AclResource::topic, name) : id_allowed;
+        const ErrorCode error =
+            allowed.ok() ? ErrorCode::unknown_topic_or_partition : allowed.error().code;
+        const auto topic = allowed.ok() ? image.topic(name) : nullptr;
         for (const PartitionIndex index : indexes) {
             const bool exists = topic && topic->partition(index);
             any = any || !exists;
-            errors[{name, index}] =
-                exists ? ErrorCode::operation_not_attempted : ErrorCode::unknown_topic_or_partition;
+            errors[{name, index}] = exists ? ErrorCode::operation_not_attempted : error;
         }
+        // Even a topic without partitions would become part of the transaction.
+        any = any || !allowed.ok();
     }
-    return any ? errors : Errors();
+    if (!any && id_allowed.ok()) return std::nullopt;
+    return errors;
 }
 
 TopicResults results(const Errors& errors) {
@@ -62,6 +73,8 @@ TopicResults results(const Errors& errors) {
 
 io::Task<wire::AddPartitionsToTxnResponse> handle_add_partitions_to_txn(
     Context* context, RequestContext* request, wire::AddPartitionsToTxnRequest message) {
+    const Access access(context, request);
+    wire::AddPartitionsToTxnResponse response;
     const bool from_client = request->version < first_version_of_brokers;
     if (from_client) {
         auto& only = message.transactions.emplace_back();
@@ -69,13 +82,17 @@ io::Task<wire::AddPartitionsToTxnResponse> handle_add_partitions_to_txn(
         only.producer_id = message.v3_and_below_producer_id;
         only.producer_epoch = message.v3_and_below_producer_epoch;
         only.topics = std::move(message.v3_and_below_topics);
+    } else if (!access.check(AclResource::cluster, cluster_resource_name).ok()) {
+        response.error_code = ErrorCode::cluster_authorization_failed;
+        co_return response;
     }
-    wire::AddPartitionsToTxnResponse response;
     for (const auto& requested : message.transactions) {
         transaction::Partitions partitions = partitions_of(requested);
         const auto image = context->image();
-        Errors errors = missing(partitions, *image);
-        if (errors.empty()) {
+        const auto refused = refused_partitions(requested.transactional_id, partitions,
+                                                from_client ? &access : nullptr, *image);
+        Errors errors = refused.value_or(Errors());
+        if (!refused) {
             transaction::Producer producer{requested.transactional_id, requested.producer_id,
                                            requested.producer_epoch};
             const std::int16_t version = from_client ? version_of_clients : version_of_brokers;

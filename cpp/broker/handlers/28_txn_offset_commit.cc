@@ -9,6 +9,7 @@
 // others, after verifying that the group's partition is part of the transaction.
 #include <utility>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/offset_commits.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -40,9 +41,10 @@ ErrorCode error_for_version(ErrorCode error, int version) {
 
 io::Task<wire::TxnOffsetCommitResponse> handle_txn_offset_commit(
     Context* context, RequestContext* request, wire::TxnOffsetCommitRequest message) {
+    const Access access(context, request);
     const int version = request->version;
-    auto response = refuse_missing_partitions<wire::TxnOffsetCommitResponse>(
-        &message, version >= first_version_with_ids, *context->image());
+    auto response = refuse_partitions<wire::TxnOffsetCommitResponse>(
+        &message, version >= first_version_with_ids, access, *context->image());
     if (message.topics.empty()) co_return response;
 
     const runtime::CoordinatorLog::Producer producer{message.producer_id, message.producer_epoch};

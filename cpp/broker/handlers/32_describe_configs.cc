@@ -6,6 +6,7 @@
 #include <charconv>
 #include <string>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "controller/topic_name.h"
 #include "metadata/broker_config.h"
@@ -19,8 +20,10 @@ using Resource = wire::DescribeConfigsRequest::DescribeConfigsResource;
 using Described = wire::DescribeConfigsResponse::DescribeConfigsResult;
 
 Result<std::vector<metadata::EffectiveConfig>> in_force(const Context& context,
+                                                        const Access& access,
                                                         const metadata::ClusterImage& image,
                                                         const Resource& resource) {
+    PABAL_TRY(access.check_config_resource(resource.resource_type, resource.resource_name));
     metadata::ConfigView view(context.config, image);
     const std::string& name = resource.resource_name;
     std::int32_t own_id = context.broker_id.value();
@@ -61,10 +64,11 @@ Result<std::vector<metadata::EffectiveConfig>> in_force(const Context& context,
                  "Unexpected resource type " + std::to_string(resource.resource_type)};
 }
 
-Described describe(const Context& context, const metadata::ClusterImage& image, Resource resource,
-                   bool synonyms, bool documentation) {
+Described describe(const Context& context, const Access& access,
+                   const metadata::ClusterImage& image, Resource resource, bool synonyms,
+                   bool documentation) {
     Described described;
-    auto configs = in_force(context, image, resource);
+    auto configs = in_force(context, access, image, resource);
     described.resource_type = resource.resource_type;
     described.resource_name = std::move(resource.resource_name);
     if (!configs.ok()) {
@@ -100,10 +104,11 @@ Described describe(const Context& context, const metadata::ClusterImage& image, 
 
 io::Task<wire::DescribeConfigsResponse> handle_describe_configs(
     Context* context, RequestContext* request, wire::DescribeConfigsRequest message) {
+    const Access access(context, request);
     wire::DescribeConfigsResponse response;
     auto image = context->image();
     for (Resource& resource : message.resources) {
-        response.results.push_back(describe(*context, *image, std::move(resource),
+        response.results.push_back(describe(*context, access, *image, std::move(resource),
                                             message.include_synonyms,
                                             message.include_documentation));
         request->failed(response.results.back().error_code);

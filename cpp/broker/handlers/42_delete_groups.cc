@@ -1,7 +1,9 @@
 // DeleteGroups (KIP-229): deletes groups without members, and their committed offsets.
 //
 // 3     an error message for each group
+#include "broker/access.h"
 #include "broker/dispatch.h"
+#include "broker/refusals.h"
 #include "broker/routing.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/delete_groups.h"
@@ -21,8 +23,16 @@ std::optional<std::string> deletion_message(ErrorCode error) {
 
 io::Task<wire::DeleteGroupsResponse> handle_delete_groups(Context* context, RequestContext* request,
                                                           wire::DeleteGroupsRequest message) {
+    const Access access(context, request);
     wire::DeleteGroupsResponse response;
     for (std::string& group : message.groups_names) {
+        if (const Status allowed = access.check(AclResource::group, group); !allowed.ok()) {
+            auto& refused = response.results.emplace_back();
+            refused.group_id = std::move(group);
+            set_error(&refused, allowed.error());
+            request->failed(refused.error_code);
+            continue;
+        }
         const io::ShardId shard = shard_of_group(*context, group);
         ErrorCode error =
             co_await ask_groups(context, shard, &runtime::GroupCoordinator::delete_group, group);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "metadata/cluster_image.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -12,6 +13,7 @@ namespace pabal::broker {
 
 io::Task<wire::OffsetDeleteResponse> handle_offset_delete(Context* context, RequestContext* request,
                                                           wire::OffsetDeleteRequest message) {
+    const Access access(context, request);
     wire::OffsetDeleteResponse response;
     if (message.group_id.empty()) {
         response.error_code = ErrorCode::invalid_group_id;
@@ -21,13 +23,15 @@ io::Task<wire::OffsetDeleteResponse> handle_offset_delete(Context* context, Requ
     wire::OffsetDeleteResponse refused;
     auto image = context->image();
     for (auto& requested : message.topics) {
-        const auto existing = image->topic(requested.name);
+        const Status allowed = access.check(AclResource::topic, requested.name);
+        const ErrorCode error =
+            allowed.ok() ? ErrorCode::unknown_topic_or_partition : allowed.error().code;
+        const auto existing = allowed.ok() ? image->topic(requested.name) : nullptr;
         auto& topic = refused.topics.emplace_back();
         topic.name = requested.name;
         std::erase_if(requested.partitions, [&](const auto& partition) {
             if (existing && existing->partition(partition.partition_index)) return false;
-            topic.partitions.push_back(
-                {partition.partition_index, ErrorCode::unknown_topic_or_partition});
+            topic.partitions.push_back({partition.partition_index, error});
             return true;
         });
     }

@@ -3,9 +3,9 @@
 // 1     brokers or controllers (KIP-919) · 2 fenced brokers (KIP-1073)
 #include <string>
 
+#include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
-#include "broker/operations.h"
 #include "runtime/controller/controller.h"
 #include "wire/describe_cluster.h"
 
@@ -31,6 +31,7 @@ std::string_view type_name(std::int8_t type) {
 
 io::Task<wire::DescribeClusterResponse> handle_describe_cluster(
     Context* context, RequestContext* request, wire::DescribeClusterRequest message) {
+    const Access access(context, request);
     wire::DescribeClusterResponse response;
     std::int8_t own_type =
         request->peer->role == ListenerRole::broker ? brokers_type : controllers_type;
@@ -74,7 +75,8 @@ io::Task<wire::DescribeClusterResponse> handle_describe_cluster(
         }
     }
     if (message.include_cluster_authorized_operations)
-        response.cluster_authorized_operations = all_cluster_operations;
+        response.cluster_authorized_operations =
+            access.operations(AclResource::cluster, cluster_resource_name);
     co_return response;
 }
 

@@ -1,6 +1,8 @@
 // DescribeProducers: returns the active producers of partitions that this broker leads, and the
 // start offsets of their open transactions (KIP-664).
+#include "broker/access.h"
 #include "broker/dispatch.h"
+#include "broker/refusals.h"
 #include "runtime/partitions/split.h"
 #include "wire/describe_producers.h"
 
@@ -27,6 +29,7 @@ void describe_producers(runtime::Partition& partition, DescribedProducers* descr
 
 io::Task<wire::DescribeProducersResponse> handle_describe_producers(
     Context* context, RequestContext* request, wire::DescribeProducersRequest message) {
+    const Access access(context, request);
     wire::DescribeProducersResponse response;
     runtime::Split<DescribedProducers*> split(&context->partitions);
     response.topics.reserve(message.topics.size());
@@ -34,11 +37,16 @@ io::Task<wire::DescribeProducersResponse> handle_describe_producers(
         auto& described_topic = response.topics.emplace_back();
         described_topic.name = topic.name;
         described_topic.partitions.reserve(topic.partition_indexes.size());
+        const Status allowed = access.check(AclResource::topic, topic.name);
         const auto* hosted = context->partitions.topic(topic.name);
         for (const PartitionIndex index : topic.partition_indexes) {
             auto& described = described_topic.partitions.emplace_back();
             described.partition_index = index;
-            described.error_code = split.add(hosted, index, &described);
+            if (allowed.ok()) {
+                described.error_code = split.add(hosted, index, &described);
+            } else {
+                set_error(&described, allowed.error());
+            }
         }
     }
     co_await split.each(describe_producers);

@@ -9,6 +9,7 @@
 // response before they send another request are answered immediately.
 #include <algorithm>
 
+#include "broker/access.h"
 #include "broker/dispatch.h"
 #include "group/member_id.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -19,8 +20,12 @@ namespace {
 
 using group::ConsumerGroup;
 
-Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version,
+Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, const Access& access,
               const group::Settings& settings) {
+    if (message.subscribed_topic_names) {
+        for (const std::string& topic : *message.subscribed_topic_names)
+            PABAL_TRY(access.check(AclResource::topic, topic));
+    }
     const auto invalid = [](std::string why) {
         return Error{ErrorCode::invalid_request, std::move(why)};
     };
@@ -59,7 +64,8 @@ Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version,
 io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
     Context* context, RequestContext* request, wire::ConsumerGroupHeartbeatRequest message) {
     wire::ConsumerGroupHeartbeatResponse response;
-    Error refused = refusal(message, request->version, context->groups.settings());
+    Error refused =
+        refusal(message, request->version, Access(context, request), context->groups.settings());
     if (refused.code != ErrorCode::none) {
         response.error_code = refused.code;
         response.error_message = std::move(refused.message);
@@ -70,6 +76,7 @@ io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
     group::Caller caller;
     caller.client_id = request->client_id;
     caller.client_host = "/" + request->peer->host;
+    caller.principal = request->peer->principal.text;
     caller.received = request->received;
     group::LastHeartbeat last{message.group_id, message.member_id, request->received, Duration()};
     io::Gate** delayed = request->peer->supports_long_heartbeats() ? &request->delayed : nullptr;

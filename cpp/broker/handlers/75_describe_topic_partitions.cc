@@ -5,9 +5,9 @@
 #include <set>
 #include <string>
 
+#include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
-#include "broker/operations.h"
 #include "controller/topic_name.h"
 #include "metadata/cluster_image.h"
 #include "wire/describe_topic_partitions.h"
@@ -40,6 +40,7 @@ DescribedPartition describe(const metadata::PartitionImage& image, std::int32_t 
 
 io::Task<wire::DescribeTopicPartitionsResponse> handle_describe_topic_partitions(
     Context* context, RequestContext* request, wire::DescribeTopicPartitionsRequest message) {
+    const Access access(context, request);
     wire::DescribeTopicPartitionsResponse response;
     auto image = context->image();
     ClusterView view(*image, request->peer->listener_name);
@@ -49,7 +50,7 @@ io::Task<wire::DescribeTopicPartitionsResponse> handle_describe_topic_partitions
     std::set<std::string> names;
     if (all_topics) {
         for (const auto& [name, id] : image->topic_ids()) {
-            if (name >= begin_topic) names.insert(name);
+            if (name >= begin_topic && access.allows(AclResource::topic, name)) names.insert(name);
         }
     }
     for (const auto& topic : message.topics) {
@@ -77,8 +78,14 @@ io::Task<wire::DescribeTopicPartitionsResponse> handle_describe_topic_partitions
         }
         DescribedTopic described;
         described.name = name;
+        if (const Status allowed = access.check(AclResource::topic, name); !allowed.ok()) {
+            described.error_code = allowed.error().code;
+            request->failed(described.error_code);
+            response.topics.push_back(std::move(described));
+            continue;
+        }
         described.is_internal = is_internal_topic(name);
-        described.topic_authorized_operations = all_topic_operations;
+        described.topic_authorized_operations = access.operations(AclResource::topic, name);
         auto topic = image->topic(name);
         if (!topic) {
             if (all_topics) continue;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "metadata/ip_address.h"
 #include "wire/api_table.h"
 #include "wire/describe_quorum.h"
 #include "wire/header.h"
@@ -14,22 +15,11 @@ constexpr Duration retry_pause = Duration::milliseconds(20);
 // How long the response to a committed change waits until this node has applied it.
 constexpr Duration patience = Duration::seconds(5);
 
-// The address in Envelope's form. All zero unless it is an IPv4 address.
+// The address in Envelope's form. All zero unless it is an IP address.
 Bytes host_bytes(const std::string& host) {
-    std::vector<std::uint8_t> parts;
-    int value = -1;
-    for (char c : host + ".") {
-        if (c >= '0' && c <= '9') {
-            value = std::max(value, 0) * 10 + (c - '0');
-        } else if (c == '.' && value >= 0 && value <= 255) {
-            parts.push_back(static_cast<std::uint8_t>(value));
-            value = -1;
-        } else {
-            break;
-        }
-    }
-    if (parts.size() != 4) parts.assign(4, 0);
-    return Bytes::copy_of({parts.data(), parts.size()});
+    std::vector<std::uint8_t> bytes = metadata::parse_ip_address(host);
+    if (bytes.empty()) bytes.resize(4);
+    return Bytes::copy_of(ByteView(bytes));
 }
 
 }  // namespace
@@ -111,6 +101,12 @@ io::Task<void> ControllerLink::next_change(Instant deadline) {
     std::erase(waiters_, &waiter);
 }
 
+io::Task<void> ControllerLink::catch_up() {
+    std::optional<io::Address> address = controller_address();
+    if (controller_->active() || !address) co_return;
+    co_await wait_until_applied(std::move(*address), Instant::never());
+}
+
 io::Task<void> ControllerLink::wait_until_applied(io::Address address, Instant deadline) {
     const Instant until = std::min(deadline, clock_->now() + patience);
     wire::DescribeQuorumRequest request;
@@ -141,8 +137,9 @@ wire::EnvelopeRequest ControllerLink::enclose(wire::Writer& writer, const Client
     wire::EnvelopeRequest envelope;
     envelope.request_data = writer.take_bytes();
     wire::DefaultPrincipalData principal;
-    principal.type = "User";
-    principal.name = client.principal;
+    principal.type = client.principal.type();
+    principal.name = client.principal.name();
+    principal.token_authenticated = client.principal.by_token;
     wire::Writer principal_writer;
     principal_writer.int16(0);  // The version of the encoded principal.
     encode(principal_writer, principal, 0);

@@ -15,6 +15,7 @@
 #include "io/task.h"
 #include "runtime/controller/controller.h"
 #include "runtime/quorum/peers.h"
+#include "security/principal.h"
 #include "wire/broker_heartbeat.h"
 #include "wire/broker_registration.h"
 #include "wire/envelope.h"
@@ -36,6 +37,8 @@ bool says_not_controller(const Response& response) {
     if constexpr (requires { response.topics[0].error_code; }) return any(response.topics);
     if constexpr (requires { response.responses[0].error_code; }) return any(response.responses);
     if constexpr (requires { response.results[0].error_code; }) return any(response.results);
+    if constexpr (requires { response.entries[0].error_code; }) return any(response.entries);
+    if constexpr (requires { response.filter_results; }) return any(response.filter_results);
     return false;
 }
 
@@ -79,12 +82,13 @@ public:
     }
 
     // Forwards a client's request, in the client's version (KIP-590). When the response arrives,
-    // this node has applied everything that the controller had committed.
+    // this node has applied everything that the controller had committed. The caller has authorized
+    // the request; a controller on another node does so again.
     struct Client {
         int version = 0;
         std::string host;
         std::string id;
-        std::string principal = "ANONYMOUS";
+        security::Principal principal;
     };
     template <class Response, class Request>
     io::Task<Result<Response>> forward(Request request, Client client, Instant deadline) {
@@ -92,7 +96,8 @@ public:
             const std::optional<io::Address> address = controller_address();
             if (controller_->active()) {
                 CallContext context;
-                context.principal = "User:" + client.principal;
+                context.principal = client.principal;
+                context.client_id = client.id;
                 context.deadline = deadline;
                 Request copy = request;
                 auto response =
@@ -124,6 +129,9 @@ public:
             if (!again.ok()) co_return again.error();
         }
     }
+
+    // Waits a few seconds at most, until this node has applied what the controller has committed.
+    io::Task<void> catch_up();
 
     // Whether this node knows an active controller.
     bool knows_controller() const { return controller_->active() || controller_address(); }

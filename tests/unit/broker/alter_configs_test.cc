@@ -20,8 +20,8 @@ TEST(AlterConfigs, SettingsOfOneBrokerGoThroughThatBroker) {
     HandlerWorld world;
     const RequestContext request = world.request(1);
     auto message = request_for({"0", "7", ""});  // Without a name it is the default of all.
-    const auto response = reject_other_brokers<wire::IncrementalAlterConfigsResponse>(
-        *world.context, request, &message);
+    wire::IncrementalAlterConfigsResponse response;
+    reject_other_brokers(*world.context, request, &message, &response);
     ASSERT_EQ(response.responses.size(), 1u);
     EXPECT_EQ(response.responses[0].resource_name, "7");
     EXPECT_EQ(response.responses[0].error_code, ErrorCode::invalid_request);
@@ -29,8 +29,8 @@ TEST(AlterConfigs, SettingsOfOneBrokerGoThroughThatBroker) {
 
     world.peer.role = ListenerRole::controller;
     message = request_for({"7"});
-    const auto none = reject_other_brokers<wire::IncrementalAlterConfigsResponse>(
-        *world.context, request, &message);
+    wire::IncrementalAlterConfigsResponse none;
+    reject_other_brokers(*world.context, request, &message, &none);
     EXPECT_TRUE(none.responses.empty());
 }
 
