@@ -22,6 +22,8 @@ foreach(scenario transactions transactions_move decisions eligible reassignments
     pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 2)
 endforeach()
 pabal_sim(applications --scenario applications --seeds 10 --twice)
+pabal_sim(acls --scenario acls --seeds 10)
+pabal_sim(acls_twice --scenario acls --seed 100 --twice)
 pabal_sim(transactions_older --scenario transactions_older --seeds 5)
 pabal_sim(cluster_compaction --scenario cluster_compaction --seeds 6)
 pabal_sim(broken_directory --scenario broken_directory --seeds 4)

@@ -15,6 +15,8 @@ std::string text(const Partition& partition) {
 std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     std::vector<std::unique_ptr<Checker>> checkers;
     checkers.push_back(make_acked_never_lost(policy));
+    checkers.push_back(make_acl_changes_atomic());
+    checkers.push_back(make_acl_changes_in_order());
     checkers.push_back(make_committed_was_handed_out());
     checkers.push_back(make_deleted_stays_deleted());
     checkers.push_back(make_fenced_producer_writes_nothing());

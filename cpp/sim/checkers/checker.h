@@ -104,6 +104,19 @@ struct Replica {
     std::optional<Offset> committed;
 };
 
+// The changes of ACLs by which a broker judged one request. Each change has two ACLs, and was
+// acknowledged before the change with the next number was requested.
+struct Judgement {
+    struct Change {
+        int number = 0;
+        bool first_applied = false;
+        bool second_applied = false;
+    };
+    std::int32_t client = -1;
+    std::string broker;
+    std::vector<Change> changes;
+};
+
 class Checker : public probe::Witness {
 public:
     virtual const char* invariant() const = 0;
@@ -154,6 +167,8 @@ public:
     virtual void handed_out(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void resumes_at(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void removed_member_committed(const std::string& /*group*/) {}
+    virtual void logged_in(std::int32_t /*client*/) {}
+    virtual void judged(const Judgement&) {}
     virtual void topic_created(const std::string& /*topic*/) {}
     // A topic that was created is missing in a response of a running broker.
     virtual void topic_missing(const std::string& /*topic*/) {}
@@ -180,6 +195,8 @@ struct FlushPolicy {
 std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy);
 
 std::unique_ptr<Checker> make_acked_never_lost(const FlushPolicy& policy);
+std::unique_ptr<Checker> make_acl_changes_atomic();
+std::unique_ptr<Checker> make_acl_changes_in_order();
 std::unique_ptr<Checker> make_committed_was_handed_out();
 std::unique_ptr<Checker> make_deleted_stays_deleted();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();

@@ -21,6 +21,10 @@ inline constexpr char second_log_directory[] = "/more";
 inline constexpr std::uint16_t broker_port = 9092;
 // For controllers in runs with several brokers.
 inline constexpr std::uint16_t controller_port = 9093;
+// Brokers with an authorizer have a further listener, on which one user logs in with SASL PLAIN.
+inline constexpr std::uint16_t user_port = 9094;
+inline constexpr char user_name[] = "alice";
+inline constexpr char user_password[] = "simulated";
 
 class Server {
 public:

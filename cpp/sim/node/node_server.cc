@@ -76,10 +76,21 @@ bool makes_voters(const Settings& properties) {
     return properties.contains("controller.quorum.auto.join.enable");
 }
 
+void add_user_listener(Settings* settings) {
+    (*settings)["listeners"] += ",SASL_PLAINTEXT://:" + std::to_string(user_port);
+    (*settings)["listener.security.protocol.map"] =
+        "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT";
+    (*settings)["sasl.enabled.mechanisms"] = "PLAIN";
+    (*settings)["listener.name.sasl_plaintext.plain.sasl.jaas.config"] =
+        std::string("org.apache.kafka.common.security.plain.PlainLoginModule required user_") +
+        user_name + "=\"" + user_password + "\";";
+}
+
 Settings settings_of(std::size_t id, const std::vector<std::string>& hosts,
                      const Settings& properties) {
     auto settings = own_settings(id, hosts);
     for (const auto& [name, value] : properties) settings[name] = value;
+    if (properties.contains("authorizer.class.name")) add_user_listener(&settings);
     if (makes_voters(properties)) {
         settings.erase("controller.quorum.voters");
         settings["controller.quorum.bootstrap.servers"] = controllers_of(hosts);
@@ -128,6 +139,12 @@ Status check_broker_settings(const Scenario& scenario) {
         hosts.push_back("broker-" + std::to_string(id));
     PABAL_TRY_ASSIGN(const auto config,
                      metadata::BrokerConfig::parse(settings_of(0, hosts, scenario.broker_config)));
+    for (const auto& workload : scenario.workloads) {
+        if (workload.kind == "change-acls" && (config.text("authorizer.class.name").empty() ||
+                                               !config.boolean("allow.everyone.if.no.acl.found")))
+            return refused(
+                "change-acls needs authorizer.class.name and allow.everyone.if.no.acl.found");
+    }
     auto directories = config.log_directories();
     directories.push_back(config.metadata_log_directory());
     for (const auto& directory : directories) {

@@ -9,12 +9,13 @@
 namespace pabal::sim {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, MakeWorkload>, 11> kinds{{
+constexpr std::array<std::pair<std::string_view, MakeWorkload>, 12> kinds{{
     {"produce", make_produce},
     {"consume", make_consume},
     {"commit-offsets", make_commit_offsets},
     {"join-groups", make_join_groups},
     {"delete-records", make_delete_records},
+    {"change-acls", make_change_acls},
     {"change-topics", make_change_topics},
     {"change-voters", make_change_voters},
     {"reassign", make_reassign},
