@@ -22,9 +22,8 @@ from pathlib import Path
 from typing import Any
 
 import pabal
-from pabal import _core, data_files, serializers
+from pabal import _core, data_files, record_codec, serializers
 from pabal.client_config import ADMIN, CONSUMER, PRODUCER
-from pabal.files import record_codec
 
 SECONDS = 6.0
 # Short timeouts for calls that wait.

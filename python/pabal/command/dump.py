@@ -18,7 +18,7 @@ from pabal.errors import PabalError
 from pabal.files.batches import Batch, CorruptFileError, StoredRecord, read_batches, timestamp_type
 from pabal.files.indexes import offset_index, producer_snapshot, time_index, transaction_index
 from pabal.files.internal_records import DECODERS, Decoded, decoder_of, plain, type_name
-from pabal.files.record_codec import Malformed
+from pabal.record_codec import Malformed
 
 __all__ = ["add_options", "documents"]
 

@@ -11,7 +11,7 @@ from typing import IO, Any, NamedTuple
 from pabal import _core
 from pabal.errors import PabalError
 from pabal.files.legacy_messages import Message, read_header, read_message, wrapped_messages
-from pabal.files.record_codec import Cursor, Malformed, decode
+from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import DATA
 
 __all__ = ["Batch", "CorruptFileError", "StoredRecord", "TruncatedFileError", "read_batches"]

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal.files.batches import CorruptFileError, FilePath, example_file  # noqa: F401
-from pabal.files.record_codec import Cursor, Malformed, decode
+from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import DATA
 
 __all__ = [

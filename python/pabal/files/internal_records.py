@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from pabal.files.batches import StoredRecord
-from pabal.files.record_codec import Cursor, Malformed, decode
+from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import (
     DATA,
     METADATA,

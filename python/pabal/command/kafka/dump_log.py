@@ -27,7 +27,7 @@ from pabal.files.batches import (
 )
 from pabal.files.indexes import offset_index, producer_snapshot, time_index, transaction_index
 from pabal.files.internal_records import DECODERS, UnknownType, plain, type_name
-from pabal.files.record_codec import Malformed
+from pabal.record_codec import Malformed
 
 __all__ = ["main"]
 

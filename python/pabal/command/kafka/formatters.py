@@ -12,7 +12,7 @@ from pabal import serializers
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import class_named, is_true
 from pabal.files.internal_records import plain
-from pabal.files.record_codec import Cursor, decode
+from pabal.record_codec import Cursor, decode
 from pabal.record_layouts import OFFSETS, SHARE_STATE, TRANSACTIONS, Layout
 from pabal.records import Record
 

@@ -1,14 +1,15 @@
-"""Decodes Kafka's messages into dicts, by the layouts in `pabal.record_layouts`."""
+"""Converts Kafka's messages to and from dicts, by the layouts in `pabal.record_layouts`."""
 
 from __future__ import annotations
 
 import base64
 import struct
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from pabal.record_layouts import Field, Layout
 
-__all__ = ["Cursor", "Malformed", "decode"]
+__all__ = ["Cursor", "Malformed", "decode", "encode"]
 
 _NUMBERS = {
     "int8": struct.Struct(">b"),
@@ -19,6 +20,7 @@ _NUMBERS = {
     "int64": struct.Struct(">q"),
     "float64": struct.Struct(">d"),
 }
+_MAX_STRING_BYTES = 2**15 - 1
 
 
 class Malformed(ValueError):
@@ -194,3 +196,62 @@ def _scalar(field: Field, version: int, flexible: bool, cursor: Cursor) -> Any:
 def _null(field: Field, version: int) -> None:
     if not _nullable(field, version):
         raise Malformed(f"{field.name} must not be null")
+
+
+def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
+    """The bytes of a message of numbers, strings, bytes and arrays. Tagged fields are left out.
+
+    Raises
+    ------
+    ValueError
+        If a string is too long for the protocol.
+
+    Examples
+    --------
+    >>> from pabal.record_layouts import OFFSETS
+    >>> key, _ = OFFSETS[2]
+    >>> encode(key, 0, {"group": "readers"})
+    b'\\x00\\x07readers'
+    """
+    flexible = layout.flexible is not None and version >= layout.flexible
+    return b"".join(_encoded(layout.fields, version, flexible, message))
+
+
+def _encoded(
+    fields: tuple[Field, ...], version: int, flexible: bool, message: Mapping[str, Any]
+) -> Iterator[bytes]:
+    for field in fields:
+        if not field.low <= version <= field.high or _tagged(field, version):
+            continue
+        value = message.get(field.name, field.default)
+        if field.array:
+            yield _length(-1 if value is None else len(value), ">i", flexible)
+        for item in (value or ()) if field.array else (value,):
+            if field.type == "struct":
+                yield from _encoded(field.fields, version, flexible, item)
+            else:
+                yield _encoded_scalar(field.type, flexible, item)
+    if flexible:
+        yield b"\0"  # The number of tagged fields.
+
+
+def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
+    if kind not in ("string", "bytes"):
+        return _NUMBERS["int8" if kind == "bool" else kind].pack(value)
+    form = ">h" if kind == "string" else ">i"
+    if value is None:
+        return _length(-1, form, flexible)
+    content: bytes = value.encode() if kind == "string" else value
+    if kind == "string" and len(content) > _MAX_STRING_BYTES:
+        raise ValueError(f"{value[:20]!r}... is longer than {_MAX_STRING_BYTES} bytes")
+    return _length(len(content), form, flexible) + content
+
+
+def _length(size: int, form: str, flexible: bool) -> bytes:
+    if not flexible:
+        return struct.pack(form, size)
+    rest, groups = size + 1, []
+    while rest >= 0x80:
+        groups.append(rest & 0x7F | 0x80)
+        rest >>= 7
+    return bytes([*groups, rest])
