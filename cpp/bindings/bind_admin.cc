@@ -140,11 +140,13 @@ std::vector<Item> warn_of_missing(client::Gathered<Item> gathered, const std::st
 
 class Admin {
 public:
-    Admin(const std::string& bootstrap_servers, std::string client_id, double request_timeout)
+    Admin(const std::string& bootstrap_servers, std::string client_id, double request_timeout,
+          std::shared_ptr<rpc::Credentials> credentials)
         : pid_(getpid()),
           admin_(std::make_unique<embedded::Admin>(
               parse_bootstrap(bootstrap_servers),
-              client::Admin::Options{std::move(client_id), duration(request_timeout)})) {}
+              client::Admin::Options{std::move(client_id), duration(request_timeout),
+                                     std::move(credentials)})) {}
     ~Admin() { close(); }
 
     std::string create_topic(std::string name, int partitions, int replication_factor,
@@ -463,6 +465,17 @@ public:
         auto result = live().ask(&client::Admin::delete_group, std::move(id), duration(timeout));
         check(result);
     }
+    // Returns the version and the body of the response.
+    py::tuple exchange(std::int16_t api, std::int16_t lowest_version,
+                       std::vector<std::string> bodies, std::string feature_name,
+                       std::string kafka_release, bool to_controller, double timeout) {
+        auto result = live().ask(&client::Admin::exchange,
+                                 {static_cast<wire::ApiKey>(api), lowest_version, std::move(bodies),
+                                  std::move(feature_name), std::move(kafka_release)},
+                                 to_controller, duration(timeout));
+        const client::EncodedResponse response = value_of(result);
+        return py::make_tuple(response.version, py::bytes(response.body));
+    }
     void close() {
         if (!admin_) return;
         if (pid_ != getpid()) {
@@ -522,8 +535,9 @@ void bind_admin(py::module_& module) {
     const Replicas by_the_brokers;
     const std::optional<std::vector<Place>> all;
     py::class_<Admin>(module, "Admin")
-        .def(py::init<const std::string&, std::string, double>(), py::arg("bootstrap_servers"),
-             py::arg("client_id") = "pabal-admin", py::arg("request_timeout") = patience)
+        .def(py::init<const std::string&, std::string, double, std::shared_ptr<rpc::Credentials>>(),
+             py::arg("bootstrap_servers"), py::arg("client_id") = "pabal-admin",
+             py::arg("request_timeout") = patience, py::arg("credentials") = py::none())
         .def("create_topic", &Admin::create_topic, py::arg("name"), py::arg("partitions"),
              py::arg("replication_factor"), py::arg("configs"), py::arg("timeout"),
              py::arg("replicas") = by_the_brokers, py::arg("validate_only") = false)
@@ -578,6 +592,7 @@ void bind_admin(py::module_& module) {
              py::arg("timeout") = patience)
         .def("describe_log_dirs", &Admin::describe_log_dirs, py::arg("brokers") = py::none(),
              py::arg("timeout") = patience)
+        .def("exchange", &Admin::exchange)
         .def("close", &Admin::close);
 }
 

@@ -34,6 +34,24 @@ struct DeleteTopic : wire::DeleteTopicsRequest {
     }
 };
 
+// The forms in which rpc::Connection sends an EncodedRequest and receives its response.
+struct OpaqueRequest {
+    wire::ApiKey api_key{};
+    const EncodedRequest* encoded = nullptr;
+};
+struct OpaqueResponse : EncodedResponse {};
+
+void encode(wire::Writer& writer, const OpaqueRequest& request, int version) {
+    const auto index = static_cast<std::size_t>(version - request.encoded->lowest_version);
+    writer.raw(as_bytes(request.encoded->bodies[index]));
+}
+
+Status decode(wire::Reader& reader, OpaqueResponse& response, int version) {
+    response.version = version;
+    response.body = reader.rest().text();
+    return {};
+}
+
 // Older brokers take the special timestamps of ListOffsets for times before 1970.
 std::optional<BrokerFeature> feature_of_timestamp(std::int64_t timestamp) {
     constexpr auto api = wire::ListOffsetsRequest::api_key;
@@ -87,12 +105,15 @@ Result<BrokerId> leader_in(const TopicDescription& topic, PartitionIndex partiti
 }
 
 Error topic_error(const std::string& topic, ErrorCode code) {
+    if (auto refusal = not_authorized(code, "DESCRIBE", topic)) return *refusal;
     if (code == ErrorCode::unknown_topic_or_partition) return {code, "there is no topic " + topic};
     return {code, topic + ": " + std::string(error_message(code))};
 }
 
-Status of_partition(const std::string& topic, PartitionIndex partition, ErrorCode code) {
+Status of_partition(const std::string& topic, PartitionIndex partition, ErrorCode code,
+                    std::string_view operation) {
     if (code == ErrorCode::none) return {};
+    if (auto refusal = not_authorized(code, operation, topic)) return *refusal;
     return Error{code, topic + "-" + std::to_string(partition.value()) + ": " +
                            std::string(error_message(code))};
 }
@@ -144,6 +165,12 @@ std::optional<BrokerId> broker_of(ConfigResource resource, const std::string& na
 
 }  // namespace
 
+Status status_of(ErrorCode code, const std::optional<std::string>& message,
+                 std::string_view operation, const std::string& name) {
+    if (code == ErrorCode::none) return {};
+    return not_authorized(code, operation, name).value_or(Error{code, message.value_or("")});
+}
+
 Status check_feature(const rpc::Connection& connection, const BrokerFeature& feature) {
     const wire::VersionRange usable{feature.version, INT16_MAX};
     if (connection.served().version_of(feature.api, connection.address(), usable).ok()) return {};
@@ -152,10 +179,9 @@ Status check_feature(const rpc::Connection& connection, const BrokerFeature& fea
                      ": that needs at least Kafka " + std::string(feature.kafka_release)};
 }
 
-Admin::Admin(io::Clock* clock, io::Network* network, std::vector<io::Address> bootstrap,
-             Options options)
-    : clock_(clock),
-      network_(network),
+Admin::Admin(const io::Ports* ports, std::vector<io::Address> bootstrap, Options options)
+    : ports_(ports),
+      clock_(&ports->clock),
       bootstrap_(std::move(bootstrap)),
       options_(std::move(options)) {}
 
@@ -181,17 +207,16 @@ io::Task<Status> Admin::connect(Instant deadline) {
         const bool is_bootstrap = count < bootstrap_.size();
         const std::size_t index =
             is_bootstrap ? (first_to_try_ + count) % bootstrap_.size() : count;
-        io::Address address = addresses[index];
-        std::string client_id = options_.client_id;
+        Node node{addresses[index], nullptr};
         const bool is_last = count + 1 == addresses.size();
-        const Instant limit = attempt_deadline(share_of_time(clock_->now(), deadline, is_last));
-        auto opened = co_await rpc::Connection::open(network_, std::move(address),
-                                                     std::move(client_id), limit);
+        const Instant limit = share_of_time(clock_->now(), deadline, is_last);
+        const Status opened = co_await connect_to(&node, limit);
         if (opened.ok()) {
-            connection_ = std::move(*opened);
+            connection_ = std::move(node.connection);
             if (is_bootstrap) first_to_try_ = index;
             co_return Status();
         }
+        if (rpc::is_login_failure(opened.error().code)) co_return opened;
         failures += (failures.empty() ? "" : "; ") + opened.error().message;
     }
     co_return Error{ErrorCode::broker_not_available, "cannot connect to any broker: " + failures};
@@ -201,8 +226,9 @@ io::Task<Status> Admin::connect_to(Node* node, Instant deadline) {
     io::Address address = node->address;
     std::string client_id = options_.client_id;
     const Instant limit = attempt_deadline(deadline);
-    auto opened =
-        co_await rpc::Connection::open(network_, std::move(address), std::move(client_id), limit);
+    auto credentials = options_.credentials;
+    auto opened = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
+                                                 limit, std::move(credentials));
     if (!opened.ok()) co_return opened.error();
     node->connection = std::move(*opened);
     co_return Status();
@@ -256,6 +282,34 @@ io::Task<Result<ClusterDescription>> Admin::find_brokers(Instant deadline) {
     co_return cluster;
 }
 
+io::Task<Result<EncodedResponse>> Admin::exchange(EncodedRequest encoded, bool to_controller,
+                                                  Duration timeout) {
+    const wire::ApiRow* api = wire::find_api(encoded.api_key);
+    if (!api || encoded.lowest_version + std::ssize(encoded.bodies) <= api->versions.max) {
+        co_return Error{ErrorCode::invalid_request, "the request needs a body for each version"};
+    }
+    const Instant deadline = clock_->now() + timeout;
+    Needing<OpaqueRequest> request;
+    request.api_key = encoded.api_key;
+    request.encoded = &encoded;
+    request.feature = {encoded.feature_name, encoded.kafka_release, encoded.api_key,
+                       encoded.lowest_version};
+    if (to_controller) {
+        auto cluster = co_await find_brokers(deadline);
+        if (!cluster.ok()) co_return cluster.error();
+        // The controller's connection becomes the one for all calls.
+        const auto controller = nodes_.find(cluster->controller);
+        if (controller != nodes_.end()) {
+            Node* node = &controller->second;
+            const Status connected = co_await connect_to(node, deadline);
+            if (connected.ok()) connection_ = std::move(node->connection);
+        }
+    }
+    auto response = co_await call<OpaqueResponse>(std::move(request), deadline);
+    if (!response.ok()) co_return response.error();
+    co_return EncodedResponse(std::move(*response));
+}
+
 io::Task<Result<TopicId>> Admin::await_leaders(std::string topic, std::int32_t count,
                                                Instant deadline) {
     Retries retries(clock_, deadline);
@@ -306,11 +360,14 @@ io::Task<Result<TopicId>> Admin::create_topic(NewTopic topic, Duration timeout) 
         co_return missing_in_response(name);
     }
     auto& result = response->topics.front();
-    if (result.error_code != ErrorCode::none) {
-        co_return Error{result.error_code, result.error_message.value_or("")};
-    }
+    const Status created = status_of(result.error_code, result.error_message, "CREATE", name);
+    if (!created.ok()) co_return created.error();
     if (topic.validate_only) co_return result.topic_id;
     auto id = co_await await_leaders(std::move(name), 1, deadline);
+    // The right to create a topic does not include the right to describe it.
+    if (!id.ok() && id.error().code == ErrorCode::topic_authorization_failed) {
+        co_return result.topic_id;
+    }
     co_return id;
 }
 
@@ -318,7 +375,7 @@ io::Task<Status> Admin::delete_topic(std::string name, Duration timeout) {
     const Instant deadline = clock_->now() + timeout;
     DeleteTopic request;
     request.timeout_ms = milliseconds_left(clock_->now(), deadline);
-    request.name = std::move(name);
+    request.name = name;
     const auto code_of = [](const wire::DeleteTopicsResponse& answer) {
         return first_error(answer.responses);
     };
@@ -327,7 +384,7 @@ io::Task<Status> Admin::delete_topic(std::string name, Duration timeout) {
     if (!response.ok()) co_return response.error();
     for (const auto& result : response->responses) {
         if (result.error_code != ErrorCode::none) {
-            co_return Error{result.error_code, result.error_message.value_or("")};
+            co_return status_of(result.error_code, result.error_message, "DELETE", name);
         }
     }
     co_return Status();
@@ -413,7 +470,7 @@ io::Task<Status> Admin::create_partitions(std::string topic, std::int32_t count,
     if (response->results.size() != 1) co_return missing_in_response(topic);
     const auto& result = response->results.front();
     if (result.error_code != ErrorCode::none) {
-        co_return status_of(result.error_code, result.error_message);
+        co_return status_of(result.error_code, result.error_message, "ALTER", topic);
     }
     auto id = co_await await_leaders(std::move(topic), count, deadline);
     if (!id.ok()) co_return id.error();
@@ -450,7 +507,8 @@ io::Task<Result<std::vector<Config>>> Admin::describe_configs(ConfigResource res
     if (!response.ok()) co_return response.error();
     if (response->results.size() != 1) co_return missing_in_response(name);
     auto& result = response->results.front();
-    const Status status = status_of(result.error_code, result.error_message);
+    const Status status =
+        status_of(result.error_code, result.error_message, "DESCRIBE_CONFIGS", name);
     if (!status.ok()) co_return status.error();
     std::vector<Config> configs;
     for (auto& config : result.configs) {
@@ -491,7 +549,7 @@ io::Task<Status> Admin::alter_configs(ConfigResource resource, std::string name,
         if (response->responses.size() != 1) co_return missing_in_response(name);
         const auto& result = response->responses.front();
         if (result.error_code != ErrorCode::not_controller || !retries.remain()) {
-            co_return status_of(result.error_code, result.error_message);
+            co_return status_of(result.error_code, result.error_message, "ALTER_CONFIGS", name);
         }
         co_await retries.pause();
     }
@@ -505,7 +563,8 @@ io::Task<Result<std::vector<std::string>>> Admin::list_config_resources(ConfigRe
     request.resource_types.push_back(static_cast<std::int8_t>(resource));
     auto response = co_await call<wire::ListConfigResourcesResponse>(std::move(request), deadline);
     if (!response.ok()) co_return response.error();
-    if (response->error_code != ErrorCode::none) co_return Error{response->error_code, ""};
+    const Status status = status_of(response->error_code, std::nullopt, "DESCRIBE_CONFIGS");
+    if (!status.ok()) co_return status.error();
     std::vector<std::string> names;
     for (auto& one : response->config_resources) names.push_back(std::move(one.resource_name));
     co_return names;
@@ -567,7 +626,7 @@ io::Task<Result<std::vector<PartitionOffset>>> Admin::list_offsets_once(
         if (response->topics.size() != 1) co_return missing_in_response(topic);
         for (const auto& partition : response->topics.front().partitions) {
             const ErrorCode code = leader_error_code(partition.error_code);
-            const Status status = of_partition(topic, partition.partition_index, code);
+            const Status status = of_partition(topic, partition.partition_index, code, "DESCRIBE");
             if (!status.ok()) co_return status.error();
             offsets.push_back({partition.partition_index, partition.offset});
         }
@@ -622,7 +681,7 @@ io::Task<Status> Admin::delete_records_once(std::string topic, std::vector<Parti
         }
         const auto& partition = response->topics.front().partitions.front();
         const ErrorCode code = leader_error_code(partition.error_code);
-        const Status status = of_partition(topic, partition.partition_index, code);
+        const Status status = of_partition(topic, partition.partition_index, code, "DELETE");
         if (!status.ok()) co_return status.error();
         starts->push_back({partition.partition_index, partition.low_watermark});
     }

@@ -3,6 +3,7 @@
 // partition's leader or a group's coordinator, use a connection to that broker. Errors that pass
 // by themselves, such as not_controller, are retried until the call's timeout. A call that a broker
 // is too old for fails with unsupported_version, and its message names the missing feature.
+// A refused login is not retried.
 #pragma once
 
 #include <map>
@@ -19,8 +20,10 @@
 #include "client/descriptions.h"
 #include "io/clock.h"
 #include "io/network.h"
+#include "io/ports.h"
 #include "io/task.h"
 #include "rpc/connection.h"
+#include "rpc/credentials.h"
 
 namespace pabal::wire {
 struct MetadataResponse;
@@ -28,18 +31,34 @@ struct MetadataResponse;
 
 namespace pabal::client {
 
+// A request that the caller has encoded. Python sends those for ACLs, users, quotas and delegation
+// tokens in this form: they need no routing, and would otherwise be converted twice.
+struct EncodedRequest {
+    wire::ApiKey api_key{};
+    int lowest_version = 0;
+    std::vector<std::string> bodies;  // For each version from the lowest one on.
+    // For the error if the broker is too old.
+    std::string feature_name;
+    std::string kafka_release;
+};
+
+struct EncodedResponse {
+    int version = 0;
+    std::string body;
+};
+
 class PABAL_EXPORTED Admin {
 public:
     struct Options {
         std::string client_id = "pabal-admin";
         // For one attempt. A call is repeated until its own timeout.
         Duration request_timeout = Duration::seconds(30);
+        std::shared_ptr<rpc::Credentials> credentials;  // Null for PLAINTEXT.
     };
 
-    // Tries the addresses in `bootstrap` in turn, then the brokers from the last metadata. `clock`
-    // and `network` must outlive this object.
-    Admin(io::Clock* clock, io::Network* network, std::vector<io::Address> bootstrap,
-          Options options);
+    // Tries the addresses in `bootstrap` in turn, then the brokers from the last metadata. `ports`
+    // must outlive this object.
+    Admin(const io::Ports* ports, std::vector<io::Address> bootstrap, Options options);
     ~Admin();
 
     // Creates a topic and waits until all its partitions have leaders; with `validate_only`, only
@@ -122,6 +141,9 @@ public:
     // that answer.
     io::Task<Result<Gathered<LogDirDescription>>> describe_log_dirs(
         std::optional<std::vector<BrokerId>> brokers, Duration timeout);
+    // Sends `request` to any broker, or to the one that metadata names as the controller.
+    io::Task<Result<EncodedResponse>> exchange(EncodedRequest request, bool to_controller,
+                                               Duration timeout);
     void close();
 
 private:
@@ -140,7 +162,8 @@ private:
     io::Task<Result<Response>> call_at(BrokerId broker, Request request, Instant deadline);
     // Sends `request` to any broker, which forwards it to the controller (KIP-590). Brokers with
     // ZooKeeper answer not_controller instead; then it goes to the controller that metadata names.
-    // `code_of` returns the error code of a response.
+    // A request over its quota is repeated after the throttle time (KIP-599). `code_of` returns the
+    // error code of a response.
     template <class Response, class Request, class CodeOf>
     io::Task<Result<Response>> call_controller(Request request, CodeOf code_of, Instant deadline);
     // Sends `request` to the group's coordinator. Repeats it while the coordinator is moving.
@@ -181,8 +204,8 @@ private:
     io::Task<Result<BrokerId>> find_coordinator(std::string group, Instant deadline);
     void learn(BrokerId broker, std::string host, std::int32_t port);
 
+    const io::Ports* ports_;
     io::Clock* clock_;
-    io::Network* network_;
     std::vector<io::Address> bootstrap_;
     Options options_;
     // Index in `bootstrap_`. Moves on when a broker does not answer.

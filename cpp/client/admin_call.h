@@ -11,6 +11,7 @@
 
 #include "base/error_code.h"
 #include "client/admin.h"
+#include "client/refusal.h"
 #include "client/retry.h"
 #include "io/gate.h"
 #include "rpc/served_versions.h"
@@ -24,6 +25,7 @@ public:
 
     // Returns true if there is time for a pause and another attempt.
     bool remain() const { return clock_->now() + pause_ < deadline_; }
+    void pause_at_least(Duration pause) { pause_ = std::max(pause_, pause); }
     io::Task<void> pause() {
         io::Sleep sleep(*clock_, clock_->now() + pause_);
         pause_ = std::min(pause_ + pause_, Duration::milliseconds(100));
@@ -76,11 +78,9 @@ ErrorCode first_error(const Results& results) {
 }
 
 // Returns the error of a response. Its message is empty if the broker sent none; callers then use
-// the text of the error code.
-inline Status status_of(ErrorCode code, const std::optional<std::string>& message) {
-    if (code == ErrorCode::none) return {};
-    return Error{code, message.value_or("")};
-}
+// the text of the error code. The request needed the right to `operation` on the resource `name`.
+Status status_of(ErrorCode code, const std::optional<std::string>& message,
+                 std::string_view operation, const std::string& name = "");
 
 inline Error missing_in_response(const std::string& name) {
     return {ErrorCode::invalid_request, "the broker's response does not mention " + name};
@@ -151,9 +151,17 @@ io::Task<Result<Response>> Admin::call_controller(Request request, CodeOf code_o
     Retries retries(clock_, deadline);
     Request first = request;
     auto response = co_await call<Response>(std::move(first), deadline);
-    while (response.ok() && code_of(*response) == ErrorCode::not_controller && retries.remain()) {
+    while (response.ok()) {
+        const ErrorCode code = code_of(*response);
+        if (code != ErrorCode::not_controller && code != ErrorCode::throttling_quota_exceeded)
+            break;
+        if constexpr (requires(Response one) { one.throttle_time_ms; }) {
+            retries.pause_at_least(Duration::milliseconds(response->throttle_time_ms));
+        }
+        if (!retries.remain()) break;
         co_await retries.pause();
         auto cluster = co_await find_brokers(deadline);
+        if (!cluster.ok() && rpc::is_login_failure(cluster.error().code)) co_return cluster.error();
         if (!cluster.ok()) continue;
         const BrokerId controller = cluster->controller;
         Request next = request;

@@ -69,13 +69,14 @@ io::Task<Result<QuorumDescription>> Admin::describe_quorum(Duration timeout) {
     auto response = co_await call_controller<wire::DescribeQuorumResponse>(std::move(request),
                                                                            code_of, deadline);
     if (!response.ok()) co_return response.error();
-    const Status status = status_of(response->error_code, response->error_message);
+    const Status status = status_of(response->error_code, response->error_message, "DESCRIBE");
     if (!status.ok()) co_return status.error();
     if (response->topics.size() != 1 || response->topics.front().partitions.size() != 1) {
         co_return missing_in_response(name);
     }
     const auto& partition = response->topics.front().partitions.front();
-    const Status of_partition = status_of(partition.error_code, partition.error_message);
+    const Status of_partition =
+        status_of(partition.error_code, partition.error_message, "DESCRIBE");
     if (!of_partition.ok()) co_return of_partition.error();
     QuorumDescription description;
     description.leader = partition.leader_id;
@@ -103,7 +104,7 @@ io::Task<Status> Admin::add_raft_voter(BrokerId id, DirectoryId directory,
     auto response =
         co_await call_controller<wire::AddRaftVoterResponse>(std::move(request), code_of, deadline);
     if (!response.ok()) co_return response.error();
-    co_return status_of(response->error_code, response->error_message);
+    co_return status_of(response->error_code, response->error_message, "ALTER");
 }
 
 io::Task<Status> Admin::remove_raft_voter(BrokerId id, DirectoryId directory, Duration timeout) {
@@ -118,7 +119,7 @@ io::Task<Status> Admin::remove_raft_voter(BrokerId id, DirectoryId directory, Du
     auto response = co_await call_controller<wire::RemoveRaftVoterResponse>(std::move(request),
                                                                             code_of, deadline);
     if (!response.ok()) co_return response.error();
-    co_return status_of(response->error_code, response->error_message);
+    co_return status_of(response->error_code, response->error_message, "ALTER");
 }
 
 io::Task<Result<ClusterDescription>> Admin::describe_cluster(bool fenced, Duration timeout) {
@@ -132,7 +133,7 @@ io::Task<Result<ClusterDescription>> Admin::describe_cluster(bool fenced, Durati
     request.include_fenced_brokers = true;
     auto response = co_await call<wire::DescribeClusterResponse>(std::move(request), deadline);
     if (!response.ok()) co_return response.error();
-    const Status status = status_of(response->error_code, response->error_message);
+    const Status status = status_of(response->error_code, response->error_message, "DESCRIBE");
     if (!status.ok()) co_return status.error();
     ClusterDescription description;
     description.id = std::move(response->cluster_id);
@@ -151,7 +152,7 @@ io::Task<Result<FeatureDescription>> Admin::describe_features(Duration timeout) 
     auto response = co_await call<wire::ApiVersionsResponse>(std::move(request), deadline);
     if (!response.ok()) co_return response.error();
     const std::optional<std::string> none;
-    const Status status = status_of(response->error_code, none);
+    const Status status = status_of(response->error_code, none, "DESCRIBE");
     if (!status.ok()) co_return status.error();
     FeatureDescription description;
     description.epoch = response->finalized_features_epoch;
@@ -184,7 +185,7 @@ io::Task<Status> Admin::update_features(std::vector<FeatureUpdate> updates, bool
     auto response = co_await call_controller<wire::UpdateFeaturesResponse>(
         std::move(request), top_level_code, deadline);
     if (!response.ok()) co_return response.error();
-    const Status status = status_of(response->error_code, response->error_message);
+    const Status status = status_of(response->error_code, response->error_message, "ALTER");
     if (!status.ok()) co_return status;
     for (const auto& result : response->results) {
         if (result.error_code != ErrorCode::none) {
@@ -215,7 +216,7 @@ io::Task<Result<std::vector<PartitionOutcome>>> Admin::elect_leaders(
         co_await call_controller<wire::ElectLeadersResponse>(std::move(request), code_of, deadline);
     if (!response.ok()) co_return response.error();
     const std::optional<std::string> none;
-    const Status status = status_of(response->error_code, none);
+    const Status status = status_of(response->error_code, none, "ALTER");
     if (!status.ok()) co_return status.error();
     std::vector<PartitionOutcome> outcomes;
     for (auto& topic : response->replica_election_results) {
@@ -243,7 +244,7 @@ io::Task<Result<std::vector<PartitionOutcome>>> Admin::alter_reassignments(
     auto response = co_await call_controller<wire::AlterPartitionReassignmentsResponse>(
         std::move(request), top_level_code, deadline);
     if (!response.ok()) co_return response.error();
-    const Status status = status_of(response->error_code, response->error_message);
+    const Status status = status_of(response->error_code, response->error_message, "ALTER");
     if (!status.ok()) co_return status.error();
     std::vector<PartitionOutcome> outcomes;
     for (auto& topic : response->responses) {
@@ -268,7 +269,7 @@ io::Task<Result<std::vector<OngoingReassignment>>> Admin::list_reassignments(
     auto response = co_await call_controller<wire::ListPartitionReassignmentsResponse>(
         std::move(request), top_level_code, deadline);
     if (!response.ok()) co_return response.error();
-    const Status status = status_of(response->error_code, response->error_message);
+    const Status status = status_of(response->error_code, response->error_message, "DESCRIBE");
     if (!status.ok()) co_return status.error();
     std::vector<OngoingReassignment> reassignments;
     for (auto& topic : response->topics) {
@@ -294,7 +295,8 @@ io::Task<Result<Gathered<LogDirDescription>>> Admin::describe_log_dirs(
     auto responses = co_await call_each<wire::DescribeLogDirsResponse>(
         std::move(broker_ids), std::move(request), deadline);
     if (!responses.missing.empty() && (brokers || responses.items.empty())) {
-        co_return responses.missing.front();
+        const Error& first = responses.missing.front();
+        co_return not_authorized(first.code, "DESCRIBE", "").value_or(first);
     }
     Gathered<LogDirDescription> found;
     found.missing = std::move(responses.missing);

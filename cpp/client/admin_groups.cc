@@ -45,10 +45,12 @@ bool needs_new_coordinator(ErrorCode code) {
     return coordinator_is_moving(code) || is_unreachable(code);
 }
 
-std::string group_error(ErrorCode code, const std::string& group) {
-    if (code == ErrorCode::group_id_not_found) return "there is no group " + group;
-    if (code == ErrorCode::non_empty_group) return "group " + group + " still has members";
-    return "group " + group + ": " + std::string(error_message(code));
+// The request needed the right to `operation` on the group.
+Error group_error(ErrorCode code, const std::string& group, std::string_view operation) {
+    if (auto refusal = not_authorized(code, operation, group)) return *refusal;
+    if (code == ErrorCode::group_id_not_found) return {code, "there is no group " + group};
+    if (code == ErrorCode::non_empty_group) return {code, "group " + group + " still has members"};
+    return {code, "group " + group + ": " + std::string(error_message(code))};
 }
 
 }  // namespace
@@ -99,7 +101,7 @@ io::Task<Result<BrokerId>> Admin::find_coordinator(std::string group, Instant de
             co_return found.node_id;
         }
         if (!coordinator_is_moving(found.error_code) || !retries.remain()) {
-            co_return Error{found.error_code, found.error_message.value_or("")};
+            co_return status_of(found.error_code, found.error_message, "DESCRIBE", group).error();
         }
         co_await retries.pause();
     }
@@ -160,7 +162,7 @@ io::Task<Result<GroupDescription>> Admin::describe_classic_group(std::string id,
     if (!response.ok()) co_return response.error();
     if (response->groups.size() != 1) co_return missing_in_response(id);
     auto& described = response->groups.front();
-    const Status status = status_of(described.error_code, described.error_message);
+    const Status status = status_of(described.error_code, described.error_message, "DESCRIBE", id);
     if (!status.ok()) co_return status.error();
     // Before version 6, an unknown group is reported as a dead one.
     if (described.group_state == "Dead" && described.members.empty()) {
@@ -196,7 +198,11 @@ io::Task<Result<GroupDescription>> Admin::describe_consumer_group(std::string id
     if (!response.ok()) co_return response.error();
     if (response->groups.size() != 1) co_return missing_in_response(id);
     auto& described = response->groups.front();
-    const Status status = status_of(described.error_code, described.error_message);
+    if (described.error_code == ErrorCode::topic_authorization_failed) {
+        co_return Error{described.error_code,
+                        "not authorized for DESCRIBE on a topic that group " + id + " reads"};
+    }
+    const Status status = status_of(described.error_code, described.error_message, "DESCRIBE", id);
     if (!status.ok()) co_return status.error();
     GroupDescription out;
     out.id = std::move(described.group_id);
@@ -239,7 +245,7 @@ io::Task<Result<std::vector<CommittedOffset>>> Admin::committed_offsets(std::str
         std::move(group_copy), std::move(request), code_of, deadline);
     if (!response.ok()) co_return response.error();
     const ErrorCode code = code_of(*response);
-    if (code != ErrorCode::none) co_return Error{code, group_error(code, group)};
+    if (code != ErrorCode::none) co_return group_error(code, group, "DESCRIBE");
     std::vector<CommittedOffset> offsets;
     const auto take = [&](const std::string& topic, const auto& partitions) {
         for (const auto& partition : partitions) {
@@ -276,16 +282,19 @@ io::Task<Status> Admin::commit_offsets(std::string group, std::vector<CommittedO
     request.group_id = group;
     std::map<std::string, std::size_t> places;
     for (const CommittedOffset& offset : offsets) {
-        const auto id = ids.find(offset.topic);
-        if (id == ids.end()) {
-            co_return Error{ErrorCode::unknown_topic_or_partition,
-                            "there is no topic " + offset.topic};
+        if (!ids.contains(offset.topic)) {
+            // The list leaves out topics that do not exist and those that this user may not see.
+            std::string name = offset.topic;
+            const Duration left = deadline - clock_->now();
+            auto described = co_await describe_topic(std::move(name), left);
+            if (!described.ok()) co_return described.error();
+            ids[offset.topic] = described->id;
         }
         const auto [place, fresh] = places.try_emplace(offset.topic, request.topics.size());
         if (fresh) {
             auto& topic = request.topics.emplace_back();
             topic.name = offset.topic;
-            topic.topic_id = id->second;
+            topic.topic_id = ids[offset.topic];
         }
         auto& partition = request.topics[place->second].partitions.emplace_back();
         partition.partition_index = offset.partition;
@@ -308,8 +317,18 @@ io::Task<Status> Admin::commit_offsets(std::string group, std::vector<CommittedO
     const ErrorCode code = code_of(*response);
     // Only members can commit offsets for a group that has members.
     if (code == ErrorCode::unknown_member_id)
-        co_return Error{ErrorCode::non_empty_group, group_error(ErrorCode::non_empty_group, group)};
-    if (code != ErrorCode::none) co_return Error{code, group_error(code, group)};
+        co_return group_error(ErrorCode::non_empty_group, group, "READ");
+    if (code == ErrorCode::topic_authorization_failed) {
+        for (const auto& topic : response->topics) {
+            if (first_error(topic.partitions) != code) continue;
+            std::string name = topic.name;  // Empty from version 10 on.
+            for (const auto& known : ids) {
+                if (name.empty() && known.second == topic.topic_id) name = known.first;
+            }
+            co_return status_of(code, std::nullopt, "READ", name);
+        }
+    }
+    if (code != ErrorCode::none) co_return group_error(code, group, "READ");
     co_return Status();
 }
 
@@ -332,9 +351,11 @@ io::Task<Status> Admin::delete_offsets(std::string group, std::string topic,
     if (!response.ok()) co_return response.error();
     const ErrorCode code = code_of(*response);
     if (code == ErrorCode::none) co_return Status();
+    if (code == ErrorCode::topic_authorization_failed)
+        co_return status_of(code, std::nullopt, "READ", topic);
     if (code == ErrorCode::group_subscribed_to_topic)
         co_return Error{code, "group " + group + " is still subscribed to " + topic};
-    co_return Error{code, group_error(code, group)};
+    co_return group_error(code, group, "DELETE");
 }
 
 io::Task<Status> Admin::delete_group(std::string id, Duration timeout) {
@@ -350,7 +371,7 @@ io::Task<Status> Admin::delete_group(std::string id, Duration timeout) {
         std::move(group_copy), std::move(request), code_of, deadline);
     if (!response.ok()) co_return response.error();
     const ErrorCode code = code_of(*response);
-    if (code != ErrorCode::none) co_return Error{code, group_error(code, id)};
+    if (code != ErrorCode::none) co_return group_error(code, id, "DELETE");
     co_return Status();
 }
 

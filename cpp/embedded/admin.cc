@@ -13,8 +13,8 @@ struct Admin::Parts {
     Parts(std::vector<io::Address> bootstrap, client::Admin::Options options)
         : ports("pabal-admin", std::make_shared<os::PolicyTime>(), nullptr) {
         ports.shard().run([&] {
-            admin = std::make_unique<client::Admin>(&ports.ports().clock, &ports.ports().network,
-                                                    std::move(bootstrap), std::move(options));
+            admin = std::make_unique<client::Admin>(&ports.ports(), std::move(bootstrap),
+                                                    std::move(options));
         });
     }
     ~Parts() {

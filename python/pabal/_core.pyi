@@ -49,13 +49,37 @@ class TopicDescription:
 
 def check_topic_pattern(expression: str) -> None: ...
 
+class Credentials:
+    def __init__(self, settings: dict[str, str]) -> None: ...
+    def set_token(self, token: str, extensions: dict[str, str]) -> None: ...
+
+def issue_certificate(
+    subject: list[tuple[str, str]],
+    hosts: list[str],
+    not_before: int,
+    not_after: int,
+    issuer: str | None,
+) -> tuple[str, str]: ...
+
 class Admin:
     def __init__(
         self,
         bootstrap_servers: str,
         client_id: str = "pabal-admin",
         request_timeout: float = 30.0,
+        credentials: Credentials | None = None,
     ) -> None: ...
+    def exchange(
+        self,
+        api: int,
+        lowest_version: int,
+        bodies: list[bytes],
+        feature_name: str,
+        kafka_release: str,
+        to_controller: bool,
+        timeout: float,
+        /,
+    ) -> tuple[int, bytes]: ...
     def create_topic(
         self,
         name: str,
@@ -224,6 +248,7 @@ class Producer:
         partition: int | list[int] | None,
         timestamps: list[Any] | None,
         wait: bool = True,
+        headers: Any = None,
     ) -> BulkDelivery: ...
     def send_arrow(
         self, topic: str, data: object, partition: int | None, wait: bool = True

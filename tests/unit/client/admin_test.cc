@@ -93,10 +93,8 @@ protected:
     }
 
     Leader broker{broker_process.get()};
-    Admin admin{&client->clock(),
-                &client->ports().network,
-                {{"broker", ScriptedBroker::port}},
-                Admin::Options()};
+    io::Ports admin_ports = client->ports();
+    Admin admin{&admin_ports, {{"broker", ScriptedBroker::port}}, Admin::Options()};
 };
 
 TEST_F(AdminTest, ListOffsetsIsRetriedWhileTheLeaderChanges) {
