@@ -1,4 +1,4 @@
-"""The administrator's client: topics, settings, records, groups and the cluster itself.
+"""The administrator's client: topics, settings, records, groups, security and the cluster.
 
 >>> import pabal
 >>> with pabal.Cluster() as cluster, cluster.admin() as admin:
@@ -17,7 +17,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Literal
 
 from pabal import _core, ending
-from pabal.admin_cluster import ClusterAdmin, broker_ids
+from pabal.acls import Acl, AclFilter
+from pabal.admin_cluster import broker_ids
+from pabal.admin_security import SecurityAdmin
 from pabal.arguments import (
     INT32,
     LOG_END,
@@ -35,10 +37,12 @@ from pabal.arguments import (
     whole,
 )
 from pabal.client_config import ADMIN, bootstrap_text, resolve
+from pabal.client_security import ClientSecurity
 from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
     ConfigEntry,
+    DelegationToken,
     FeatureDescription,
     GroupDescription,
     GroupListing,
@@ -46,6 +50,7 @@ from pabal.descriptions import (
     PartitionState,
     QuorumDescription,
     QuorumReplica,
+    Quota,
     Reassignment,
     ReplicaSize,
     TopicDescription,
@@ -62,16 +67,20 @@ if TYPE_CHECKING:
     from pabal.settings import AdminSettings
 
 __all__ = [
+    "Acl",
+    "AclFilter",
     "Admin",
     "BrokerNode",
     "ClusterDescription",
     "ConfigEntry",
+    "DelegationToken",
     "FeatureDescription",
     "GroupDescription",
     "GroupListing",
     "LogDir",
     "QuorumDescription",
     "QuorumReplica",
+    "Quota",
     "Reassignment",
     "ReplicaSize",
     "TopicDescription",
@@ -84,13 +93,14 @@ _NAMED_OFFSETS = {"earliest": LOG_START, "latest": LOG_END, "max_timestamp": MAX
 _HIGH_WATERMARK = -1  # DeleteRecords takes it instead of an offset.
 
 
-class Admin(ClusterAdmin):
+class Admin(SecurityAdmin):
     """Administers a cluster of pabal or Apache Kafka.
 
     Several threads may share an admin client; it carries out one call at a time. Every call takes a
     ``timeout``, a `timedelta` or a number of seconds, and without it ``default_api_timeout_ms``.
-    Until then it is retried while a controller or coordinator moves. A call that the brokers are
-    too old for raises `pabal.errors.UnsupportedVersionError`, which names the missing feature.
+    Until then it is retried while a controller or coordinator moves, or a quota is used up. A
+    refused login is not retried. A call that the brokers are too old for raises
+    `pabal.errors.UnsupportedVersionError`, which names the missing feature.
 
     Parameters
     ----------
@@ -123,8 +133,12 @@ class Admin(ClusterAdmin):
         self._call_seconds = options["default_api_timeout_ms"] / 1000
         self._bootstrap = bootstrap_text(bootstrap_servers)
         self._closed = False
+        self._security = ClientSecurity(bootstrap_servers, config)
         self._core = _core.Admin(
-            self._bootstrap, options["client_id"], options["request_timeout_ms"] / 1000
+            self._bootstrap,
+            options["client_id"],
+            options["request_timeout_ms"] / 1000,
+            self._security.credentials,
         )
         _open_admins.add(self)
 
@@ -605,6 +619,7 @@ class Admin(ClusterAdmin):
         """Close the client. Closing it again has no effect."""
         self._closed = True
         _open_admins.discard(self)
+        self._security.close()
         self._core.close()
 
     def __enter__(self) -> Self:

@@ -537,6 +537,18 @@ class Admin(_Client[blocking_admin.Admin]):
     remove_raft_voter = _awaited(blocking_admin.Admin.remove_raft_voter)
     describe_features = _awaited(blocking_admin.Admin.describe_features)
     update_features = _awaited(blocking_admin.Admin.update_features)
+    create_acls = _awaited(blocking_admin.Admin.create_acls)
+    describe_acls = _awaited(blocking_admin.Admin.describe_acls)
+    delete_acls = _awaited(blocking_admin.Admin.delete_acls)
+    set_user = _awaited(blocking_admin.Admin.set_user)
+    delete_user = _awaited(blocking_admin.Admin.delete_user)
+    describe_users = _awaited(blocking_admin.Admin.describe_users)
+    alter_quotas = _awaited(blocking_admin.Admin.alter_quotas)
+    describe_quotas = _awaited(blocking_admin.Admin.describe_quotas)
+    create_delegation_token = _awaited(blocking_admin.Admin.create_delegation_token)
+    renew_delegation_token = _awaited(blocking_admin.Admin.renew_delegation_token)
+    expire_delegation_token = _awaited(blocking_admin.Admin.expire_delegation_token)
+    describe_delegation_tokens = _awaited(blocking_admin.Admin.describe_delegation_tokens)
 
 
 def _in_thread(

@@ -5,7 +5,8 @@ Every module of the package may import this one, as it depends on none of them b
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from binascii import b2a_base64
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ __all__ = [
     "BrokerNode",
     "ClusterDescription",
     "ConfigEntry",
+    "DelegationToken",
     "FeatureDescription",
     "GroupDescription",
     "GroupListing",
@@ -25,6 +27,7 @@ __all__ = [
     "PartitionState",
     "QuorumDescription",
     "QuorumReplica",
+    "Quota",
     "Reassignment",
     "ReplicaSize",
     "TopicDescription",
@@ -398,3 +401,52 @@ class FeatureDescription:
     finalized: dict[str, int]
     supported: dict[str, tuple[int, int]]
     epoch: int
+
+
+@dataclass(frozen=True)
+class Quota:
+    """The limits of a user, a client id, a user's client id, or an IP address.
+
+    Attributes
+    ----------
+    entity : dict of str to str or None
+        Names under the keys ``user``, ``client-id`` and ``ip``; None stands for the default.
+    limits : dict of str to float
+        For example ``{"producer_byte_rate": 1e6}``.
+    """
+
+    entity: dict[str, str | None]
+    limits: dict[str, float]
+
+
+@dataclass(frozen=True)
+class DelegationToken:
+    """A secret with which a client logs in as the token's owner, for a limited time (KIP-48).
+
+    Attributes
+    ----------
+    id : str
+        The user name for a SCRAM login with this token.
+    hmac : bytes
+        The secret. It also identifies the token when it is renewed or expired.
+    owner, requester : str
+        The principal that the token stands for, and the one that created it.
+    renewers : tuple of str
+        Further principals that may renew it.
+    issued, expires, renewable_until : datetime
+        When it was created, when it expires unless it is renewed, and the limit for renewals.
+    """
+
+    id: str
+    hmac: bytes = field(repr=False)
+    owner: str
+    requester: str
+    renewers: tuple[str, ...]
+    issued: datetime
+    expires: datetime
+    renewable_until: datetime
+
+    @property
+    def password(self) -> str:
+        """The password for a SCRAM login with this token: `hmac` in Base64."""
+        return b2a_base64(self.hmac, newline=False).decode()

@@ -44,6 +44,15 @@ def test_topics_and_their_settings(admin: pabal.Admin) -> None:
     eventually(lambda: name not in admin.list_topics())
 
 
+def test_security_calls(admin: pabal.Admin) -> None:
+    with pytest.raises(errors.SecurityDisabledError):
+        admin.describe_acls()
+    with pytest.raises(errors.UnsupportedVersionError, match="managing users: .* Kafka 2.7"):
+        admin.describe_users()
+    with pytest.raises(errors.UnsupportedVersionError, match="tokens for other users"):
+        admin.create_delegation_token(owner="alice")
+
+
 def test_records(admin: pabal.Admin, topic: str) -> None:
     assert admin.list_offsets(topic, 25) == {(topic, 0): 2}
     assert admin.delete_records({(topic, 0): 1}) == {(topic, 0): 1}

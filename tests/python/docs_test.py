@@ -1,4 +1,4 @@
-"""Runs the examples of the README, docs/clients.md and the docstrings."""
+"""Runs the examples of the README, docs/clients.md, docs/security.md and the docstrings."""
 
 from __future__ import annotations
 
@@ -36,7 +36,12 @@ def test_docstring_examples_run(name: str) -> None:
         if not at_hand.search(example.docstring or ""):
             runner.run(example)
             continue
-        with pabal.Cluster() as cluster, cluster.admin() as admin, cluster.producer() as producer:
+        security = pabal.Security(users=["alice"]) if name == "pabal.admin_security" else None
+        with (
+            pabal.Cluster(security=security) as cluster,
+            cluster.admin() as admin,
+            cluster.producer() as producer,
+        ):
             example.globs.update(cluster=cluster, admin=admin, producer=producer)
             runner.run(example)
     assert runner.summarize(verbose=False).failed == 0
@@ -55,7 +60,8 @@ def test_every_public_name_is_documented(name: str) -> None:
 
 
 CLIENTS = (ROOT / "docs" / "clients.md").read_text(encoding="utf-8")
-EXAMPLES = re.findall(r"```python\n(.*?)```", README + CLIENTS, re.DOTALL)
+SECURITY = (ROOT / "docs" / "security.md").read_text(encoding="utf-8")
+EXAMPLES = re.findall(r"```python\n(.*?)```", README + CLIENTS + SECURITY, re.DOTALL)
 
 
 @pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" not in each])
@@ -103,7 +109,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
     # Callers never see pybind11's metaclass, nor constructors that only raise errors.
     allowed = tmp_path / "allowed"
     allowed.write_text(
-        "pabal._core.(Admin|Broker|TopicDescription|World)\n"
+        "pabal._core.(Admin|Broker|Credentials|TopicDescription|World)\n"
         "pabal._core.(ArrowBatch|BulkDelivery|Consumer|DeliveryLog|Producer|RecordMetadata)\n"
         "pabal._core.(ArrowBatch|BulkDelivery|TopicDescription).__init__\n"
         "pabal._core.RecordMetadata\\..*\n"

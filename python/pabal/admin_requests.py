@@ -1,0 +1,83 @@
+"""Sends admin requests that are given as dicts, with Kafka's names for their fields."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+from pabal import _core, errors, real_time
+from pabal.record_codec import Cursor, Malformed, decode, encode
+from pabal.record_layouts import APIS
+
+Message = dict[str, Any]
+
+_PAUSE_SECONDS = 0.05
+
+
+class _Api(NamedTuple):
+    feature: str
+    kafka_release: str  # The first one with the feature.
+    right: str | None = None  # What a refused principal lacks.
+    lowest_version: int = 0
+
+
+_APIS = {
+    "DescribeAcls": _Api("ACLs", "2.0", "DESCRIBE on the cluster"),
+    "CreateAcls": _Api("ACLs", "2.0", "ALTER on the cluster"),
+    "DeleteAcls": _Api("ACLs", "2.0", "ALTER on the cluster"),
+    "CreateDelegationToken": _Api("delegation tokens", "3.6"),
+    "RenewDelegationToken": _Api("delegation tokens", "3.6"),
+    "ExpireDelegationToken": _Api("delegation tokens", "3.6"),
+    "DescribeDelegationToken": _Api("delegation tokens", "3.6"),
+    "DescribeClientQuotas": _Api("managing quotas", "2.6", "DESCRIBE_CONFIGS on the cluster"),
+    "AlterClientQuotas": _Api("managing quotas", "2.6", "ALTER_CONFIGS on the cluster"),
+    "DescribeUserScramCredentials": _Api("managing users", "2.7", "DESCRIBE on the cluster"),
+    "AlterUserScramCredentials": _Api("managing users", "2.7", "ALTER on the cluster"),
+    "DescribeCluster": _Api("describing controllers", "3.7", "ALTER on the cluster", 1),
+}
+_REFUSALS = (errors.ClusterAuthorizationFailedError, errors.DelegationTokenAuthorizationFailedError)
+
+
+def send(admin: _core.Admin, name: str, request: Mapping[str, Any], seconds: float) -> Message:
+    """Return the response of the API ``name``, or raise the first error in it.
+
+    The request is repeated for ``seconds`` while the controller moves.
+    """
+    key, request_layout, response_layout = APIS[name]
+    api = _APIS[name]
+    if (owner := request.get("ownerPrincipalName")) is not None:
+        # Older versions lack the field, and would create a token for the requester (KIP-373).
+        right = f"CREATE_TOKENS on user {request['ownerPrincipalType']}:{owner}"
+        api = _Api("tokens for other users", "3.3", right, 3)
+    versions = range(max(request_layout.low, api.lowest_version), request_layout.high + 1)
+    bodies = [encode(request_layout, version, request) for version in versions]
+    deadline = real_time.monotonic() + seconds
+    to_controller = False
+    while True:
+        version, body = admin.exchange(
+            key, versions[0], bodies, api.feature, api.kafka_release, to_controller, seconds
+        )
+        try:
+            response = decode(response_layout, version, Cursor(body))
+        except Malformed as malformed:
+            raise errors.InvalidRequestError(f"malformed {name} response: {malformed}") from None
+        error = next(_errors_in(response), None)
+        if error is None:
+            return response
+        if api.right and isinstance(error, _REFUSALS):
+            raise type(error)(f"not authorized for {api.right}")
+        seconds = deadline - real_time.monotonic() - _PAUSE_SECONDS
+        if not isinstance(error, errors.NotControllerError) or seconds < _PAUSE_SECONDS:
+            raise error
+        time.sleep(_PAUSE_SECONDS)
+        to_controller = True  # Brokers with ZooKeeper do not forward requests.
+
+
+def _errors_in(message: Message) -> Iterator[errors.KafkaError]:
+    if code := message.get("errorCode"):
+        yield errors.error_class(code)(message.get("errorMessage"))
+    for value in message.values():
+        if isinstance(value, list):
+            for part in value:
+                yield from _errors_in(part)

@@ -1,0 +1,467 @@
+"""The part of `pabal.Admin` that manages ACLs, users, quotas and delegation tokens.
+
+A change returns once the controller has committed it. Each broker applies it a moment later.
+In the examples, the cluster has ``security=pabal.Security(users=["alice"])``.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from datetime import datetime, timedelta, timezone
+from typing import TYPE_CHECKING
+
+from pabal.acls import UNKNOWN, WORDS, Acl, AclFilter, principal_of
+from pabal.admin_cluster import ClusterAdmin
+from pabal.arguments import INT64, flag, items, mapping_of, secret, text, whole
+from pabal.descriptions import DelegationToken, Quota
+from pabal.duration import Duration, seconds
+
+if TYPE_CHECKING:
+    from pabal.admin_requests import Message
+
+# The number of each mechanism in the protocol, and its hash function.
+MECHANISMS = {"SCRAM-SHA-256": (1, "sha256"), "SCRAM-SHA-512": (2, "sha512")}
+MIN_ITERATIONS = 4096
+MAX_ITERATIONS = 16384
+ENTITY_TYPES = ("user", "client-id", "ip")
+_SALT_BYTES = 32
+_ANY, _FIRST_WORD = 1, 2  # Numbers in the fields of ACLs.
+_EXACT_NAME, _DEFAULT_NAME = 0, 1  # How a filter of quotas matches.
+_LAST_TIME_MS = 253_402_214_400_000  # The last day that a datetime can hold.
+
+
+class SecurityAdmin(ClusterAdmin):
+    """A base of `pabal.Admin`, which opens the connection."""
+
+    def create_acls(self, acls: Acl | Iterable[Acl], *, timeout: Duration | None = None) -> None:
+        """Add rules to the access control lists. A rule that exists already is no error.
+
+        Raises
+        ------
+        pabal.errors.SecurityDisabledError
+            If the brokers have no ``authorizer.class.name``.
+        pabal.errors.InvalidRequestError
+            If a rule is invalid. The other rules may have been added.
+
+        Examples
+        --------
+        >>> admin.create_acls(Acl("alice", "read", "topic", "orders"))
+        """
+        creations = []
+        for acl in [acls] if isinstance(acls, Acl) else items(acls, "acls"):
+            if not isinstance(acl, Acl):
+                raise TypeError(f"expected a pabal.Acl, not {type(acl).__name__}")
+            creations.append(
+                {
+                    "resourceType": _number(acl, "resource_type"),
+                    "resourceName": acl.name,
+                    "resourcePatternType": _number(acl, "pattern"),
+                    "principal": acl.principal,
+                    "host": acl.host,
+                    "operation": _number(acl, "operation"),
+                    "permissionType": _number(acl, "permission"),
+                }
+            )
+        if creations:
+            self._send("CreateAcls", timeout, creations=creations)
+
+    def describe_acls(
+        self, matching: Acl | AclFilter | None = None, *, timeout: Duration | None = None
+    ) -> list[Acl]:
+        """Return the rules that match a filter, or all, sorted by principal.
+
+        Examples
+        --------
+        >>> admin.describe_acls(AclFilter("bob", resource_type="topic"))
+        []
+        """
+        request = _acl_filter(AclFilter() if matching is None else matching)
+        resources = self._send("DescribeAcls", timeout, **request)["resources"]
+        return sorted(_acl(resource | one) for resource in resources for one in resource["acls"])
+
+    def delete_acls(
+        self,
+        matching: Acl | AclFilter | Iterable[Acl | AclFilter],
+        *,
+        timeout: Duration | None = None,
+    ) -> list[Acl]:
+        """Delete these rules, or those that match these filters, and return the deleted ones.
+
+        Examples
+        --------
+        >>> admin.create_acls(Acl("bob", "read", "topic", "orders"))
+        >>> [str(rule) for rule in admin.delete_acls(AclFilter("bob"))]
+        ['allow User:bob read on topic orders']
+        """
+        given = [matching] if isinstance(matching, Acl | AclFilter) else items(matching, "matching")
+        if not given:
+            return []
+        response = self._send("DeleteAcls", timeout, filters=[_acl_filter(one) for one in given])
+        results = response["filterResults"]
+        return sorted({_acl(one) for result in results for one in result["matchingAcls"]})
+
+    def set_user(
+        self,
+        name: str,
+        password: str,
+        *,
+        mechanisms: Iterable[str] | None = None,
+        iterations: int = MIN_ITERATIONS,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Create a SCRAM user, or change the user's password (KIP-554).
+
+        Parameters
+        ----------
+        name : str
+            The user's name, without ``User:``. Apache Kafka refuses logins unless it is ASCII.
+        password : str
+            Only a salted hash of it is sent. That hash suffices for a login, so use TLS.
+        mechanisms : iterable of {"SCRAM-SHA-256", "SCRAM-SHA-512"}, optional
+            By default both. A mechanism that is left out keeps its old password.
+        iterations : int
+            The rounds of hashing, from 4096 to 16384.
+
+        Examples
+        --------
+        >>> admin.set_user("bob", "correct horse")
+        """
+        from hashlib import pbkdf2_hmac
+
+        user = _user_name(name)
+        encoded = secret(password, "the password").encode()  # As in Kafka, without SASLprep.
+        if not encoded:
+            raise ValueError("the password must not be empty")
+        rounds = whole(iterations, "iterations", MIN_ITERATIONS, MAX_ITERATIONS)
+        # Brokers refuse a request that names a user twice.
+        for number, digest in map(MECHANISMS.__getitem__, _mechanisms(mechanisms)):
+            salt = os.urandom(_SALT_BYTES)
+            credential = {
+                "name": user,
+                "mechanism": number,
+                "iterations": rounds,
+                "salt": salt,
+                "saltedPassword": pbkdf2_hmac(digest, encoded, salt, rounds),
+            }
+            self._send("AlterUserScramCredentials", timeout, upsertions=[credential])
+
+    def delete_user(
+        self,
+        name: str,
+        *,
+        mechanisms: Iterable[str] | None = None,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Delete a user's SCRAM passwords, for these mechanisms or for all.
+
+        The user's ACLs, quotas, delegation tokens and open connections remain.
+
+        Raises
+        ------
+        pabal.errors.ResourceNotFoundError
+            If the user has none of these passwords.
+
+        Examples
+        --------
+        >>> admin.set_user("bob", "correct horse")
+        >>> admin.delete_user("bob")
+        """
+        from pabal.errors import ResourceNotFoundError
+
+        wanted = _mechanisms(mechanisms)
+        found = False
+        for mechanism in wanted:
+            deletion = {"name": _user_name(name), "mechanism": MECHANISMS[mechanism][0]}
+            with suppress(ResourceNotFoundError):
+                self._send("AlterUserScramCredentials", timeout, deletions=[deletion])
+                found = True
+        if not found:
+            raise ResourceNotFoundError(f"there is no user {name!r} with {' or '.join(wanted)}")
+
+    def describe_users(
+        self, names: Iterable[str] | None = None, *, timeout: Duration | None = None
+    ) -> dict[str, dict[str, int]]:
+        """Return the SCRAM users among ``names``, or all, with the iterations of each mechanism.
+
+        Examples
+        --------
+        >>> admin.describe_users(["alice", "nobody"])
+        {'alice': {'SCRAM-SHA-256': 4096, 'SCRAM-SHA-512': 4096}}
+        """
+        wanted = None if names is None else set(map(_user_name, items(names, "names")))
+        # An empty list stands for all. So does null, but Kafka disconnects when it refuses that.
+        results = self._send("DescribeUserScramCredentials", timeout, users=[])["results"]
+        known = {number: mechanism for mechanism, (number, _) in MECHANISMS.items()}
+        return {
+            result["user"]: {
+                known.get(one["mechanism"], UNKNOWN): one["iterations"]
+                for one in sorted(result["credentialInfos"], key=lambda one: one["mechanism"])
+            }
+            for result in sorted(results, key=lambda result: result["user"])
+            if wanted is None or result["user"] in wanted
+        }
+
+    def alter_quotas(
+        self,
+        entity: Mapping[str, str | None],
+        limits: Mapping[str, float | None],
+        *,
+        validate_only: bool = False,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Change some limits of an entity, and leave the others as they are (KIP-546).
+
+        Parameters
+        ----------
+        entity : mapping
+            A name for ``"user"``, for ``"client-id"``, for both, or for ``"ip"``. None stands for
+            the default, which applies to each name without a limit of its own.
+        limits : mapping
+            ``producer_byte_rate``, ``consumer_byte_rate``, ``request_percentage`` and
+            ``controller_mutation_rate``, or for an address ``connection_creation_rate``. Rates are
+            per second and broker. None removes a limit.
+        validate_only : bool
+            Only check whether the limits can be changed.
+
+        Raises
+        ------
+        pabal.errors.InvalidRequestError
+            If the entity cannot have such a limit.
+
+        Examples
+        --------
+        >>> admin.alter_quotas({"user": "alice"}, {"producer_byte_rate": 1_000_000})
+        """
+        entry = {
+            "entity": [{"entityType": kind, "entityName": name} for kind, name in _entity(entity)],
+            "ops": [_quota_change(*one) for one in mapping_of(limits, "limits by name").items()],
+        }
+        only = flag(validate_only, "validate_only")
+        self._send("AlterClientQuotas", timeout, entries=[entry], validateOnly=only)
+
+    def describe_quotas(
+        self, entity: Mapping[str, str | None] | None = None, *, timeout: Duration | None = None
+    ) -> list[Quota]:
+        """Return the quotas whose entities include ``entity``, or all.
+
+        Examples
+        --------
+        >>> admin.describe_quotas({"user": "bob"})
+        []
+        """
+        components = [
+            {
+                "entityType": kind,
+                "matchType": _DEFAULT_NAME if name is None else _EXACT_NAME,
+                "match": name,
+            }
+            for kind, name in ([] if entity is None else _entity(entity))
+        ]
+        entries = self._send("DescribeClientQuotas", timeout, components=components)["entries"]
+        return sorted(map(_quota, entries or ()), key=lambda quota: str(quota.entity))
+
+    def create_delegation_token(
+        self,
+        *,
+        owner: str | None = None,
+        renewers: Iterable[str] = (),
+        max_lifetime: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> DelegationToken:
+        """Create a token with which clients can log in as its owner (KIP-48).
+
+        Parameters
+        ----------
+        owner : str, optional
+            By default the principal of this client.
+        renewers : iterable of str
+            Further principals that may renew the token.
+        max_lifetime : timedelta or float, optional
+            At most, and by default, the brokers' ``delegation.token.max.lifetime.ms``.
+
+        Raises
+        ------
+        pabal.errors.DelegationTokenAuthDisabledError
+            If the brokers have no ``delegation.token.secret.key``.
+        pabal.errors.DelegationTokenRequestNotAllowedError
+            If this client is anonymous, or has logged in with a token itself.
+
+        Examples
+        --------
+        >>> admin.create_delegation_token(owner="alice").owner
+        'User:alice'
+        """
+        request: Message = {
+            "renewers": _principals(renewers, "renewers"),
+            "maxLifetimeMs": _period_ms(max_lifetime, "max_lifetime"),
+        }
+        if owner is not None:
+            kind, _, name = principal_of(owner).partition(":")
+            request |= {"ownerPrincipalType": kind, "ownerPrincipalName": name}
+        response = self._send("CreateDelegationToken", timeout, **request)
+        return _token(request | {key.removesuffix("Ms"): one for key, one in response.items()})
+
+    def renew_delegation_token(
+        self, hmac: bytes, period: Duration | None = None, *, timeout: Duration | None = None
+    ) -> datetime:
+        """Keep a token valid for ``period`` from now, and return when it expires.
+
+        The default period is the brokers' ``delegation.token.expiry.time.ms``.
+
+        Examples
+        --------
+        >>> token = admin.create_delegation_token(max_lifetime=timedelta(hours=1))
+        >>> admin.renew_delegation_token(token.hmac) == token.renewable_until
+        True
+        """
+        request = {"hmac": _hmac(hmac), "renewPeriodMs": _period_ms(period, "period")}
+        return _time(self._send("RenewDelegationToken", timeout, **request)["expiryTimestampMs"])
+
+    def expire_delegation_token(
+        self, hmac: bytes, period: Duration | None = None, *, timeout: Duration | None = None
+    ) -> datetime:
+        """Let a token expire after ``period``, or at once, and return that time.
+
+        Examples
+        --------
+        >>> token = admin.create_delegation_token()
+        >>> admin.expire_delegation_token(token.hmac) < token.expires
+        True
+        """
+        request = {"hmac": _hmac(hmac), "expiryTimePeriodMs": _period_ms(period, "period")}
+        return _time(self._send("ExpireDelegationToken", timeout, **request)["expiryTimestampMs"])
+
+    def describe_delegation_tokens(
+        self, owners: Iterable[str] | None = None, *, timeout: Duration | None = None
+    ) -> list[DelegationToken]:
+        """Return the tokens that this client may see, of these owners or renewers, or of all.
+
+        Examples
+        --------
+        >>> admin.describe_delegation_tokens(["bob"])
+        []
+        """
+        wanted = None if owners is None else _principals(owners, "owners")
+        tokens = self._send("DescribeDelegationToken", timeout, owners=wanted)["tokens"]
+        return sorted(map(_token, tokens), key=lambda token: (token.issued, token.id))
+
+    def _send(self, api: str, timeout: Duration | None, **request: object) -> Message:
+        from pabal.admin_requests import send  # Slow to import.
+
+        return send(self._core, api, request, self._limit(timeout))
+
+
+def _number(rule: Acl | AclFilter, field: str) -> int:
+    word = getattr(rule, field)
+    if word == UNKNOWN:
+        raise ValueError(f"{field} must be one of {', '.join(WORDS[field])}, not {word!r}")
+    return _ANY if word is None else _FIRST_WORD + WORDS[field].index(word)
+
+
+def _word(number: int, field: str) -> str:
+    words, index = WORDS[field], number - _FIRST_WORD
+    return words[index] if 0 <= index < len(words) else UNKNOWN
+
+
+def _acl_filter(rule: object) -> Message:
+    if not isinstance(rule, Acl | AclFilter):
+        raise TypeError(f"expected a pabal.Acl or pabal.AclFilter, not {type(rule).__name__}")
+    return {
+        "resourceTypeFilter": _number(rule, "resource_type"),
+        "resourceNameFilter": rule.name,
+        "patternTypeFilter": _number(rule, "pattern"),
+        "principalFilter": rule.principal,
+        "hostFilter": rule.host,
+        "operation": _number(rule, "operation"),
+        "permissionType": _number(rule, "permission"),
+    }
+
+
+def _acl(fields: Message) -> Acl:
+    return Acl(
+        fields["principal"],
+        _word(fields["operation"], "operation"),
+        _word(fields["resourceType"], "resource_type"),
+        fields["resourceName"],
+        pattern=_word(fields["patternType"], "pattern"),
+        permission=_word(fields["permissionType"], "permission"),
+        host=fields["host"],
+    )
+
+
+def _user_name(name: object) -> str:
+    if not (checked := text(name, "a user's name")):
+        raise ValueError("a user's name must not be empty")
+    return checked
+
+
+def _mechanisms(given: Iterable[str] | None) -> list[str]:
+    names = items(MECHANISMS if given is None else given, "mechanisms")
+    if not names or any(text(name, "a mechanism") not in MECHANISMS for name in names):
+        raise ValueError(f"mechanisms must be among {', '.join(MECHANISMS)}, not {names!r}")
+    return names
+
+
+def _entity(entity: Mapping[str, str | None]) -> list[tuple[str, str | None]]:
+    if not mapping_of(entity, "names by entity type") or entity.keys() - ENTITY_TYPES:
+        raise ValueError(f"entity needs keys among {', '.join(ENTITY_TYPES)}, not {list(entity)}")
+    return [(kind, None if name is None else text(name, kind)) for kind, name in entity.items()]
+
+
+def _quota_change(key: str, value: object) -> Message:
+    name = text(key, "a limit's name")
+    if value is None:
+        return {"key": name, "remove": True}
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        raise TypeError(f"{name} must be a number or None, not {type(value).__name__}")
+    if not 0 < value <= float(INT64):
+        raise ValueError(f"{name} must be above 0 and at most {INT64}, not {value}")
+    return {"key": name, "value": value}
+
+
+def _quota(entry: Message) -> Quota:
+    names = sorted(entry["entity"], key=lambda one: one["entityType"] != "user")
+    return Quota(
+        {one["entityType"]: one["entityName"] for one in names},
+        dict(sorted((one["key"], one["value"]) for one in entry["values"])),
+    )
+
+
+def _principals(names: Iterable[str], what: str) -> list[Message]:
+    parts = (principal_of(name).partition(":") for name in items(names, what))
+    return [{"principalType": kind, "principalName": name} for kind, _, name in parts]
+
+
+def _hmac(hmac: object) -> bytes:
+    if not isinstance(hmac, bytes):
+        raise TypeError(f"hmac must be bytes, as in token.hmac, not {type(hmac).__name__}")
+    return hmac
+
+
+def _period_ms(period: Duration | None, name: str) -> int:
+    if period is None:
+        return -1
+    # Brokers would take 0 for their default, which is days.
+    return max(1, round(min(seconds(period, name) * 1000, _LAST_TIME_MS)))
+
+
+def _time(milliseconds: int) -> datetime:
+    since = timedelta(milliseconds=min(max(milliseconds, 0), _LAST_TIME_MS))
+    return datetime.fromtimestamp(0, timezone.utc) + since
+
+
+def _token(fields: Message) -> DelegationToken:
+    principal = "{principalType}:{principalName}".format_map
+    requester = "{tokenRequesterPrincipalType}:{tokenRequesterPrincipalName}".format_map
+    return DelegationToken(
+        fields["tokenId"],
+        fields["hmac"],
+        principal(fields),
+        requester(fields) if "tokenRequesterPrincipalName" in fields else principal(fields),
+        tuple(map(principal, fields["renewers"])),
+        _time(fields["issueTimestamp"]),
+        _time(fields["expiryTimestamp"]),
+        _time(fields["maxTimestamp"]),
+    )
