@@ -243,12 +243,9 @@ def test_delete_records_names_the_bad_entry(run: Run, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("line", "feature"),
     [
-        ("kafka-configs --alter --user ann --add-config SCRAM-SHA-256=[password=tea]", "SCRAM"),
-        ("kafka-configs --describe --entity-type users --entity-type clients", "quotas"),
-        ("kafka-configs --describe --ip-defaults", "quotas"),
         ("kafka-configs --describe --broker-logger 0", "loggers"),
         ("kafka-configs --describe --bootstrap-controller 127.0.0.1:1", "--bootstrap-controller"),
-        ("kafka-acls --list", "kafka-acls"),
+        ("kafka-jmx", "kafka-jmx"),
     ],
 )
 def test_missing_features_are_refused_by_name(run: Run, line: str, feature: str) -> None:

@@ -23,6 +23,9 @@ _COMMANDS = {
     "consume": ("consume", "print the records of topics"),
     "group": ("groups", "list, describe, reset and delete consumer groups"),
     "config": ("configs", "read and change the settings of topics, brokers and groups"),
+    "user": ("users", "create, list and delete users, and change their passwords"),
+    "acl": ("acls", "allow, deny, list and explain what users may do"),
+    "quota": ("quotas", "limit users, clients and addresses"),
     "cluster": ("clusters", "start and stop clusters in the background"),
     "connect": ("connect", "run and control connectors to databases, files and services"),
     "registry": ("registry", "run a schema registry until SIGTERM"),
@@ -97,7 +100,7 @@ def _parser(command: str | None) -> CommandParser:
         epilog="Kafka's own tools work too: pabal kafka-topics --help, likewise kafka-configs, "
         "kafka-console-producer, kafka-console-consumer, kafka-consumer-groups, "
         "kafka-get-offsets, kafka-delete-records, kafka-dump-log, kafka-producer-perf-test, "
-        "kafka-consumer-perf-test.",
+        "kafka-consumer-perf-test, kafka-acls, kafka-delegation-tokens.",
     )
     parser.add_argument("--version", action="store_true", help="print the version and exit")
     for name, (module, text) in _COMMANDS.items():

@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 from argparse import Namespace
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
 from pabal.arguments import INT32
-from pabal.client_config import CONSUMER, PRODUCER
-from pabal.command.connection import connected, nearest_topic, servers_of
+from pabal.client_config import CONSUMER, PRODUCER, SECURITY
+from pabal.command.client_properties import client_settings
+from pabal.command.connection import (
+    connected,
+    connection_settings,
+    nearest_topic,
+    security_settings,
+    servers_of,
+    user_errors,
+)
 from pabal.command.parser import CommandParser, name_value_pairs, partition
 from pabal.consumer import Consumer
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
@@ -21,7 +29,6 @@ __all__ = [
     "EndOfTopics",
     "add_consumer_options",
     "add_producer_options",
-    "client_settings",
     "closed_in_time",
     "consumer_timeouts",
     "open_consumer",
@@ -77,54 +84,11 @@ def _add_client_config(parser: CommandParser) -> None:
     )
 
 
-def client_settings(
-    properties: Iterable[tuple[str, str]], known: Mapping[str, Setting]
-) -> dict[str, Any]:
-    """A client's settings, given as texts by Kafka's names.
-
-    Parameters
-    ----------
-    properties : iterable of pairs of a str and a str
-        Names and values.
-    known : mapping
-        The settings of the client, which say what the texts mean.
-
-    Examples
-    --------
-    >>> given = {"linger.ms": "5", "client.id": "7", "enable.idempotence": "false"}
-    >>> client_settings(given.items(), PRODUCER)
-    {'linger_ms': 5, 'client_id': '7', 'enable_idempotence': False}
-    """
-    return {
-        (full := name.replace(".", "_")): _value(text, known.get(full)) for name, text in properties
-    }
-
-
-def _value(text: str, setting: Setting | None) -> object:
-    """The value that a text stands for; an invalid one stays a text, which the client refuses."""
-    if setting is not None and setting.kind == "str":
-        return text
-    text = text.strip()
-    try:
-        return int(text)
-    except ValueError:
-        return {"true": True, "false": False}.get(text.lower(), text)
-
-
 def _settings_of(options: Namespace, known: Mapping[str, Setting]) -> dict[str, Any]:
-    """The settings of ``-X``. Addresses among them become the default of ``-b``."""
-    settings = client_settings(name_value_pairs(options.client_config), known)
-    servers = settings.pop("bootstrap_servers", None)
-    options.bootstrap_server = options.bootstrap_server or servers
-    return settings
-
-
-def _opened(client: Callable[..., Any], *arguments: object, **settings: object) -> Any:
-    """A client; what is wrong with its settings becomes an error message of the command."""
-    try:
-        return client(*arguments, **settings)
-    except (TypeError, ValueError) as error:
-        raise PabalError(str(error)) from error
+    """The settings of ``-X`` and of the connection."""
+    given = client_settings(name_value_pairs(options.client_config), known)
+    own = {name: one for name, one in given.items() if name not in (*SECURITY, "bootstrap_servers")}
+    return {name: one for name, one in connection_settings(options).items() if name in known} | own
 
 
 @contextmanager
@@ -160,7 +124,8 @@ def open_producer(options: Namespace, client_id: str) -> Iterator[Producer]:
         settings["compression_type"] = options.compression
     settings.setdefault("client_id", client_id)
     settings.setdefault("max_block_ms", _timeout_ms(options))
-    producer = _opened(Producer, servers_of(options), **settings)
+    with user_errors():
+        producer = Producer(servers_of(options), **settings)
     with closed_in_time(producer, options.timeout):
         _require_topic(options)
         yield producer
@@ -172,7 +137,8 @@ def _require_topic(options: Namespace) -> None:
             admin.describe_topic(options.topic, options.timeout)
         except UnknownTopicOrPartitionError:
             limit = min(_CREATION_MS, _timeout_ms(options))
-            with Producer(servers_of(options), max_block_ms=limit) as producer:
+            security = security_settings(options)
+            with Producer(servers_of(options), max_block_ms=limit, **security) as producer:
                 producer.partitions_for(options.topic)
 
 
@@ -214,7 +180,8 @@ def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
         for name in options.topics:
             with nearest_topic(admin, name, options.timeout):
                 admin.describe_topic(name, options.timeout)
-    consumer = _opened(Consumer, bootstrap_servers=servers_of(options), **settings)
+    with user_errors():
+        consumer = Consumer(bootstrap_servers=servers_of(options), **settings)
     with closed_in_time(consumer, options.timeout):
         if options.group is not None:
             consumer.subscribe(*options.topics)

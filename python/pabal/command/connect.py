@@ -12,7 +12,8 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from pabal.command.connection import servers_of
+from pabal.client_config import SECURITY
+from pabal.command.connection import security_settings, servers_of, user_errors
 from pabal.command.parser import CommandParser, port, whole
 from pabal.command.terminal import print_descriptions, print_error, print_json, print_table
 from pabal.connect import catalog
@@ -147,11 +148,14 @@ def _setup(options: Namespace) -> Setup:
     servers = options.bootstrap_server or setup.bootstrap_servers or servers_of(options)
     resolve = Secrets(setup.secret_folders).resolve
     setup.bootstrap_servers, setup.group = resolve(servers), resolve(options.group or setup.group)
+    if security := security_settings(options):
+        others = {name: value for name, value in setup.client.items() if name not in SECURITY}
+        setup.client = others | security
     return setup
 
 
 def _connect(kind: type[C], options: Namespace, setup: Setup) -> C:
-    try:
+    with user_errors():
         return kind(
             setup.bootstrap_servers or "",
             group=setup.group,
@@ -160,8 +164,6 @@ def _connect(kind: type[C], options: Namespace, setup: Setup) -> C:
             timeout=options.timeout,
             **setup.client,
         )
-    except (TypeError, ValueError) as error:
-        raise PabalError(str(error)) from None
 
 
 def _defined(name: str, setup: Setup) -> Definition:

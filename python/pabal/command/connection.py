@@ -1,37 +1,124 @@
-"""The connection of a command to its cluster, and hints for names that do not exist there."""
+"""The connection of a command to its cluster, and hints for names that do not exist there.
+
+The modules for settings are slow to import, so a command without settings does without them.
+"""
 
 from __future__ import annotations
 
 import os
 from argparse import Namespace
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.command.parser import did_you_mean
+from pabal.arguments import INT32
+from pabal.command.parser import did_you_mean, name_value_pairs
 from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
 
-__all__ = ["connected", "nearest_group", "nearest_topic", "servers_of"]
+if TYPE_CHECKING:
+    from pabal.admin import Admin
+
+__all__ = [
+    "administrator",
+    "connected",
+    "connection_settings",
+    "core_admin",
+    "nearest_group",
+    "nearest_topic",
+    "security_settings",
+    "servers_of",
+    "user_errors",
+]
+
+
+@contextmanager
+def user_errors() -> Iterator[None]:
+    """Within this, a wrong argument or setting becomes an error message of the command."""
+    try:
+        yield
+    except (TypeError, ValueError) as error:
+        raise PabalError(str(error)) from error
 
 
 def servers_of(options: Namespace) -> str:
     """The addresses of the cluster that a command is for."""
     return str(
-        options.bootstrap_server or os.environ.get("PABAL_BOOTSTRAP_SERVER") or "localhost:9092"
+        options.bootstrap_server
+        or _configured(options).get("bootstrap_servers")
+        or os.environ.get("PABAL_BOOTSTRAP_SERVER")
+        or "localhost:9092"
     )
 
 
+def connection_settings(options: Namespace) -> dict[str, Any]:
+    """The settings of an admin client that a command was given. Clients add the environment's."""
+    return {name: one for name, one in _configured(options).items() if name != "bootstrap_servers"}
+
+
+def security_settings(options: Namespace) -> dict[str, Any]:
+    """Those of them that are for TLS and SASL, which every client takes."""
+    from pabal.client_config import SECURITY
+
+    return {name: value for name, value in _configured(options).items() if name in SECURITY}
+
+
+def _configured(options: Namespace) -> dict[str, Any]:
+    """The settings of ``-X`` and ``--command-config``. The file is read once: it may be a pipe."""
+    words = getattr(options, "client_config", ())
+    if not words and options.command_config is None:
+        return {}
+    if "configured" not in options:
+        from pabal.client_config import ADMIN
+        from pabal.client_security import with_defaults
+        from pabal.command.client_properties import client_settings, settings_of
+
+        with user_errors():
+            given = client_settings(name_value_pairs(words), ADMIN)
+            given = {name: given[name] for name in given.keys() & {*ADMIN, "bootstrap_servers"}}
+            options.configured = with_defaults(given, settings_of(ADMIN, options.command_config))
+    return dict(options.configured)
+
+
 @contextmanager
-def connected(options: Namespace) -> Iterator[_core.Admin]:
-    """An admin client of the cluster that a command is for."""
-    try:
-        admin = _core.Admin(servers_of(options))
-    except ValueError as error:
-        raise PabalError(str(error)) from error
-    try:
+def administrator(options: Namespace) -> Iterator[Admin]:
+    """An admin client of the cluster that a command is for, with the command's time limit."""
+    from pabal.admin import Admin
+
+    settings = connection_settings(options)
+    settings["default_api_timeout_ms"] = min(options.timeout * 1000, INT32)
+    with user_errors(), Admin(servers_of(options), **settings) as admin:
         yield admin
-    finally:
-        admin.close()
+
+
+def connected(options: Namespace) -> AbstractContextManager[_core.Admin]:
+    """The core's admin client instead, which is quicker to import."""
+    return core_admin(servers_of(options), connection_settings(options))
+
+
+@contextmanager
+def core_admin(servers: str, given: dict[str, Any]) -> Iterator[_core.Admin]:
+    """The core's admin client with these settings."""
+    variables = {name for name in os.environ if name.startswith("PABAL_")}
+    is_plain = not given and "://" not in servers and variables <= {"PABAL_BOOTSTRAP_SERVER"}
+    with ExitStack() as stack:
+        with user_errors():
+            admin = _core.Admin(servers) if is_plain else _configured_admin(servers, given, stack)
+        yield stack.enter_context(closing(admin))
+
+
+def _configured_admin(servers: str, given: dict[str, Any], stack: ExitStack) -> _core.Admin:
+    from pabal.client_config import ADMIN, bootstrap_text, resolve
+    from pabal.client_security import ClientSecurity
+
+    settings = resolve("Admin", ADMIN, given)
+    security = stack.enter_context(closing(ClientSecurity(servers, given)))
+    return _core.Admin(
+        bootstrap_text(servers),
+        settings["client_id"],
+        settings["request_timeout_ms"] / 1000,
+        security.credentials,
+    )
 
 
 @contextmanager

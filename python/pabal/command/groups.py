@@ -13,6 +13,7 @@ from pabal.command.terminal import (
     print_descriptions,
     print_json,
     print_table,
+    printable,
 )
 from pabal.errors import PabalError
 from pabal.group import Group, describe_group
@@ -66,7 +67,7 @@ def _list(options: Namespace) -> int:
         )
     if options.names:
         for name, *_ in groups:
-            print(name)
+            print(printable(name))
     elif groups:
         print_table(
             ("GROUP", "TYPE", "STATE"),
@@ -114,7 +115,7 @@ def _description(admin: _core.Admin, name: str, timeout: float) -> dict[str, Any
 def _print_description(group: dict[str, Any]) -> None:
     assignor = f", {group['assignor']}" if group["assignor"] else ""
     title = f"{group['id']}  {group['state']}{assignor}, coordinator {group['coordinator']}"
-    print(coloured(title, "bold"))
+    print(coloured(printable(title), "bold"))
     partitions = group["partitions"]
     if partitions:
         print_table(
@@ -191,5 +192,5 @@ def _delete(options: Namespace) -> int:
             with nearest_group(admin, name, options.timeout):
                 admin.delete_group(name, options.timeout)
             if not options.json:
-                print(f"deleted {name}")
+                print(f"deleted {printable(name)}")
     return print_json({"deleted": options.names}) if options.json else 0

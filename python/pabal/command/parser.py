@@ -57,6 +57,11 @@ class CommandParser(argparse.ArgumentParser):
             metavar="HOST:PORT",
             help="a broker's address; default: $PABAL_BOOTSTRAP_SERVER, or localhost:9092",
         )
+        self.add_argument(
+            "--command-config",
+            metavar="FILE",
+            help="a properties file with Kafka's settings for TLS and the login",
+        )
         self.add_result_options(run)
 
     def add_result_options(self, run: Run) -> None:

@@ -8,9 +8,8 @@ import time
 from argparse import Namespace
 from contextlib import suppress
 
-from pabal.command.connection import servers_of
+from pabal.command.connection import security_settings, servers_of, user_errors
 from pabal.command.parser import CommandParser, port
-from pabal.errors import PabalError
 from pabal.registry import Registry
 from pabal.registry.catalog import LEVELS
 
@@ -41,7 +40,7 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _run(options: Namespace) -> int:
-    try:
+    with user_errors():
         registry = Registry(
             servers_of(options),
             host=options.host,
@@ -50,9 +49,8 @@ def _run(options: Namespace) -> int:
             compatibility=options.compatibility,
             allowed_hosts=options.allow_host,
             timeout=options.timeout,
+            **security_settings(options),
         )
-    except ValueError as error:
-        raise PabalError(str(error)) from error
     with registry, suppress(KeyboardInterrupt):
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         url = registry.url

@@ -11,12 +11,14 @@ from typing import Any, TextIO
 __all__ = [
     "Progress",
     "coloured",
+    "confirmed",
     "counted",
     "discard_output",
     "print_descriptions",
     "print_error",
     "print_json",
     "print_table",
+    "printable",
 ]
 
 _CODES = {"bold": "1", "red": "31", "green": "32", "yellow": "33", "dim": "2"}
@@ -55,9 +57,33 @@ def counted(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
+def printable(value: object) -> str:
+    r"""A value as text, with escapes for line ends and for characters that control a terminal.
+
+    Examples
+    --------
+    >>> print(printable("Zoë\nroot"))
+    Zoë\nroot
+    """
+    text = str(value)
+    if text.isprintable():
+        return text
+    return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
+
+
+def confirmed(question: str, stream: TextIO) -> bool:
+    """Print a question, and return whether the next line of the standard input says yes."""
+    print(f"{question} (y/n)", file=stream, flush=True)
+    return sys.stdin.readline().strip().lower() in ("y", "yes")
+
+
 def print_error(error: object) -> None:
     """Print an error message on the standard error."""
-    print(f"{coloured('pabal:', 'red', sys.stderr)} {error}", file=sys.stderr)
+    from pabal.errors import KafkaError
+
+    # A broker's message may repeat a name that somebody else chose.
+    message = printable(error) if isinstance(error, KafkaError) else error
+    print(f"{coloured('pabal:', 'red', sys.stderr)} {message}", file=sys.stderr)
 
 
 def discard_output() -> None:
@@ -79,6 +105,7 @@ def print_table(
     orders    12
     payments  7
     """
+    rows = [[printable(cell) for cell in row] for row in rows]
     widths = [max(map(len, column)) for column in zip(head, *rows, strict=True)]
     plain = [""] * len(head)
     for number, row in enumerate((head, *rows)):

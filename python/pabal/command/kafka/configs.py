@@ -1,4 +1,7 @@
-"""``pabal kafka-configs``: describes and alters the settings of topics, brokers and groups."""
+"""``pabal kafka-configs``: describes and alters the settings of topics, brokers and groups.
+
+`client_entities` does the same for users, clients and IP addresses.
+"""
 
 from __future__ import annotations
 
@@ -6,16 +9,19 @@ import argparse
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import zip_longest
 
 from pabal import _core
-from pabal.command.kafka import java
+from pabal.command.client_properties import properties_of
+from pabal.command.kafka import client_entities, java
 from pabal.command.kafka.tool import (
     CONFIG_SOURCES,
     ToolParser,
+    administrator,
     connected,
-    properties_of,
     tool_parser,
 )
+from pabal.command.terminal import printable
 from pabal.errors import PabalError, UnsupportedVersionError
 from pabal.properties import CONFIG_RESOURCES, ConfigOperation
 
@@ -24,13 +30,14 @@ __all__ = ["main"]
 # The sources of settings that were made on the entity itself, not inherited.
 _SET_HERE = {"topics": {1}, "brokers": {2}, "groups": {8}}
 _SET_FOR_ALL_BROKERS = {3}
-_ENTITY_OPTIONS = ("topic", "broker", "broker-defaults", "group")
+_ENTITY_OPTIONS = (
+    *("topic", "client", "user", "broker", "ip", "group"),
+    *("client-defaults", "user-defaults", "broker-defaults", "ip-defaults"),
+)
+_TYPES = (*_SET_HERE, *client_entities.TYPES)
 _CHANGES = ("add-config", "add-config-file", "delete-config")
 # The entity types that pabal does not have: what they are for, and their options.
 _UNSUPPORTED = {
-    "clients": ("quotas", "client", "client-defaults"),
-    "users": ("quotas and SCRAM credentials", "user", "user-defaults"),
-    "ips": ("connection quotas", "ip", "ip-defaults"),
     "broker-loggers": ("Log4j's loggers", "broker-logger"),
     "client-metrics": ("subscriptions to client metrics", "client-metrics"),
 }
@@ -45,18 +52,26 @@ def main(arguments: Sequence[str]) -> int:
     parser.forbid("add-config", "add-config-file")
     parser.require("alter", *_CHANGES)
     parser.require("alter", "entity-name", "entity-default", *_ENTITY_OPTIONS)
-    kind, name = _entity(options, parser)
+    entity = _entity(options, parser)
+    kind, name = next(iter(entity.items()))
+    if kind in client_entities.TYPES:
+        with administrator(options) as client:
+            if options.alter:
+                client_entities.alter(client, entity, _changes(options))
+                _print_completed(kind, name)
+            else:
+                client_entities.describe(client, entity)
+        return 0
+    _check_name(kind, name, parser)
     one = kind.removesuffix("s")
     with connected(options) as (admin, limit):
         if name is None:
             for each in _all_names(admin, kind, limit):
                 _describe(admin, kind, each, options, limit)
         elif options.alter:
-            admin.alter_configs(CONFIG_RESOURCES[one], name, _changes(options), limit)
-            if name:
-                print(f"Completed updating config for {one} {name}.")
-            else:
-                print(f"Completed updating default config for {kind} in the cluster.")
+            changes = [ConfigOperation.change(*change) for change in _changes(options)]
+            admin.alter_configs(CONFIG_RESOURCES[one], name, changes, limit)
+            _print_completed(kind, name)
         elif options.all or name in _all_names(admin, kind, limit):
             _describe(admin, kind, name, options, limit)
         else:
@@ -64,17 +79,27 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
+def _print_completed(kind: str, name: str | None) -> None:
+    if name:
+        print(f"Completed updating config for {kind.removesuffix('s')} {printable(name)}.")
+    else:
+        print(f"Completed updating default config for {kind} in the cluster.")
+
+
 def _parser() -> ToolParser:
     parser = tool_parser("kafka-configs", ("alter", "describe"))
     # Kafka's tool takes two entities for the quota of a user's client.
     parser.add_argument(
-        "--entity-type", action="append", default=[], choices=[*_SET_HERE, *_UNSUPPORTED]
+        "--entity-type", action="append", default=[], choices=[*_TYPES, *_UNSUPPORTED]
     )
     parser.add_argument("--entity-name", action="append", default=[])
     parser.add_argument("--entity-default", action="append_const", const="", dest="entity_name")
-    for kind in _SET_HERE:
-        parser.add_argument(f"--{kind.removesuffix('s')}", metavar="NAME")
-    parser.add_argument("--broker-defaults", action="store_const", const="", dest="broker")
+    for option in _ENTITY_OPTIONS:
+        one, _, defaults = option.partition("-")
+        if defaults:
+            parser.add_argument(f"--{option}", action="store_const", const="", dest=one)
+        else:
+            parser.add_argument(f"--{option}", metavar="NAME")
     parser.add_argument("--add-config", metavar="NAME=VALUE,...")
     parser.add_argument("--add-config-file", metavar="FILE")
     parser.add_argument("--delete-config", action="append", default=[], metavar="NAME,...")
@@ -93,39 +118,42 @@ def _refuse_unsupported(options: argparse.Namespace, parser: ToolParser) -> None
         if kind in options.entity_type or parser.given(*names):
             raise PabalError(
                 f"the entity type {kind} is for {feature}, which pabal does not support: "
-                f"use {', '.join(_SET_HERE)}"
+                f"use {', '.join(_TYPES)}"
             )
 
 
-def _entity(options: argparse.Namespace, parser: ToolParser) -> tuple[str, str | None]:
-    """The type and name of the entity; the name is empty for the default, and None for all."""
+def _entity(options: argparse.Namespace, parser: ToolParser) -> dict[str, str | None]:
+    """The names of the entity by type; a name is empty for the default, and None for all."""
     for option in ("entity-name", "entity-default"):
         parser.require(option, "entity-type")
-    short = parser.given(*_ENTITY_OPTIONS)
-    if len(short + options.entity_type) != 1 or len(options.entity_name) > 1:
-        parser.error("Exactly one entity type, with at most one name, must be specified")
-    if short:
-        one = short[0].removesuffix("-defaults")
-        kind, name = f"{one}s", getattr(options, one)
-    else:
-        kind, name = options.entity_type[0], next(iter(options.entity_name), None)
+    parser.forbid("entity-type", *_ENTITY_OPTIONS)
+    short = [option.removesuffix("-defaults") for option in parser.given(*_ENTITY_OPTIONS)]
+    kinds = options.entity_type or [f"{one}s" for one in short]
+    names = options.entity_name or [getattr(options, one) for one in short]
+    if len(kinds) != 1 and sorted(kinds) != ["clients", "users"]:
+        parser.error("Exactly one entity type, or users and clients, must be specified")
+    if len(names) > len(kinds) or options.alter and len(names) < len(kinds):
+        parser.error("Each entity type takes one name")
+    return dict(zip_longest(kinds, names))
+
+
+def _check_name(kind: str, name: str | None, parser: ToolParser) -> None:
     if name == "" and kind != "brokers":
-        parser.error(f"Default settings exist for brokers only, not for {kind}")
+        parser.error(f"There are no default settings for {kind}")
     if name and kind == "brokers" and not name.isdecimal():
         parser.error(f"invalid broker {name!r}: expected its id")
     if name and kind == "topics" and not re.fullmatch(r"[\w.-]+", name, re.ASCII):
         parser.error(f"invalid topic {name!r}: expected letters, digits, '.', '_' and '-'")
-    return kind, name
 
 
-def _changes(options: argparse.Namespace) -> list[tuple[str, int, str | None]]:
+def _changes(options: argparse.Namespace) -> list[tuple[str, str | None]]:
     added = properties_of(options.add_config_file)
     if options.add_config is not None:
         added = _added(options.add_config)
     deleted = [name for names in options.delete_config for name in names.split(",") if name]
     return [
-        *(ConfigOperation.change(name.strip(), value.strip()) for name, value in added.items()),
-        *(ConfigOperation.change(name.strip(), None) for name in deleted),
+        *((name.strip(), value.strip()) for name, value in added.items()),
+        *((name.strip(), None) for name in deleted),
     ]
 
 
@@ -175,11 +203,13 @@ def _added(text: str) -> dict[str, str]:
     {'a': '1', 'b': 'x,y'}
     """
     added = {}
-    for setting in java.split(r",(?![^\[]*\])", text):
+    for number, setting in enumerate(java.split(r",(?![^\[]*\])", text), 1):
         name, equals, value = setting.partition("=")
         if not name or not equals:
+            # The text may be a part of a password.
+            shown = f"number {number}" if "password" in text else repr(setting)
             raise PabalError(
-                f"invalid setting {setting!r}: expected NAME=VALUE, or NAME=[A,B] for a list"
+                f"invalid setting {shown}: expected NAME=VALUE, or NAME=[A,B] for a list"
             )
         added[name.strip()] = value.strip().removeprefix("[").removesuffix("]")
     return added

@@ -10,15 +10,10 @@ from typing import Any
 
 from pabal.arguments import INT64
 from pabal.client_config import CONSUMER
+from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.clients import closed_in_time, consumer_timeouts
 from pabal.command.kafka.formatters import Formatter, formatter_named
-from pabal.command.kafka.tool import (
-    ToolParser,
-    properties_of,
-    servers_of,
-    settings_of,
-    tool_parser,
-)
+from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser
 from pabal.command.parser import offset, partition, whole
 from pabal.command.terminal import discard_output
 from pabal.consumer import Consumer

@@ -9,14 +9,9 @@ from typing import Any
 
 from pabal.arguments import INT64
 from pabal.client_config import PRODUCER
+from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.kafka.line_reader import LineReader
-from pabal.command.kafka.tool import (
-    ToolParser,
-    class_named,
-    properties_of,
-    servers_of,
-    settings_of,
-)
+from pabal.command.kafka.tool import ToolParser, class_named, servers_of
 from pabal.command.line_sender import LineSender
 from pabal.command.parser import whole
 from pabal.errors import PabalError

@@ -10,8 +10,9 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 
 from pabal.client_config import CONSUMER
+from pabal.command.client_properties import settings_of
 from pabal.command.clients import closed_in_time
-from pabal.command.kafka.tool import ToolParser, servers_of, settings_of, tool_parser
+from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser
 from pabal.command.parser import count, milliseconds, record_size, whole
 from pabal.command.perf import CONSUMER_COLUMNS, MEGABYTE, consumer_row, data_bytes
 from pabal.consumer import Consumer

@@ -12,8 +12,9 @@ from typing import Any
 
 from pabal.arguments import INT32
 from pabal.client_config import PRODUCER
+from pabal.command.client_properties import settings_of
 from pabal.command.clients import closed_in_time
-from pabal.command.kafka.tool import ToolParser, servers_of, settings_of, tool_parser
+from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser
 from pabal.command.parser import milliseconds, record_size, whole
 from pabal.command.perf import MEGABYTE, Latencies
 from pabal.errors import PabalError

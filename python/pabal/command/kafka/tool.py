@@ -9,16 +9,19 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from importlib import import_module
-from typing import Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pabal import _core
-from pabal.client_config import ADMIN, bootstrap_text, resolve
-from pabal.command.clients import client_settings
+from pabal.arguments import INT32
+from pabal.client_config import ADMIN
+from pabal.command.client_properties import settings_of
+from pabal.command.connection import core_admin
 from pabal.command.parser import CommandParser, milliseconds
-from pabal.command.terminal import discard_output
+from pabal.command.terminal import discard_output, printable
 from pabal.errors import BrokerNotAvailableError, PabalError, RequestTimedOutError
-from pabal.properties import read_properties
-from pabal.settings import Setting
+
+if TYPE_CHECKING:
+    from pabal.admin import Admin
 
 __all__ = [
     "CONFIG_SOURCES",
@@ -26,26 +29,29 @@ __all__ = [
     "Partition",
     "ToolParser",
     "add_command_config",
+    "admin_settings",
+    "administrator",
     "class_named",
     "connected",
     "is_true",
     "leaders_of",
     "main",
     "offsets_at",
-    "properties_of",
+    "principal",
     "servers_of",
-    "settings_of",
     "tool_parser",
     "topic_pattern",
 ]
 
 # Each is a module of this folder with a `main`: kafka-topics is topics.py.
 _TOOLS = (
+    "kafka-acls",
     "kafka-configs",
     "kafka-console-consumer",
     "kafka-console-producer",
     "kafka-consumer-groups",
     "kafka-consumer-perf-test",
+    "kafka-delegation-tokens",
     "kafka-delete-records",
     "kafka-dump-log",
     "kafka-get-offsets",
@@ -60,8 +66,6 @@ CONFIG_SOURCES = {
     5: "DEFAULT_CONFIG",
     8: "DYNAMIC_GROUP_CONFIG",
 }
-# How similar a name must be to that of a setting to be called misspelt, from 0 to 1.
-_MISSPELT = 0.9
 _TIMEOUT_MS = 30_000
 # Errors that end a tool with status 1, although it reports other errors and goes on.
 UNREACHABLE = (BrokerNotAvailableError, RequestTimedOutError)
@@ -98,7 +102,7 @@ def main(tool: str, arguments: Sequence[str]) -> int:
         discard_output()
         return 0
     except (PabalError, OSError, ValueError, TypeError) as error:
-        print(f"Error while executing {tool} command : {error}", file=sys.stderr)
+        print(f"Error while executing {tool} command : {printable(error)}", file=sys.stderr)
         return 1
 
 
@@ -211,46 +215,28 @@ def servers_of(options: argparse.Namespace, settings: dict[str, Any] | None = No
     return str(servers)
 
 
-def properties_of(file: str | None, words: Sequence[str] = ()) -> dict[str, str]:
-    """The properties of a file and of the command line, which takes precedence."""
-    given = {name: value for name, _, value in (word.partition("=") for word in words)}
-    return given if file is None else read_properties(file) | given
+def admin_settings(options: argparse.Namespace) -> tuple[str, dict[str, Any]]:
+    """The addresses of the cluster that a tool is for, and the settings of its admin client."""
+    settings = {"default_api_timeout_ms": _TIMEOUT_MS} | settings_of(ADMIN, options.command_config)
+    if options.timeout:
+        settings["default_api_timeout_ms"] = min(options.timeout, INT32)
+    return servers_of(options, settings), settings
 
 
-def settings_of(
-    known: Mapping[str, Setting], file: str | None, words: Sequence[str] = ()
-) -> dict[str, Any]:
-    """A client's settings of a properties file and of the command line, which takes precedence.
+def administrator(options: argparse.Namespace) -> Admin:
+    """An admin client of the cluster that a tool is for."""
+    from pabal.admin import Admin  # Slow to import.
 
-    Kafka's clients ignore settings that they do not know, because a file is often written for
-    several programs. So do these; a name that looks misspelt is reported.
-    """
-    from difflib import get_close_matches
-
-    settings = client_settings(properties_of(file, words).items(), known)
-    names = {*known, "bootstrap_servers"}
-    for unknown in settings.keys() - names:
-        del settings[unknown]
-        if near := get_close_matches(unknown, names, 1, _MISSPELT):
-            print(
-                f"WARNING: unknown setting {unknown.replace('_', '.')} is ignored; did you mean "
-                f"{near[0].replace('_', '.')}?",
-                file=sys.stderr,
-            )
-    return settings
+    servers, settings = admin_settings(options)
+    return Admin(servers, **settings)
 
 
 @contextmanager
 def connected(options: argparse.Namespace) -> Iterator[tuple[_core.Admin, float]]:
-    """An admin client of the cluster that a tool is for, and the seconds that a call may take."""
-    given = settings_of(ADMIN, options.command_config)
-    servers = bootstrap_text(servers_of(options, given))
-    settings = resolve("Admin", ADMIN, {"default_api_timeout_ms": _TIMEOUT_MS, **given})
-    admin = _core.Admin(servers, settings["client_id"], settings["request_timeout_ms"] / 1000)
-    try:
-        yield admin, (options.timeout or settings["default_api_timeout_ms"]) / 1000
-    finally:
-        admin.close()
+    """The core's admin client instead, and the seconds that a call may take."""
+    servers, settings = admin_settings(options)
+    with core_admin(servers, settings) as admin:
+        yield admin, settings["default_api_timeout_ms"] / 1000
 
 
 def is_true(properties: dict[str, str], name: str) -> bool:
@@ -267,6 +253,13 @@ def class_named(name: str, known: Mapping[str, _Class]) -> _Class:
         return known[name.strip().rpartition(".")[2]]
     except KeyError:
         raise PabalError(f"the class {name} is not supported: use {', '.join(known)}") from None
+
+
+def principal(text: str) -> str:
+    """A type for argparse: a principal, which must have its type."""
+    if ":" not in text:
+        raise argparse.ArgumentTypeError(f"invalid principal {text!r}: expected User:NAME")
+    return text.strip()
 
 
 def topic_pattern(text: str) -> re.Pattern[str]:
