@@ -26,15 +26,23 @@ from pabal.command.cli import main
 
 FOLDER = Path(__file__).with_name("console")
 CLASSES = {
+    "kafka-acls": "AclCommand",
     "kafka-configs": "ConfigCommand",
     "kafka-console-consumer": "consumer.ConsoleConsumer",
     "kafka-console-producer": "ConsoleProducer",
     "kafka-consumer-groups": "consumer.group.ConsumerGroupCommand",
+    "kafka-delegation-tokens": "DelegationTokenCommand",
     "kafka-delete-records": "DeleteRecordsCommand",
     "kafka-get-offsets": "GetOffsetShell",
     "kafka-topics": "TopicCommand",
 }
-CLUSTERS = {"consumer_groups": clusters.shop_with_members, "broker_down": clusters.broker_down}
+CLUSTERS = {
+    "consumer_groups": clusters.shop_with_members,
+    "broker_down": clusters.broker_down,
+    "acls": clusters.secured,
+    "delegation_tokens": clusters.secured,
+    "users_and_quotas": clusters.secured,
+}
 
 
 @pytest.fixture(scope="module")

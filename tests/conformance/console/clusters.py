@@ -108,3 +108,10 @@ def broker_down() -> Iterator[pabal.Cluster]:
             with pabal.Admin(cluster.broker(broker).address) as admin:
                 eventually(lambda: 2 in admin.describe_topic("moving").partitions[0].replicas)
         yield cluster
+
+
+@contextmanager
+def secured() -> Iterator[pabal.Cluster]:
+    """One broker with TLS and ACLs, and the user alice, who has no rights."""
+    with pabal.Cluster(security=pabal.Security(users=["alice"])) as cluster:
+        yield cluster

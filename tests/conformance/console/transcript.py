@@ -6,6 +6,8 @@ The first word of a line says what it is. Data is written with the escapes of Py
 ``# TEXT``              a comment
 ``file NAME DATA``      a file for later commands
 ``stdin DATA``          the input of the next command
+``login [USER]``        the user of later commands; by default the super user
+``token USER``          creates a delegation token, which later commands name as ``{hmac}``
 ``$ COMMAND``           a command, perhaps followed by ``| grep PATTERN`` or ``| sort``
 ``> 'DATA'``            result: a line of its standard output
 ``sent RECORD``         result: key, value and headers of a record in the topic ``sent``
@@ -26,11 +28,12 @@ from clients_world import read
 # From the words of a command and its input to its exit status and output.
 Tool = Callable[[list[str], bytes], tuple[int, bytes]]
 
-# What differs from run to run: ids of topics and members, ports, and the current time.
+# What differs from run to run: ids of topics and members, tokens, ports, and the current time.
 VARYING = re.compile(
     rb"(?:(?<=TopicId: )|(?<=topicId\":\"))[\w-]{22}"
     rb"|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(?=\")"
     rb"|(?<=127\.0\.0\.1:)\d+|(?<=:)[12]\d{12}\b"
+    rb"|(?<=tokenId : )[\w-]{22}|(?:[\w-]{22} )?[\w+/]{86}==|(?<= )20\d\d-\d\d-\d\dT\d\d:\d\d(?!:)"
 )
 
 
@@ -39,7 +42,7 @@ def replayed(transcript: str, tool: Tool, cluster: pabal.Cluster, folder: Path) 
     with cluster.admin() as admin:
         names = {f"id_of_{name}": admin.describe_topic(name).id for name in admin.list_topics()}
     names["folder"] = str(folder)
-    given = b""
+    given, login = b"", []
     for line in transcript.splitlines():
         kind, _, rest = line.partition(" ")
         if kind in (">", "sent", "exit"):
@@ -50,14 +53,21 @@ def replayed(transcript: str, tool: Tool, cluster: pabal.Cluster, folder: Path) 
             (folder / name).write_bytes(unescaped(data))
         elif kind == "stdin":
             given = unescaped(rest)
+        elif kind == "login":
+            login = ["--command-config", str(cluster.client_properties(*rest.split()))]
+        elif kind == "token":
+            with cluster.admin() as admin:
+                names["hmac"] = admin.create_delegation_token(owner=rest).password
         elif kind == "$":
-            yield from results(rest.format_map(names), given, tool, cluster)
+            yield from results(rest.format_map(names), login, given, tool, cluster)
             given = b""
 
 
-def results(line: str, given: bytes, tool: Tool, cluster: pabal.Cluster) -> Iterator[str]:
+def results(
+    line: str, login: list[str], given: bytes, tool: Tool, cluster: pabal.Cluster
+) -> Iterator[str]:
     command, *filters = line.split(" | ")
-    name, *words = shlex.split(command)
+    name, *words = shlex.split(command) + login
     status, output = tool([name, "--bootstrap-server", cluster.bootstrap_servers, *words], given)
     if "--describe" in words and name == "kafka-consumer-groups":
         output = without_member_ids(output, cluster)
