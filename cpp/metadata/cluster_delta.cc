@@ -23,6 +23,7 @@ void ClusterDelta::merge(ClusterDelta later) {
     controllers.merge(later.controllers);
     features.merge(later.features);
     producer_ids |= later.producer_ids;
+    security |= later.security;
 }
 
 ClusterDelta ClusterDelta::all_of(const ClusterImage& image) {
@@ -38,6 +39,7 @@ ClusterDelta ClusterDelta::all_of(const ClusterImage& image) {
     for (const auto& [id, controller] : image.controllers()) delta.controllers.insert(id);
     for (const auto& [name, level] : image.features()) delta.features.insert(name);
     delta.producer_ids = image.next_producer_id() > ProducerId(0);
+    delta.security = true;
     return delta;
 }
 

@@ -31,10 +31,11 @@ struct ClusterDelta {
     std::set<BrokerId> controllers;
     std::set<std::string> features;
     bool producer_ids = false;
+    bool security = false;  // ACLs, users, delegation tokens or quotas may have changed.
 
     bool empty() const {
         return topics.empty() && configs.empty() && brokers.empty() && controllers.empty() &&
-               features.empty() && !producer_ids;
+               features.empty() && !producer_ids && !security;
     }
     // Adds the changes of a later delta.
     void merge(ClusterDelta later);

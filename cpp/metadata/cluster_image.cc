@@ -35,28 +35,17 @@ std::map<std::string, VersionRange> features_of(const Features& features) {
     return result;
 }
 
-// Returns the identity of a quota: its entity and the limited key.
-std::string quota_key(const wire::ClientQuotaRecord& record) {
-    std::vector<std::string> parts;
-    for (const auto& entity : record.entity)
-        parts.push_back(entity.entity_type +
-                        (entity.entity_name ? "=" + *entity.entity_name : "!"));
-    std::sort(parts.begin(), parts.end());
-    std::string key = "quota\n";
-    for (const std::string& part : parts) key += part + '\n';
-    return key + record.key;
-}
-
-std::string credential_key(const std::string& user, std::int8_t mechanism) {
-    return "scram\n" + user + '\n' + std::to_string(mechanism);
-}
-
 }  // namespace
 
 const Endpoint* BrokerImage::endpoint(std::string_view listener) const {
     for (const Endpoint& candidate : endpoints)
         if (candidate.name == listener) return &candidate;
     return nullptr;
+}
+
+bool DelegationToken::is_renewable_by(std::string_view principal) const {
+    return principal == owner ||
+           std::find(renewers.begin(), renewers.end(), principal) != renewers.end();
 }
 
 // Applies records, with one function per type.
@@ -313,25 +302,67 @@ struct Replay {
     }
 
     Status operator()(const wire::AccessControlEntryRecord& record) {
-        return keep("acl\n" + record.id.text(), record);
+        image.acls_.add(record.id,
+                        {AclResource{record.resource_type}, record.resource_name,
+                         AclPattern{record.pattern_type}, record.principal, record.host,
+                         AclOperation{record.operation}, AclPermission{record.permission_type}});
+        return security_changed();
     }
+
     Status operator()(const wire::RemoveAccessControlEntryRecord& record) {
-        return forget("acl\n" + record.id.text());
+        image.acls_.remove(record.id);
+        return security_changed();
     }
+
     Status operator()(const wire::UserScramCredentialRecord& record) {
-        return keep(credential_key(record.name, record.mechanism), record);
+        if (!image.scram_users_.contains(record.name))
+            image.scram_users_.insert_or_assign(record.name, {});
+        ScramCredentials& credentials = *image.scram_users_.edit(record.name);
+        credentials[security::ScramMechanism{record.mechanism}] = {
+            std::string(record.salt.text()), std::string(record.stored_key.text()),
+            std::string(record.server_key.text()), record.iterations};
+        return security_changed();
     }
+
     Status operator()(const wire::RemoveUserScramCredentialRecord& record) {
-        return forget(credential_key(record.name, record.mechanism));
+        if (ScramCredentials* credentials = image.scram_users_.edit(record.name)) {
+            credentials->erase(security::ScramMechanism{record.mechanism});
+            if (credentials->empty()) image.scram_users_.erase(record.name);
+        }
+        return security_changed();
     }
+
     Status operator()(const wire::DelegationTokenRecord& record) {
-        return keep("token\n" + record.token_id, record);
+        DelegationToken token;
+        token.id = record.token_id;
+        token.owner = record.owner;
+        token.requester = record.requester;
+        token.renewers = record.renewers;
+        token.issued = WallTime{record.issue_timestamp};
+        token.expires = WallTime{record.expiration_timestamp};
+        token.latest_expiry = WallTime{record.max_timestamp};
+        image.tokens_.insert_or_assign(record.token_id, std::move(token));
+        return security_changed();
     }
+
     Status operator()(const wire::RemoveDelegationTokenRecord& record) {
-        return forget("token\n" + record.token_id);
+        image.tokens_.erase(record.token_id);
+        return security_changed();
     }
+
     Status operator()(const wire::ClientQuotaRecord& record) {
-        return record.remove ? forget(quota_key(record)) : keep(quota_key(record), record);
+        QuotaEntity entity;
+        for (const auto& [type, name] : record.entity) {
+            const QuotaEntity::Part part = QuotaEntity::part(type);
+            if (!part)
+                return Error{ErrorCode::unsupported_version,
+                             "a quota has the entity type '" + type +
+                                 "', which this version of pabal does not know"};
+            entity.*part = name.value_or("");
+        }
+        image.quotas_.set(entity, record.key,
+                          record.remove ? std::nullopt : std::optional(record.value));
+        return security_changed();
     }
 
     Status operator()(const wire::NoOpRecord&) { return {}; }
@@ -366,13 +397,8 @@ private:
         if (delta) delta->brokers.insert(id);
         return existing;
     }
-    template <class Kind>
-    Status keep(std::string key, const Kind& record) {
-        image.kept_.insert_or_assign(std::move(key), std::make_shared<const Record>(record));
-        return {};
-    }
-    Status forget(const std::string& key) {
-        image.kept_.erase(key);
+    Status security_changed() {
+        if (delta) delta->security = true;
         return {};
     }
 };
@@ -418,6 +444,14 @@ std::vector<std::shared_ptr<const TopicImage>> ClusterImage::topics() const {
 const ConfigMap& ClusterImage::config(ResourceType type, std::string_view name) const {
     const ConfigMap* found = configs_.find(ConfigResource{type, std::string(name)});
     return found ? *found : no_config;
+}
+
+const security::ScramCredential* ClusterImage::scram_credential(
+    std::string_view user, security::ScramMechanism mechanism) const {
+    const ScramCredentials* credentials = scram_users_.find(user);
+    if (!credentials) return nullptr;
+    const auto found = credentials->find(mechanism);
+    return found == credentials->end() ? nullptr : &found->second;
 }
 
 std::int16_t ClusterImage::feature(std::string_view name) const {

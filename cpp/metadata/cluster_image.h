@@ -15,7 +15,10 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "metadata/acls.h"
 #include "metadata/persistent_map.h"
+#include "metadata/quotas.h"
+#include "security/scram_credential.h"
 
 namespace pabal::metadata {
 
@@ -108,6 +111,23 @@ struct ConfigResource {
 
 using ConfigMap = std::map<std::string, std::string, std::less<>>;
 
+using ScramCredentials = std::map<security::ScramMechanism, security::ScramCredential>;
+
+// A delegation token (KIP-48). Its secret is not stored; see security::token_hmac.
+struct DelegationToken {
+    std::string id;
+    std::string owner;  // Principals, such as "User:alice".
+    std::string requester;
+    std::vector<std::string> renewers;
+    WallTime issued;
+    WallTime expires;
+    WallTime latest_expiry;  // The limit of renewals.
+
+    bool is_expired(WallTime now) const { return expires < now; }
+    bool is_renewable_by(std::string_view principal) const;
+    bool operator==(const DelegationToken&) const = default;
+};
+
 class ClusterImage {
 public:
     // Applies the record at `offset` of the metadata log. This is the only way to change an image.
@@ -144,6 +164,18 @@ public:
     std::int16_t metadata_version() const { return feature("metadata.version"); }
     ProducerId next_producer_id() const { return next_producer_id_; }
 
+    const Acls& acls() const { return acls_; }
+    const Quotas& quotas() const { return quotas_; }
+    // By name. Each user has at least one credential.
+    const PersistentMap<std::string, ScramCredentials>& scram_users() const { return scram_users_; }
+    bool has_scram_users() const { return !scram_users_.empty(); }
+    const security::ScramCredential* scram_credential(std::string_view user,
+                                                      security::ScramMechanism mechanism) const;
+    using TokensById = PersistentMap<std::string, DelegationToken>;
+    // Includes expired tokens until the controller removes them.
+    const TokensById& delegation_tokens() const { return tokens_; }
+    const DelegationToken* delegation_token(std::string_view id) const { return tokens_.find(id); }
+
     // The last applied offset, or -1.
     Offset offset() const { return offset_; }
     LeaderEpoch epoch() const { return epoch_; }
@@ -162,9 +194,10 @@ private:
     PersistentMap<ConfigResource, ConfigMap> configs_;
     std::map<std::string, std::int16_t, std::less<>> features_;
     ProducerId next_producer_id_{0};
-    // Records that this version of pabal keeps but does not use (ACLs, quotas, credentials,
-    // delegation tokens), by their identity.
-    PersistentMap<std::string, std::shared_ptr<const Record>> kept_;
+    Acls acls_;
+    Quotas quotas_;
+    PersistentMap<std::string, ScramCredentials> scram_users_;
+    TokensById tokens_;
     Offset offset_{-1};
     LeaderEpoch epoch_{-1};
     WallTime timestamp_;

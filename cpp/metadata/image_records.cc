@@ -4,6 +4,7 @@
 
 #include "base/big_endian.h"
 #include "metadata/record.h"
+#include "metadata/security_records.h"
 
 namespace pabal::metadata {
 namespace {
@@ -16,7 +17,7 @@ std::string sortable(std::int32_t number) {
 }
 
 template <class Map>
-const typename Map::mapped_type* value_in(const Map& map, std::string_view key) {
+const typename Map::mapped_type* value_in(const Map& map, const typename Map::key_type& key) {
     const auto found = map.find(key);
     return found == map.end() ? nullptr : &found->second;
 }
@@ -98,9 +99,23 @@ Record producer_ids_record(ProducerId next) {
     return record;
 }
 
+// Returns a line for each part of the entity. Line ends within names are doubled.
+std::string entity_key(const QuotaEntity& entity) {
+    std::vector<wire::ClientQuotaRecord::EntityData> parts;
+    entity.write_to(parts);
+    std::string key;
+    for (const auto& [type, name] : parts) {
+        key += type + (name ? '=' : '!');
+        for (char each : name.value_or("")) key.append(each == '\n' ? 2 : 1, each);
+        key += '\n';
+    }
+    return key;
+}
+
 }  // namespace
 
-// Compares two images part by part. The first letter of a key is the kind of its record.
+// Compares two images part by part. A key begins with the kind of its record. Existing stores
+// contain these keys, so they must not change.
 struct Comparison {
     const ClusterImage& before;
     const ClusterImage& after;
@@ -134,10 +149,7 @@ struct Comparison {
         };
         compare("p", if_used(before.next_producer_id_), if_used(after.next_producer_id_),
                 producer_ids_record);
-        after.kept_.for_each_unshared(
-            before.kept_, [&](const std::string& key, auto* old, auto* now) {
-                compare('k' + key, old, now, [](const auto& record) { return *record; });
-            });
+        compare_security();
     }
 
 private:
@@ -199,6 +211,45 @@ private:
                 return record;
             };
             compare(key + name, value_in(old, name), value_in(now, name), to_record);
+        });
+    }
+
+    void compare_security() const {
+        after.acls_.by_id().for_each_unshared(
+            before.acls_.by_id(), [&](const Uuid& id, auto* old, auto* now) {
+                compare("kacl\n" + id.text(), old, now,
+                        [&](const auto& acl) { return acl_record(id, *acl); });
+            });
+        after.quotas_.by_entity().for_each_unshared(
+            before.quotas_.by_entity(), [&](const QuotaEntity& entity, auto* old, auto* now) {
+                const Quotas::Rates none;
+                compare_rates(entity, old ? *old : none, now ? *now : none);
+            });
+        after.scram_users_.for_each_unshared(
+            before.scram_users_, [&](const std::string& user, auto* old, auto* now) {
+                const ScramCredentials none;
+                compare_credentials(user, old ? *old : none, now ? *now : none);
+            });
+        after.tokens_.for_each_unshared(before.tokens_,
+                                        [&](const std::string& id, auto* old, auto* now) {
+                                            compare("ktoken\n" + id, old, now, token_record);
+                                        });
+    }
+
+    void compare_rates(const QuotaEntity& entity, const Quotas::Rates& old,
+                       const Quotas::Rates& now) const {
+        for_each_key(old, now, [&](const std::string& key) {
+            compare("kquota\n" + entity_key(entity) + key, value_in(old, key), value_in(now, key),
+                    [&](double rate) { return quota_record(entity, key, rate); });
+        });
+    }
+
+    void compare_credentials(const std::string& user, const ScramCredentials& old,
+                             const ScramCredentials& now) const {
+        for_each_key(old, now, [&](security::ScramMechanism mechanism) {
+            compare("kscram\n" + user + '\n' + std::to_string(static_cast<int>(mechanism)),
+                    value_in(old, mechanism), value_in(now, mechanism),
+                    [&](const auto& each) { return credential_record(user, mechanism, each); });
         });
     }
 };

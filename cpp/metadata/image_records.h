@@ -1,5 +1,6 @@
-// An image as a set of metadata records, one for each feature, node, topic, partition and setting.
-// Snapshots and the broker's store keep an image in this form. Pure.
+// An image as a set of metadata records, one for each feature, node, topic, partition, setting,
+// ACL, credential, token and quota. Snapshots and the broker's store keep an image in this form.
+// Pure.
 #pragma once
 
 #include <cstdint>
