@@ -22,10 +22,6 @@ enum class Operation : std::int8_t { set = 0, remove = 1, append = 2, subtract =
 // New values by setting; nothing deletes the setting.
 using Changes = std::map<std::string, std::optional<std::string>>;
 
-Error invalid_request(std::string what) {
-    return {ErrorCode::invalid_request, std::move(what)};
-}
-
 Status check_resource(const ConfigResource& resource, const ClusterImage& image) {
     switch (resource.type) {
         case ResourceType::topic:
@@ -250,10 +246,7 @@ Outcome<Response> alter(const Request& request, const BrokerConfig& config,
                                  "Resource '" + resource.name + "' is listed more than once."))
                            : plan_resource(resource, requested, config, image);
         if (planned.ok() && outcome.records.size() + planned->size() > max_records_per_request)
-            planned =
-                Error{ErrorCode::policy_violation, "The request asks for more than " +
-                                                       std::to_string(max_records_per_request) +
-                                                       " changes at once; split it into several."};
+            planned = too_many_records();
         if (!planned.ok()) {
             result.error_code = planned.error().code;
             result.error_message = planned.error().message;

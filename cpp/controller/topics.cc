@@ -15,12 +15,6 @@ using metadata::ClusterImage;
 using metadata::Record;
 using metadata::ResourceType;
 
-Error too_many_records() {
-    return {ErrorCode::policy_violation, "The request asks for more than " +
-                                             std::to_string(max_records_per_request) +
-                                             " changes at once; split it into several."};
-}
-
 // Returns the names that are listed more than once.
 template <class Items>
 std::set<std::string> duplicates(const Items& items) {
@@ -211,7 +205,7 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
 }
 
 Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsRequest& request,
-                                                   const ClusterImage& image) {
+                                                   const ClusterImage& image, MutationQuota quota) {
     Outcome<wire::CreateTopicsResponse> outcome;
     const std::set<std::string> twice = duplicates(request.topics);
     std::set<std::string> answered;
@@ -248,6 +242,11 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
             too_many = true;
             break;
         }
+        const auto partition_count = static_cast<std::size_t>(planned->result.num_partitions);
+        if (auto admitted = quota.admit(partition_count); !admitted.ok()) {
+            refuse(admitted.error());
+            continue;
+        }
         taken.emplace(unified, topic.name);
         std::move(planned->records.begin(), planned->records.end(),
                   std::back_inserter(outcome.records));
@@ -266,11 +265,13 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
         }
     }
     if (request.validate_only) outcome.records.clear();
+    outcome.response.throttle_time_ms = quota.throttle_time_ms();
     return outcome;
 }
 
 Outcome<wire::DeleteTopicsResponse> Topics::remove(const wire::DeleteTopicsRequest& request,
-                                                   int version, const ClusterImage& image) const {
+                                                   int version, const ClusterImage& image,
+                                                   MutationQuota quota) const {
     Outcome<wire::DeleteTopicsResponse> outcome;
     const bool enabled = metadata::ConfigView(config_, image).broker_boolean("delete.topic.enable");
     auto answer = [&](std::optional<std::string> name, TopicId id, ErrorCode code,
@@ -312,6 +313,10 @@ Outcome<wire::DeleteTopicsResponse> Topics::remove(const wire::DeleteTopicsReque
                    "Topic '" + name + "' is in the request twice, by name and by id.");
             return;
         }
+        if (auto admitted = quota.admit(image.topic(id)->partitions.size()); !admitted.ok()) {
+            answer(name, id, admitted.error().code, admitted.error().message);
+            return;
+        }
         wire::RemoveTopicRecord record;
         record.topic_id = id;
         outcome.records.emplace_back(std::move(record));
@@ -339,14 +344,8 @@ Outcome<wire::DeleteTopicsResponse> Topics::remove(const wire::DeleteTopicsReque
         else
             choose(name, *id);
     }
-    if (outcome.records.size() > max_records_per_request) {
-        outcome.records.clear();
-        const Error error = too_many_records();
-        for (auto& result : outcome.response.responses) {
-            result.error_code = error.code;
-            result.error_message = error.message;
-        }
-    }
+    outcome.refuse_if_too_large(outcome.response.responses);
+    outcome.response.throttle_time_ms = quota.throttle_time_ms();
     return outcome;
 }
 
@@ -392,7 +391,7 @@ Result<std::vector<Record>> Topics::plan_partitions(
 }
 
 Outcome<wire::CreatePartitionsResponse> Topics::add_partitions(
-    const wire::CreatePartitionsRequest& request, const ClusterImage& image) {
+    const wire::CreatePartitionsRequest& request, const ClusterImage& image, MutationQuota quota) {
     Outcome<wire::CreatePartitionsResponse> outcome;
     const std::set<std::string> twice = duplicates(request.topics);
     std::set<std::string> answered;
@@ -408,6 +407,9 @@ Outcome<wire::CreatePartitionsResponse> Topics::add_partitions(
                 : plan_partitions(topic, image);
         if (planned.ok() && outcome.records.size() + planned->size() > max_records_per_request)
             planned = too_many_records();
+        if (planned.ok())
+            if (auto admitted = quota.admit(planned->size()); !admitted.ok())
+                planned = admitted.error();
         if (!planned.ok()) {
             result.error_code = planned.error().code;
             result.error_message = planned.error().message;
@@ -416,6 +418,7 @@ Outcome<wire::CreatePartitionsResponse> Topics::add_partitions(
         std::move(planned->begin(), planned->end(), std::back_inserter(outcome.records));
     }
     if (request.validate_only) outcome.records.clear();
+    outcome.response.throttle_time_ms = quota.throttle_time_ms();
     return outcome;
 }
 

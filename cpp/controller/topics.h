@@ -1,8 +1,10 @@
 // Creates and deletes topics and adds partitions. Pure: the image and the random numbers are
-// arguments. Requests are checked against all earlier changes, committed or not.
+// arguments. Requests are checked against all earlier changes, committed or not. Each valid
+// change is charged to `quota`; as in Kafka, also if the request only validates.
 #pragma once
 
 #include "base/prng.h"
+#include "controller/mutation_quota.h"
 #include "controller/outcome.h"
 #include "metadata/broker_config.h"
 #include "wire/create_partitions.h"
@@ -19,15 +21,17 @@ public:
     // Creates topics, each of which succeeds or fails on its own. A request that needs more than
     // max_records_per_request records fails as a whole with POLICY_VIOLATION.
     Outcome<wire::CreateTopicsResponse> create(const wire::CreateTopicsRequest& request,
-                                               const metadata::ClusterImage& image);
+                                               const metadata::ClusterImage& image,
+                                               MutationQuota quota = {});
     // Deletes topics by name or id (KIP-516). If deletion is disabled, versions below 3 return
     // INVALID_REQUEST.
     Outcome<wire::DeleteTopicsResponse> remove(const wire::DeleteTopicsRequest& request,
-                                               int version,
-                                               const metadata::ClusterImage& image) const;
+                                               int version, const metadata::ClusterImage& image,
+                                               MutationQuota quota = {}) const;
     // Adds partitions. Their number cannot decrease: INVALID_PARTITIONS.
     Outcome<wire::CreatePartitionsResponse> add_partitions(
-        const wire::CreatePartitionsRequest& request, const metadata::ClusterImage& image);
+        const wire::CreatePartitionsRequest& request, const metadata::ClusterImage& image,
+        MutationQuota quota = {});
 
 private:
     struct Planned;

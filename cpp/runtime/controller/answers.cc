@@ -2,13 +2,16 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "controller/acls.h"
 #include "controller/alter_partition.h"
 #include "controller/brokers.h"
 #include "controller/configs.h"
 #include "controller/directories.h"
 #include "controller/features.h"
 #include "controller/leadership.h"
+#include "controller/quotas.h"
 #include "controller/reassignment.h"
+#include "controller/users.h"
 #include "metadata/features.h"
 #include "metadata/record.h"
 #include "runtime/controller/state.h"
@@ -51,6 +54,20 @@ void refuse(wire::AlterConfigsResponse& response, const Error& error, bool every
 }
 void refuse(wire::IncrementalAlterConfigsResponse& response, const Error& error, bool everything) {
     refuse_items(response.responses, error, everything);
+}
+void refuse(wire::CreateAclsResponse& response, const Error& error, bool everything) {
+    refuse_items(response.results, error, everything);
+}
+void refuse(wire::DeleteAclsResponse& response, const Error& error, bool everything) {
+    refuse_items(response.filter_results, error, everything);
+    for (auto& result : response.filter_results) result.matching_acls.clear();
+}
+void refuse(wire::AlterClientQuotasResponse& response, const Error& error, bool everything) {
+    refuse_items(response.entries, error, everything);
+}
+void refuse(wire::AlterUserScramCredentialsResponse& response, const Error& error,
+            bool everything) {
+    refuse_items(response.results, error, everything);
 }
 void refuse(wire::ElectLeadersResponse& response, const Error& error, bool everything) {
     response.error_code = error.code;
@@ -138,9 +155,17 @@ void Controller::elect_uncleanly() {
                               {{"reason", submitted.error().message}});
 }
 
-io::Task<wire::CreateTopicsResponse> Controller::answer(wire::CreateTopicsRequest request, int,
-                                                        CallContext context) {
-    auto plan = [&](const ClusterImage& image) { return state_->topics.create(request, image); };
+controller::MutationQuota Controller::mutation_quota(const CallContext& context, bool strict) {
+    if (!active_) return {};
+    return state_->mutations.of(context.principal.name(), context.client_id, strict,
+                                state_->head.quotas(), ports_.clock.now());
+}
+
+io::Task<wire::CreateTopicsResponse> Controller::answer(wire::CreateTopicsRequest request,
+                                                        int version, CallContext context) {
+    auto plan = [&](const ClusterImage& image) {
+        return state_->topics.create(request, image, mutation_quota(context, version >= 6));
+    };
     auto response = co_await carry_out<wire::CreateTopicsResponse>(plan, context.deadline);
     co_return response;
 }
@@ -148,16 +173,17 @@ io::Task<wire::CreateTopicsResponse> Controller::answer(wire::CreateTopicsReques
 io::Task<wire::DeleteTopicsResponse> Controller::answer(wire::DeleteTopicsRequest request,
                                                         int version, CallContext context) {
     auto plan = [&](const ClusterImage& image) {
-        return state_->topics.remove(request, version, image);
+        return state_->topics.remove(request, version, image,
+                                     mutation_quota(context, version >= 5));
     };
     auto response = co_await carry_out<wire::DeleteTopicsResponse>(plan, context.deadline);
     co_return response;
 }
 
 io::Task<wire::CreatePartitionsResponse> Controller::answer(wire::CreatePartitionsRequest request,
-                                                            int, CallContext context) {
+                                                            int version, CallContext context) {
     auto plan = [&](const ClusterImage& image) {
-        return state_->topics.add_partitions(request, image);
+        return state_->topics.add_partitions(request, image, mutation_quota(context, version >= 3));
     };
     auto response = co_await carry_out<wire::CreatePartitionsResponse>(plan, context.deadline);
     co_return response;
@@ -179,6 +205,66 @@ io::Task<wire::IncrementalAlterConfigsResponse> Controller::answer(
     };
     auto response =
         co_await carry_out<wire::IncrementalAlterConfigsResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::CreateAclsResponse> Controller::answer(wire::CreateAclsRequest request, int,
+                                                      CallContext context) {
+    auto plan = [&](const ClusterImage& image) {
+        return controller::create_acls(request, config_, image, state_->random);
+    };
+    auto response = co_await carry_out<wire::CreateAclsResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::DeleteAclsResponse> Controller::answer(wire::DeleteAclsRequest request, int,
+                                                      CallContext context) {
+    auto plan = [&](const ClusterImage& image) {
+        return controller::delete_acls(request, config_, image);
+    };
+    auto response = co_await carry_out<wire::DeleteAclsResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::CreateDelegationTokenResponse> Controller::answer(
+    wire::CreateDelegationTokenRequest request, int, CallContext context) {
+    auto plan = [&](const ClusterImage& image) {
+        return state_->tokens.create(request, context.principal, image, ports_.clock.wall_now());
+    };
+    auto response = co_await carry_out<wire::CreateDelegationTokenResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::RenewDelegationTokenResponse> Controller::answer(
+    wire::RenewDelegationTokenRequest request, int, CallContext context) {
+    auto plan = [&](const ClusterImage& image) {
+        return state_->tokens.renew(request, context.principal, image, ports_.clock.wall_now());
+    };
+    auto response = co_await carry_out<wire::RenewDelegationTokenResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::ExpireDelegationTokenResponse> Controller::answer(
+    wire::ExpireDelegationTokenRequest request, int, CallContext context) {
+    auto plan = [&](const ClusterImage& image) {
+        return state_->tokens.expire(request, context.principal, image, ports_.clock.wall_now());
+    };
+    auto response = co_await carry_out<wire::ExpireDelegationTokenResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::AlterClientQuotasResponse> Controller::answer(wire::AlterClientQuotasRequest request,
+                                                             int, CallContext context) {
+    auto plan = [&](const ClusterImage& image) { return controller::alter_quotas(request, image); };
+    auto response = co_await carry_out<wire::AlterClientQuotasResponse>(plan, context.deadline);
+    co_return response;
+}
+
+io::Task<wire::AlterUserScramCredentialsResponse> Controller::answer(
+    wire::AlterUserScramCredentialsRequest request, int, CallContext context) {
+    auto plan = [&](const ClusterImage& image) { return controller::alter_users(request, image); };
+    auto response =
+        co_await carry_out<wire::AlterUserScramCredentialsResponse>(plan, context.deadline);
     co_return response;
 }
 

@@ -24,6 +24,8 @@ using metadata::ClusterImage;
 using metadata::Record;
 
 constexpr std::uint64_t bootstrap_limit_bytes = 1 << 20;
+// Kafka's limit for a batch of the metadata log, which every node has to fetch in one piece.
+constexpr std::size_t proposal_limit_bytes = 8 << 20;
 
 Record feature_level(std::string name, std::int16_t level) {
     wire::FeatureLevelRecord record;
@@ -33,7 +35,7 @@ Record feature_level(std::string name, std::int16_t level) {
 }
 
 // The features of a new cluster, in the order of Kafka's own bootstrap records.
-std::vector<Record> first_records() {
+std::vector<Record> first_features() {
     return {feature_level("metadata.version", metadata::highest_metadata_version),
             feature_level(std::string(metadata::eligible_leaders_feature),
                           metadata::eligible_leaders_version),
@@ -61,7 +63,7 @@ Result<std::vector<Record>> bootstrap_records(io::Disk& disk, const std::string&
         if (!read.ok()) return Error{read.error().code, path + ": " + read.error().message};
         if (!records.empty()) return records;
     }
-    return first_records();
+    return first_features();
 }
 
 }  // namespace
@@ -139,12 +141,28 @@ Status Controller::activate() {
     for (const auto& [id, broker] : state_->head.brokers())
         if (!broker.fenced && id != config_.node_id()) probe_soon(id);
     arm_tick();
+    if (config_.is_set("delegation.token.secret.key")) schedule_token_expiry();
     return {};
+}
+
+// Logins check the expiry of a token themselves, so its removal can wait.
+void Controller::schedule_token_expiry() {
+    const Duration interval =
+        Duration::milliseconds(config_.integer("delegation.token.expiry.check.interval.ms"));
+    state_->token_timer = ports_.clock.at_policy(ports_.clock.policy_now() + interval, [this] {
+        schedule_token_expiry();
+        auto submitted = submit_in_parts(
+            controller::remove_expired_tokens(state_->head, ports_.clock.wall_now()));
+        if (!submitted.ok() && options_.log)
+            options_.log->warning("expired delegation tokens were not removed",
+                                  {{"reason", submitted.error().message}});
+    });
 }
 
 void Controller::resign() {
     active_ = false;
     ports_.clock.cancel(state_->tick_timer);
+    ports_.clock.cancel(state_->token_timer);
     state_->tick_timer = 0;
     for (auto& [broker, gate] : state_->probing) gate->open();
     publisher_->forget_proposed();
@@ -174,6 +192,7 @@ Status Controller::bootstrap() {
                    feature->feature_level > 0;
         });
     if (keeps_eligible_leaders) controller::agree_on_min_in_sync(config_, state_->head, records);
+    records.insert(records.end(), options_.first_records.begin(), options_.first_records.end());
     return submit(records);
 }
 
@@ -240,7 +259,16 @@ Status Controller::propose(const std::vector<Record>& records, ClusterImage next
     const std::int16_t level = level_of(next);
     std::vector<Bytes> frames;
     frames.reserve(records.size());
-    for (const Record& record : records) frames.push_back(metadata::encode(record, level));
+    std::size_t requested_bytes = 0;
+    for (const Record& record : records) {
+        frames.push_back(metadata::encode(record, level));
+        // Elections must not fail, however many partitions a broker has.
+        if (!std::holds_alternative<wire::PartitionChangeRecord>(record.content))
+            requested_bytes += frames.back().size();
+        if (requested_bytes > proposal_limit_bytes)
+            return Error{ErrorCode::policy_violation,
+                         "The changes of the request exceed 8 MiB; split it into several."};
+    }
     PABAL_TRY_ASSIGN(const Offset last, quorum_->propose(frames));
     next.advance(last, quorum_->epoch(), ports_.clock.wall_now());
     state_->head = next;
@@ -325,7 +353,7 @@ void Controller::look_for_bootstrap() {
 io::Task<void> Controller::write_bootstrap() {
     state_->writing_bootstrap = true;
     std::vector<Bytes> frames;
-    for (const Record& record : first_records())
+    for (const Record& record : first_features())
         frames.push_back(metadata::encode(record, metadata::highest_metadata_version));
     const WallTime now = ports_.clock.wall_now();
     std::string content;
@@ -347,6 +375,7 @@ io::Task<void> Controller::write_bootstrap() {
 // Ends when no task of this object is running.
 io::Task<void> Controller::drain() {
     ports_.clock.cancel(state_->tick_timer);
+    ports_.clock.cancel(state_->token_timer);
     for (auto& [broker, gate] : state_->probing) gate->open();
     while (state_->writing_bootstrap || !state_->probing.empty())
         co_await state_->idle.wait(&ports_.clock);

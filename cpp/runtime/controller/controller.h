@@ -22,29 +22,41 @@
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/cluster_image.h"
+#include "metadata/record.h"
 #include "runtime/quorum/metadata_publisher.h"
 #include "runtime/quorum/quorum.h"
+#include "security/principal.h"
 
 namespace pabal {
 class Logger;
+}
+namespace pabal::controller {
+class MutationQuota;
 }
 
 // The requests that only the active controller handles.
 #define PABAL_CONTROLLER_APIS(API)   \
     API(AllocateProducerIds)         \
+    API(AlterClientQuotas)           \
     API(AlterConfigs)                \
     API(AlterPartition)              \
     API(AlterPartitionReassignments) \
+    API(AlterUserScramCredentials)   \
     API(AssignReplicasToDirs)        \
     API(BrokerHeartbeat)             \
     API(BrokerRegistration)          \
     API(ControllerRegistration)      \
+    API(CreateAcls)                  \
+    API(CreateDelegationToken)       \
     API(CreatePartitions)            \
     API(CreateTopics)                \
+    API(DeleteAcls)                  \
     API(DeleteTopics)                \
     API(ElectLeaders)                \
+    API(ExpireDelegationToken)       \
     API(IncrementalAlterConfigs)     \
     API(ListPartitionReassignments)  \
+    API(RenewDelegationToken)        \
     API(UnregisterBroker)            \
     API(UnregisterController)        \
     API(UpdateFeatures)
@@ -66,7 +78,8 @@ struct RemoveRaftVoterResponse;
 namespace pabal::runtime {
 
 struct CallContext {
-    std::string principal = "User:ANONYMOUS";
+    security::Principal principal;
+    std::string client_id;
     Instant deadline = Instant::never();  // Then the response is REQUEST_TIMED_OUT.
 };
 
@@ -76,6 +89,8 @@ struct ControllerOptions {
     std::vector<metadata::Endpoint> controller_endpoints;  // With the ports in use.
     DirectoryId metadata_directory;                        // Of metadata.log.dir; may be all zero.
     const Logger* log = nullptr;                           // Outlives the controller. May be null.
+    // Follow the bootstrap records if this node is the first active controller of its cluster.
+    std::vector<metadata::Record> first_records;
 };
 
 // The registration of this node's broker; `image` has the finalized features.
@@ -161,6 +176,7 @@ private:
     template <class Response, class Plan>
     io::Task<Response> carry_out(Plan plan, Instant deadline);
     Error not_active() const;
+    controller::MutationQuota mutation_quota(const CallContext& context, bool strict);
     void elect_after_change_of_settings(const std::vector<metadata::Record>& records);
     void elect_uncleanly();
     void fence(BrokerId broker, std::string_view why);
@@ -168,6 +184,7 @@ private:
     io::Task<void> probe(BrokerId broker, BrokerEpoch epoch);
     void arm_tick();
     void tick();
+    void schedule_token_expiry();
     void wake_waiters();
     io::Task<void> drain();
     void look_for_bootstrap();

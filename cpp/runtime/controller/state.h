@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "controller/sessions.h"
+#include "controller/tokens.h"
 #include "controller/topics.h"
 #include "io/condition.h"
 #include "io/gate.h"
@@ -24,12 +25,16 @@ struct Controller::State {
     State(const metadata::BrokerConfig& config, Prng chance)
         : topics(config, chance.fork("topics")),
           sessions(Duration::milliseconds(config.integer("broker.session.timeout.ms"))),
-          random(chance.fork("reassignments")) {}
+          random(chance.fork("reassignments")),
+          tokens(config, chance.fork("tokens")),
+          mutations(config) {}
 
     metadata::ClusterImage head;  // With everything that was proposed. Valid while active.
     controller::Topics topics;
     controller::Sessions sessions;
     Prng random;
+    controller::Tokens tokens;
+    controller::MutationQuotas mutations;
     std::vector<Waiter*> waiters;
     bool stopping = false;
     std::optional<Error> refusal;  // Why this node leads but cannot be the active controller.
@@ -37,6 +42,7 @@ struct Controller::State {
     bool looked_for_bootstrap = false;
     bool writing_bootstrap = false;
     io::TimerId tick_timer = 0;
+    io::TimerId token_timer = 0;
     Instant next_balance;  // Of leaderships to preferred replicas.
     Instant next_unclean_election;
     std::map<BrokerId, io::Gate*> probing;  // Opened to end the attempt to connect.
