@@ -22,12 +22,14 @@ from conformance.scripts import (
     metadata,
     records,
     remove_topics,
+    security,
     settings,
     topics,
 )
 from conformance.wire import Plain, Wire
 
-FAMILIES = (metadata, topics, settings, records, groups)  # Importing them registers their scripts.
+# Importing them registers their scripts.
+FAMILIES = (metadata, topics, settings, records, groups, security)
 
 
 def run(function: Script, port: int) -> dict[str, Plain]:

@@ -13,7 +13,7 @@ from typing import Any
 from kio.index import load_entity_schema
 from kio.schema.index import api_key_map
 from kio.static.constants import EntityType
-from kio.static.primitive import i16, i32
+from kio.static.primitive import i16, i32, i64
 
 API_NAMES = {**api_key_map, 94: "unregister_controller"}
 
@@ -87,9 +87,20 @@ def _unregister_controller_0() -> tuple[Any, Any]:
     return request, _changed(response, error_code=_field("error_code", i16, "int16"))
 
 
+def _with_plain_times(api: str, version: int) -> tuple[Any, Any]:
+    """kio reads these times as dates, which fails for the -1 in Kafka's error responses."""
+    request, response = _of_kio(api, version)
+    names = ("issue_timestamp", "expiry_timestamp", "max_timestamp")
+    return request, _changed(response, **{name: _field(name, i64, "int64") for name in names})
+
+
 _NEWER = {
     ("api_versions", 5): _api_versions_5(),
     ("txn_offset_commit", 6): _txn_offset_commit_6(),
     ("delete_groups", 3): _delete_groups_3(),
     ("unregister_controller", 0): _unregister_controller_0(),
+} | {
+    (f"{verb}_delegation_token", version): _with_plain_times(f"{verb}_delegation_token", version)
+    for verb, versions in {"create": (1, 2, 3), "renew": (1, 2), "expire": (1, 2)}.items()
+    for version in versions
 }

@@ -6,6 +6,7 @@ import dataclasses
 import datetime
 import enum
 import io
+import select
 import socket
 import struct
 import types
@@ -78,6 +79,12 @@ class Wire:
     def send_frame(self, content: bytes) -> None:
         """Sends bytes with their length in front."""
         self.send(struct.pack(">i", len(content)) + content)
+
+    def has_answer(self, within: float) -> bool:
+        """Whether a response or the end of the connection arrives within so many seconds."""
+        poll = select.poll()
+        poll.register(self._socket, select.POLLIN)
+        return bool(poll.poll(1000 * within))
 
     def answer(self, api: str, version: int) -> Plain:
         """Receives a response."""
