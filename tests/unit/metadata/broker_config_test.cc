@@ -72,7 +72,7 @@ TEST(BrokerConfig, errors_explain_how_to_fix_them) {
               "ok");
     EXPECT_EQ(names(refusal(with({{"listeners", "PLAINTEXT://h:1,CONTROLLER://h:1"}})), "twice"),
               "ok");
-    EXPECT_EQ(names(refusal(with({{"listeners", "SSL://h:1,CONTROLLER://h:2"}})), "PLAINTEXT only"),
+    EXPECT_EQ(names(refusal(with({{"listeners", "SSL://h:1,CONTROLLER://h:2"}})), "protocol.map"),
               "ok");
     EXPECT_EQ(names(refusal(with({{"listeners", "FOO://h:1,CONTROLLER://h:2"}})), "FOO"), "ok");
     EXPECT_EQ(names(refusal(with({{"listeners", "CONTROLLER://h:2"}})), "no listener for clients"),

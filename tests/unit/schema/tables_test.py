@@ -32,6 +32,8 @@ AT_LEAST_ONE_HERE = {
 }
 # Kafka declares these together with its quotas instead of its settings.
 QUOTAS = {"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
+# Kafka's authorizer reads these without declaring them.
+OF_THE_AUTHORIZER = {"super.users", "allow.everyone.if.no.acl.found"}
 # Kafka supports this setting without documenting it.
 KEPT_BY_KAFKA_ONLY = {"unclean.leader.election.interval.ms"}
 
@@ -89,7 +91,7 @@ def test_types_defaults_and_bounds_equal_kafkas(
     # Internal settings, too.
     kafkas = {(row[0], row[1]): row[2:5] for row in facts}
     for row in table[0]:
-        if row.name.startswith("pabal.") or row.name in QUOTAS:
+        if row.name.startswith("pabal.") or row.name in QUOTAS | OF_THE_AUTHORIZER:
             continue
         kind, default, validator = kafkas[row.scope, row.name]
         assert row.type.upper() == kind, row.name
