@@ -23,6 +23,7 @@ __all__ = [
     "items",
     "mapping_of",
     "offset",
+    "secret",
     "text",
     "timestamp",
     "topic_count",
@@ -90,6 +91,23 @@ def text(value: object, name: str) -> str:
             value.encode()
         except UnicodeEncodeError:
             raise ValueError(f"{name} cannot be encoded as UTF-8: {value!a}") from None
+    return value
+
+
+def secret(value: object, name: str) -> str:
+    """Like `text`, for a value that an error must not show.
+
+    Examples
+    --------
+    >>> secret(1234, "password")
+    Traceback (most recent call last):
+      ...
+    TypeError: password must be a str, not int
+    """
+    if not isinstance(value, str):
+        raise TypeError(f"{name} must be a str, not {type(value).__name__}")
+    if value.encode(errors="ignore").decode() != value:
+        raise ValueError(f"{name} cannot be encoded as UTF-8")
     return value
 
 

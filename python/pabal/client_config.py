@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any
 
-from pabal.arguments import SETTINGS_BY_NAME, text
+from pabal.arguments import SETTINGS_BY_NAME, secret, text
 from pabal.duration import parse_duration, seconds
-from pabal.settings import AdminSettings, ConsumerSettings, ProducerSettings, Setting, table_of
-
-# Protocols of Kafka's clients that pabal's do not support.
-_SECURE = ("SSL", "SASL_PLAINTEXT", "SASL_SSL")
-_PLAINTEXT_ONLY = (
-    "pabal's clients support neither TLS nor SASL; connect to a PLAINTEXT listener, or use another "
-    "client"
+from pabal.settings import (
+    AdminSettings,
+    ConsumerSettings,
+    ProducerSettings,
+    SecuritySettings,
+    Setting,
+    table_of,
 )
 
+SECURITY: Mapping[str, Setting] = table_of(SecuritySettings)
 PRODUCER: Mapping[str, Setting] = table_of(ProducerSettings)
 CONSUMER: Mapping[str, Setting] = table_of(ConsumerSettings)
 ADMIN: Mapping[str, Setting] = table_of(AdminSettings)
@@ -58,7 +60,7 @@ def resolve(
         if full in names:
             raise TypeError(f"{names[full]} and {name} are the same setting; give one of them")
         names[full] = name
-        values[full] = _checked(name, settings[full], value)
+        values[full] = checked_value(name, settings[full], value)
     return values
 
 
@@ -123,6 +125,25 @@ def bootstrap_text(servers: object) -> str:
     >>> bootstrap_text(["one:9092", "two:9092"])
     'one:9092,two:9092'
     """
+    return ",".join(address for _, address in _servers(servers)).removesuffix(",")
+
+
+def bootstrap_protocol(servers: object) -> str | None:
+    """Return the security protocol that ``bootstrap_servers`` names; None if it names none.
+
+    Examples
+    --------
+    >>> bootstrap_protocol("SASL_SSL://one:9093,two:9093")
+    'SASL_SSL'
+    """
+    named = sorted({protocol for protocol, _ in _servers(servers) if protocol})
+    if len(named) > 1:
+        raise ValueError(f"bootstrap_servers names both {named[0]} and {named[1]}; use one of them")
+    return named[0] if named else None
+
+
+def _servers(servers: object) -> list[tuple[str, str]]:
+    """The protocol, which may be empty, and the address of each server."""
     if isinstance(servers, Mapping):
         raise TypeError(SETTINGS_BY_NAME)
     if isinstance(servers, str):
@@ -135,21 +156,23 @@ def bootstrap_text(servers: object) -> str:
         raise TypeError(
             f'bootstrap_servers must be "host:port,host:port" or a list, not {servers!r}'
         )
-    plain = []
+    found = []
     for server in text(",".join(listed), "bootstrap_servers").split(","):
-        protocol, found, address = server.strip().rpartition("://")
-        if found and protocol.upper() in _SECURE:
-            raise ValueError(f"cannot connect to {server.strip()}: {_PLAINTEXT_ONLY}")
-        plain.append(address if protocol.upper() == "PLAINTEXT" else server.strip())
-    return ",".join(plain).removesuffix(",")
+        protocol, _, address = server.strip().rpartition("://")
+        is_known = protocol.upper() in SECURITY["security_protocol"].choices
+        found.append((protocol.upper(), address) if is_known else ("", server.strip()))
+    return found
 
 
 def _full_name(client: str, name: str, settings: Mapping[str, Setting]) -> str:
     for full in (name, f"{name}_ms", f"{name}_type"):
-        if full in settings:
+        # Security settings have no short forms: ssl_keystore is not meant as ssl_keystore_type.
+        if full in settings and (full == name or full not in SECURITY):
             return full
-    if name.startswith(("ssl_", "sasl_")):
-        raise ValueError(f"{name} is not supported: {_PLAINTEXT_ONLY}")
+    if name == "ssl_context":
+        raise ValueError("ssl_context is not supported: give ssl_cafile, ssl_certfile, ssl_keyfile")
+    if name.startswith("sasl_kerberos"):
+        raise ValueError(f"{name} is not supported: log in with SCRAM, PLAIN or OAUTHBEARER")
     if "." in name and (full := name.replace(".", "_")) in {*settings, "bootstrap_servers"}:
         raise TypeError(f"{client} has no setting {name!r}; in Python its name is {full}")
     from difflib import get_close_matches
@@ -159,7 +182,14 @@ def _full_name(client: str, name: str, settings: Mapping[str, Setting]) -> str:
     raise TypeError(f"{client} has no setting {name!r}{hint}")
 
 
-def _checked(name: str, setting: Setting, value: object) -> object:
+def checked_value(name: str, setting: Setting, value: object) -> object:
+    """Return the value of one setting, as `resolve` does.
+
+    Examples
+    --------
+    >>> checked_value("security_protocol", SECURITY["security_protocol"], "ssl")
+    'SSL'
+    """
     if value is None and setting.default is None:
         return None
     if setting.kind == "bool":
@@ -168,6 +198,19 @@ def _checked(name: str, setting: Setting, value: object) -> object:
         return value
     if setting.kind == "str":
         return text(value, name)
+    if setting.kind == "secret":
+        return secret(value, name)
+    if setting.kind == "path":
+        return _path(name, value)
+    if setting.kind == "call":
+        check_callable(name, value)
+        return value
+    if setting.kind == "provider":
+        if not callable(getattr(value, "token", None)):
+            raise TypeError(
+                f"{name} must have a method token(), which {type(value).__name__} lacks"
+            )
+        return value
     if setting.kind == "reset" and (age := _age(name, value)) is not None:
         return age
     if setting.kind in ("choice", "reset"):
@@ -175,6 +218,14 @@ def _checked(name: str, setting: Setting, value: object) -> object:
     if setting.kind == "names":
         return _names(name, setting, value)
     return _number(name, setting, value)
+
+
+def _path(name: str, value: object) -> str:
+    """A path. The value is not shown, because it may be a key that was given in its place."""
+    path = secret(os.fspath(value) if isinstance(value, os.PathLike) else value, name)
+    if "-----BEGIN" in path or "\0" in path:
+        raise ValueError(f"{name} must be the path of a file, not its content")
+    return path
 
 
 def _age(name: str, value: object) -> float | None:
@@ -193,10 +244,9 @@ def _choice(name: str, setting: Setting, value: object) -> str:
     for choice in setting.choices:
         if given == choice.upper():
             return choice
-    if given in _SECURE:
-        raise ValueError(f"{name} {given} is not supported: {_PLAINTEXT_ONLY}")
     more = ", by_duration:<duration>" if setting.kind == "reset" else ""
-    raise ValueError(f"{name} must be one of {', '.join(setting.choices)}{more}, not {value!r}")
+    choices = ", ".join(filter(None, setting.choices))
+    raise ValueError(f"{name} must be one of {choices}{more}, not {value!r}")
 
 
 def _names(name: str, setting: Setting, value: object) -> list[str]:

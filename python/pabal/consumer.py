@@ -34,6 +34,7 @@ from pabal.client_config import (
     group_options,
     resolve,
 )
+from pabal.client_security import ClientSecurity
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.duration import Duration, seconds
 from pabal.offset_commits import OffsetCommits, Position, positions_of
@@ -133,6 +134,8 @@ class Consumer(Connected):
         self._ahead: deque[Record] = deque()
         check_callable("key_deserializer", key_deserializer)
         check_callable("value_deserializer", value_deserializer)
+        self._security = ClientSecurity(bootstrap_servers, config)
+        options["credentials"] = self._security.credentials
         self._core = _core.Consumer(
             self._bootstrap,
             options,
@@ -707,6 +710,7 @@ class Consumer(Connected):
             self._commits.finish(time_until(deadline))
         finally:
             self._ahead.clear()
+            self._security.close()
             self._core.stop(_BRIEF if self._group is None else max(_BRIEF, time_until(deadline)))
 
     def __enter__(self) -> Self:

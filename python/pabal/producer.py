@@ -15,6 +15,7 @@ from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal.arguments import Connected, items, text
 from pabal.callbacks import CallbackThread
 from pabal.client_config import PRODUCER, bootstrap_text, check_callable, resolve
+from pabal.client_security import ClientSecurity
 from pabal.duration import Duration, seconds
 from pabal.offset_commits import Position
 from pabal.real_time import monotonic, time_until
@@ -135,6 +136,8 @@ class Producer(Connected):
         self._bootstrap = bootstrap_text(bootstrap_servers)
         self._closed = False
         self._is_overdue = False  # The last flush ran out of time.
+        self._security = ClientSecurity(bootstrap_servers, config)
+        options["credentials"] = self._security.credentials
         self._core = _core.Producer(self._bootstrap, options)
         self._send = self._core.send
         self._transaction: _State = "none"
@@ -556,6 +559,7 @@ class Producer(Connected):
     def _end(self) -> None:
         self._closed = True
         _open_producers.discard(self)
+        self._security.close()
         self._core.stop()
         self._callbacks.join()
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from datetime import timedelta
+from os import PathLike
 from typing import (
     TYPE_CHECKING,
     Annotated,
@@ -35,17 +36,25 @@ __all__ = [
     "ConsumerSettings",
     "ProducerArguments",
     "ProducerSettings",
+    "SecuritySettings",
 ]
 
 
 class Setting(NamedTuple):
     """What a client accepts for a setting; it stands beside the type that editors show."""
 
-    kind: Literal["int", "ms", "str", "bool", "choice", "names", "reset"]
+    kind: Literal[
+        "int", "ms", "str", "secret", "path", "bool", "choice", "names", "reset", "call", "provider"
+    ]
     default: object
     least: float = 0
     most: float = 2**31 - 1
     choices: tuple[str, ...] = ()
+
+    @property
+    def is_text(self) -> bool:
+        """Whether a value stays a text even if it looks like a number."""
+        return self.kind in ("str", "secret", "path")
 
 
 def table_of(settings: type) -> dict[str, Setting]:
@@ -64,7 +73,7 @@ def table_of(settings: type) -> dict[str, Setting]:
 
 
 Milliseconds = timedelta | float
-SecurityProtocol = Literal["PLAINTEXT"]
+SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
 Compression = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 OffsetReset = Literal["earliest", "latest", "none"]
 IsolationLevel = Literal["read_uncommitted", "read_committed"]
@@ -75,9 +84,139 @@ RebalanceListener = Callable[[list[TopicPartition]], object]
 
 _LONG = 2**63 - 1  # The limit of settings that Kafka declares as long.
 
+_Text = Annotated[str | None, Setting("str", None)]
+_Secret = Annotated[str | None, Setting("secret", None)]
+_Path = Annotated[str | PathLike[str] | None, Setting("path", None)]
 
-class ClientSettings(TypedDict, total=False):
-    """Settings of producers and consumers.
+
+class SecuritySettings(TypedDict, total=False):
+    """Settings of all clients for TLS and SASL, as Java, librdkafka and kafka-python spell them.
+
+    A setting that is not given is taken from ``security_file``, or else from the environment:
+    ``PABAL_SASL_PASSWORD`` for ``sasl_password``.
+
+    Attributes
+    ----------
+    security_protocol : "PLAINTEXT"
+        Or ``"SSL"``, ``"SASL_PLAINTEXT"``, ``"SASL_SSL"``. If it is left out, a login chooses
+        ``"SASL_SSL"``, and certificates alone choose ``"SSL"``.
+    security_file : None
+        A properties file of a Kafka client. Only the settings of this list are read from it.
+    sasl_mechanism, sasl_mechanisms : None
+        ``"PLAIN"``, ``"SCRAM-SHA-256"``, ``"SCRAM-SHA-512"`` or ``"OAUTHBEARER"``. None chooses
+        SCRAM-SHA-512 for a password, and OAUTHBEARER for tokens.
+    username, sasl_username, sasl_plain_username : None
+        The user who logs in with PLAIN or SCRAM.
+    password, sasl_password, sasl_plain_password : None
+        That user's password.
+    sasl_jaas_config : None
+        The login in Java's form, which can also be a delegation token.
+    token_callback : None
+        A function or coroutine function that returns an OAUTHBEARER token, or a token and its
+        expiry. A background thread calls it again when half of the token's lifetime has passed.
+    oauth_cb, sasl_oauthbearer_config : None
+        The same in confluent-kafka's form, and the text that it is called with.
+    sasl_oauth_token_provider : None
+        The same as an object with ``token()`` and optionally ``extensions()``.
+    sasl_oauthbearer_token_endpoint_url : None
+        The address at which the client gets its tokens, instead of from a callback.
+    sasl_oauthbearer_client_id, sasl_oauthbearer_client_credentials_client_id : None
+        The client's id at that address.
+    sasl_oauthbearer_client_secret, sasl_oauthbearer_client_credentials_client_secret : None
+        The secret of that id.
+    sasl_oauthbearer_scope : None
+        The scope to ask for.
+    sasl_oauthbearer_method : None
+        librdkafka's ``"default"`` or ``"oidc"``. It has no effect, as the settings above decide.
+    ssl_ca_location, ssl_cafile, ssl_truststore_location : None
+        The trusted certificates: a PEM, PKCS12 or JKS file, or a directory of PEM files. None for
+        those of the system.
+    ssl_ca_pem, ssl_truststore_certificates : None
+        The same as PEM text.
+    ssl_certificate_location, ssl_certfile : None
+        The PEM file with the client's certificate, for mutual TLS.
+    ssl_certificate_pem, ssl_keystore_certificate_chain : None
+        The same as PEM text.
+    ssl_key_location, ssl_keyfile : None
+        The PEM file with its private key; None if the key is in the certificate's file.
+    ssl_key_pem, ssl_keystore_key : None
+        The same as PEM text.
+    ssl_key_password, ssl_password : None
+        The password of that key.
+    ssl_keystore_location : None
+        A PEM, PKCS12 or JKS file with both the key and the certificate.
+    ssl_keystore_password, ssl_truststore_password : None
+        The passwords of the two stores.
+    ssl_keystore_type, ssl_truststore_type : None
+        The formats of the two stores. They are also recognized by their content.
+    ssl_endpoint_identification_algorithm : "https"
+        With ``""`` or ``"none"``, a broker's certificate need not contain its host name.
+    ssl_check_hostname : True
+        False has the same effect.
+    enable_ssl_certificate_verification : True
+        False accepts any certificate, so that any server can pose as a broker.
+    ssl_enabled_protocols, ssl_cipher_suites : None
+        Versions of TLS and cipher suites, separated by commas. None for TLS 1.2 and 1.3 with
+        OpenSSL's suites.
+    """
+
+    security_protocol: Annotated[
+        SecurityProtocol, Setting("choice", "PLAINTEXT", choices=get_args(SecurityProtocol))
+    ]
+    security_file: _Path
+    sasl_mechanism: _Text
+    sasl_mechanisms: _Text
+    username: _Text
+    sasl_username: _Text
+    sasl_plain_username: _Text
+    password: _Secret
+    sasl_password: _Secret
+    sasl_plain_password: _Secret
+    sasl_jaas_config: _Secret
+    token_callback: Annotated[Callable[[], object] | None, Setting("call", None)]
+    oauth_cb: Annotated[Callable[[Any], object] | None, Setting("call", None)]
+    sasl_oauthbearer_config: _Secret
+    sasl_oauth_token_provider: Annotated[object, Setting("provider", None)]
+    sasl_oauthbearer_token_endpoint_url: _Text
+    sasl_oauthbearer_client_id: _Text
+    sasl_oauthbearer_client_credentials_client_id: _Text
+    sasl_oauthbearer_client_secret: _Secret
+    sasl_oauthbearer_client_credentials_client_secret: _Secret
+    sasl_oauthbearer_scope: _Text
+    sasl_oauthbearer_method: Annotated[
+        str | None, Setting("choice", None, choices=("default", "oidc"))
+    ]
+    ssl_ca_location: _Path
+    ssl_cafile: _Path
+    ssl_truststore_location: _Path
+    ssl_ca_pem: _Secret
+    ssl_truststore_certificates: _Secret
+    ssl_certificate_location: _Path
+    ssl_certfile: _Path
+    ssl_certificate_pem: _Secret
+    ssl_keystore_certificate_chain: _Secret
+    ssl_key_location: _Path
+    ssl_keyfile: _Path
+    ssl_key_pem: _Secret
+    ssl_keystore_key: _Secret
+    ssl_key_password: _Secret
+    ssl_password: _Secret
+    ssl_keystore_location: _Path
+    ssl_keystore_password: _Secret
+    ssl_truststore_password: _Secret
+    ssl_keystore_type: _Text
+    ssl_truststore_type: _Text
+    ssl_endpoint_identification_algorithm: Annotated[
+        str, Setting("choice", "https", choices=("https", "none", ""))
+    ]
+    ssl_check_hostname: Annotated[bool, Setting("bool", True)]
+    enable_ssl_certificate_verification: Annotated[bool, Setting("bool", True)]
+    ssl_enabled_protocols: _Text
+    ssl_cipher_suites: _Text
+
+
+class ClientSettings(SecuritySettings, total=False):
+    """Settings of producers and consumers, in addition to `SecuritySettings`.
 
     Attributes
     ----------
@@ -93,8 +232,6 @@ class ClientSettings(TypedDict, total=False):
         The longest such pause.
     metadata_max_age_ms : 300_000
         How often to refresh topics, partitions and leaders.
-    security_protocol : "PLAINTEXT"
-        The only supported protocol.
     """
 
     client_id: Annotated[str, Setting("str", "pabal")]
@@ -108,9 +245,6 @@ class ClientSettings(TypedDict, total=False):
     retry_backoff_max: Milliseconds
     metadata_max_age_ms: Annotated[Milliseconds, Setting("ms", 300_000, 0, _LONG)]
     metadata_max_age: Milliseconds
-    security_protocol: Annotated[
-        SecurityProtocol, Setting("choice", "PLAINTEXT", choices=get_args(SecurityProtocol))
-    ]
 
 
 class ProducerSettings(ClientSettings, total=False):
@@ -291,8 +425,8 @@ class ConsumerArguments(ConsumerSettings, total=False):
     on_lost: RebalanceListener | None
 
 
-class AdminSettings(TypedDict, total=False):
-    """Kafka's settings of `pabal.Admin`.
+class AdminSettings(SecuritySettings, total=False):
+    """Kafka's settings of `pabal.Admin`, in addition to `SecuritySettings`.
 
     Attributes
     ----------
@@ -302,8 +436,6 @@ class AdminSettings(TypedDict, total=False):
         The time limit of calls without a ``timeout``.
     request_timeout_ms : 30_000
         How long one attempt of a call may take.
-    security_protocol : "PLAINTEXT"
-        The only supported protocol.
     """
 
     client_id: Annotated[str, Setting("str", "pabal-admin")]
@@ -311,6 +443,3 @@ class AdminSettings(TypedDict, total=False):
     default_api_timeout: Milliseconds
     request_timeout_ms: Annotated[Milliseconds, Setting("ms", 30_000, 1)]
     request_timeout: Milliseconds
-    security_protocol: Annotated[
-        SecurityProtocol, Setting("choice", "PLAINTEXT", choices=get_args(SecurityProtocol))
-    ]

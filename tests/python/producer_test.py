@@ -326,7 +326,7 @@ def test_serializers_name_the_topic_and_the_field(cluster: pabal.Cluster) -> Non
         ({"key_serializer": 3}, TypeError, "key_serializer must be a callable or None, not int"),
         ({"acks": 1, "enable_idempotence": True}, ValueError, "needs acks=all"),
         ({"partitioner": "random"}, ValueError, "round_robin"),
-        ({"security_protocol": "SASL_SSL"}, ValueError, "PLAINTEXT"),
+        ({"security_protocol": "TLS"}, ValueError, "PLAINTEXT"),
     ],
 )
 def test_settings_are_checked(given: dict[str, object], error: type, message: str) -> None:

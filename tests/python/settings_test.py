@@ -25,15 +25,20 @@ CPP = Path(__file__).parents[2] / "cpp"
 def test_every_setting_is_documented_with_its_default(
     kinds: list[type], known: dict[str, settings.Setting]
 ) -> None:
-    short = {name.removesuffix("_ms").removesuffix("_type") for name in known}
+    short = {
+        name.removesuffix("_ms").removesuffix("_type")
+        for name in known.keys() - client_config.SECURITY.keys()
+    }
     if "group_id" in known:
         short.add("group")
     assert set(kinds[0].__annotations__) == short | set(known)
-    documents = "\n".join(str(kind.__doc__) for kind in kinds)
-    documented = re.findall(r"^    (\w+) : (.+)$", documents, re.MULTILINE)
-    assert {name: ast.literal_eval(default) for name, default in documented} == {
-        name: setting.default for name, setting in known.items()
-    }
+    documents = "\n".join(str(kind.__doc__) for kind in (*kinds, settings.SecuritySettings))
+    documented = re.findall(r"^    (\w[\w, ]*) : (.+)$", documents, re.MULTILINE)
+    assert {
+        name: ast.literal_eval(default)
+        for names, default in documented
+        for name in names.split(", ")
+    } == {name: setting.default for name, setting in known.items()}
 
 
 def value_of(expression: str) -> Any:

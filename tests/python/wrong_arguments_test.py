@@ -245,15 +245,11 @@ def test_connected_objects_cannot_be_pickled(cluster: pabal.Cluster) -> None:
 
 
 @pytest.mark.parametrize("client", [pabal.Producer, pabal.Consumer, pabal.Admin])
-def test_tls_and_sasl_are_refused(client: Callable[..., Any]) -> None:
-    for protocol in ("SSL", "SASL_PLAINTEXT", "SASL_SSL"):
-        with pytest.raises(ValueError, match=f"{protocol} is not supported.*PLAINTEXT listener"):
-            client(bootstrap_servers="localhost:9", security_protocol=protocol)
-        with pytest.raises(ValueError, match="cannot connect to.*PLAINTEXT listener"):
-            client(bootstrap_servers=f"{protocol}://localhost:9")
-    for name in ("sasl_mechanism", "sasl_plain_password", "ssl_cafile", "ssl_truststore_location"):
-        with pytest.raises(ValueError, match=f"{name} is not supported.*PLAINTEXT listener"):
-            client(bootstrap_servers="localhost:9", **{name: "x"})
+def test_protocols_and_dotted_names_are_checked(client: Callable[..., Any]) -> None:
+    with pytest.raises(ValueError, match="starts with SSL://, but security_protocol is PLAINTEXT"):
+        client(bootstrap_servers="SSL://localhost:9", security_protocol="PLAINTEXT")
+    with pytest.raises(ValueError, match="names both PLAINTEXT and SSL"):
+        client(bootstrap_servers="SSL://localhost:9,PLAINTEXT://localhost:10")
     with pytest.raises(TypeError, match="in Python its name is client_id"):
         client(bootstrap_servers="localhost:9", **{"client.id": "x"})
     client(bootstrap_servers="PLAINTEXT://localhost:9, localhost:10").close()

@@ -222,7 +222,7 @@ def client_settings() -> Iterator[str]:
             settings.ProducerArguments,
         ),
     }.items():
-        text = "\n".join(one.__doc__ or "" for one in types)
+        text = "\n".join(one.__doc__ or "" for one in (settings.SecuritySettings, *types))
         defaults = dict(re.findall(r"^ *(\w+) : (.+)$", text, re.MULTILINE))
         for name in types[-1].__annotations__:
             default = f" = {defaults[name]}" if name in defaults else ""
