@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from pabal import aio, connect, errors, explore, registry, schemas, serializers, simulation
+    from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
-    from pabal.cluster import Broker, Clock, Cluster, PartitionState, Topic
+    from pabal.cluster import Broker, Clock, Cluster, PartitionState, Security, Topic
     from pabal.consumer import Consumer
     from pabal.group import Group
     from pabal.producer import Producer, RecordMetadata
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from pabal.version import __version__
 
 __all__ = [
+    "Acl",
+    "AclFilter",
     "Admin",
     "Broker",
     "Clock",
@@ -37,6 +40,7 @@ __all__ = [
     "Producer",
     "Record",
     "RecordMetadata",
+    "Security",
     "Simulation",
     "SimulationResult",
     "Topic",
@@ -55,6 +59,8 @@ __all__ = [
 # Modules are imported when a name is first used, because the command line and the pytest plugin are
 # loaded on every run and need none of them.
 _ORIGINS = {
+    "Acl": "pabal.acls",
+    "AclFilter": "pabal.acls",
     "Admin": "pabal.admin",
     "Broker": "pabal.cluster",
     "Clock": "pabal.cluster",
@@ -66,6 +72,7 @@ _ORIGINS = {
     "Producer": "pabal.producer",
     "Record": "pabal.records",
     "RecordMetadata": "pabal.producer",
+    "Security": "pabal.cluster",
     "Simulation": "pabal.simulation",
     "SimulationResult": "pabal.simulation",
     "Topic": "pabal.cluster",

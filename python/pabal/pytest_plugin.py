@@ -8,6 +8,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_topic_factory``           creates more such topics, with a name if the test needs one
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
 ``pabal_worker``                  runs connectors for one test
+``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
 ``pabal_async_topic_factory``     the same as a coroutine, for async tests
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests
 ================================  ==========================================================
@@ -15,7 +16,8 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``@pytest.mark.pabal(config=…, isolation=…, brokers=…)`` selects a cluster with other options; tests
 with equal options share it. ``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the options
 of ``pabal_topic``. The ini options ``pabal_config``, ``pabal_isolation`` and ``pabal_brokers`` set
-the defaults of all tests.
+the defaults of all tests. ``@pytest.mark.pabal_security(…)`` takes the arguments of
+`pabal.Security` for ``pabal_secure_cluster``.
 
 The report of a failed test shows the last records of its topics, the state of its groups and the
 last log lines of the brokers.
@@ -37,7 +39,7 @@ if TYPE_CHECKING:
 
     from pluggy import Result
 
-    from pabal.cluster import Cluster, Topic
+    from pabal.cluster import Cluster, Security, Topic
     from pabal.cluster.broker import Isolation
     from pabal.connect.worker import Worker
 
@@ -50,6 +52,7 @@ __all__ = [
     "pabal_async_topic_factory",
     "pabal_cluster",
     "pabal_cluster_factory",
+    "pabal_secure_cluster",
     "pabal_topic",
     "pabal_topic_factory",
     "pabal_worker",
@@ -81,6 +84,7 @@ class ClusterFactory(Protocol):
         config: Mapping[str, object] | None = None,
         isolation: Isolation = "thread",
         data_dir: str | os.PathLike[str] | None = None,
+        security: Security | None = None,
     ) -> Cluster:
         """Start a cluster that is closed after the test, with the parameters of `Cluster`."""
         ...
@@ -111,6 +115,7 @@ class AsyncClusterFactory(Protocol):
         config: Mapping[str, object] | None = None,
         isolation: Isolation = "thread",
         data_dir: str | os.PathLike[str] | None = None,
+        security: Security | None = None,
     ) -> Cluster:
         """Start a cluster as `ClusterFactory` does, without blocking the event loop."""
         ...
@@ -194,6 +199,7 @@ _FIXTURES = frozenset(
         "pabal_async_topic_factory",
         "pabal_cluster",
         "pabal_cluster_factory",
+        "pabal_secure_cluster",
         "pabal_topic",
         "pabal_topic_factory",
     )
@@ -201,6 +207,7 @@ _FIXTURES = frozenset(
 _MARKERS = (
     "pabal(config={}, isolation='thread', brokers=1): options of pabal_cluster for this test",
     "pabal_topic(partitions=None, replication_factor=None, config={}): options of pabal_topic",
+    "pabal_security(users=['alice', 'bob'], ...): the pabal.Security of pabal_secure_cluster",
 )
 
 
@@ -412,16 +419,44 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         config: Mapping[str, object] | None = None,
         isolation: Isolation = "thread",
         data_dir: str | os.PathLike[str] | None = None,
+        security: Security | None = None,
     ) -> Cluster:
         from pabal.cluster import Cluster
 
-        cluster = Cluster(brokers, config=config, isolation=isolation, data_dir=data_dir)
+        cluster = Cluster(
+            brokers, config=config, isolation=isolation, data_dir=data_dir, security=security
+        )
         used.clusters.append(cluster)
         return cluster
 
     yield start
     while used.clusters:
         used.clusters.pop().close()
+
+
+@pytest.fixture
+def pabal_secure_cluster(
+    request: pytest.FixtureRequest, pabal_cluster_factory: ClusterFactory
+) -> Cluster:
+    """A `pabal.Cluster` for one test, with TLS and the users alice and bob, who have no rights.
+
+    Connect with its ``client_settings("alice")``, and give rights with its ``allow``.
+    """
+    from pabal.cluster import Security
+
+    given: dict[str, Any] = {}
+    for marker in reversed(list(request.node.iter_markers("pabal_security"))):
+        _refuse_unknown(marker, ("tls", "users", "mechanism", "mutual_tls", "acls", "super_users"))
+        given.update(marker.kwargs)
+    if given.get("mechanism", True) or given.get("mutual_tls"):
+        given.setdefault("users", ["alice", "bob"])
+    options = _options(request.node)
+    return pabal_cluster_factory(
+        options.brokers,
+        config=dict(options.config),
+        isolation=cast("Isolation", options.isolation),
+        security=Security(**given),
+    )
 
 
 @pytest.fixture
@@ -458,6 +493,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
         config: Mapping[str, object] | None = None,
         isolation: Isolation = "thread",
         data_dir: str | os.PathLike[str] | None = None,
+        security: Security | None = None,
     ) -> Cluster:
         import asyncio
 
@@ -467,6 +503,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
             config=config,
             isolation=isolation,
             data_dir=data_dir,
+            security=security,
         )
 
     return start

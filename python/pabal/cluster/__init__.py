@@ -3,6 +3,7 @@
 from pabal.cluster.broker import Broker
 from pabal.cluster.clock import Clock
 from pabal.cluster.cluster import Cluster
+from pabal.cluster.security import Security
 from pabal.cluster.topic import PartitionState, Topic
 
-__all__ = ["Broker", "Clock", "Cluster", "PartitionState", "Topic"]
+__all__ = ["Broker", "Clock", "Cluster", "PartitionState", "Security", "Topic"]

@@ -116,15 +116,13 @@ def _last_records(
     found: dict[int, list[Record]] = {}
     if not places:
         return found
-    from pabal.consumer import Consumer
     from pabal.errors import PabalError
 
     deadline = monotonic() + _LONGEST_REQUEST
-    servers = cluster.bootstrap_servers
     # The offsets are shown even if the records cannot be read.
     with (
         suppress(PabalError, TimeoutError),
-        Consumer(bootstrap_servers=servers, client_id="pabal-autopsy") as consumer,
+        cluster.consumer(client_id="pabal-autopsy") as consumer,
     ):
         consumer.assign(list(places))
         for place, offset in places.items():

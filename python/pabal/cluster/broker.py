@@ -74,6 +74,7 @@ class Broker(Connected):
         before_outage: Callable[[], None],
         *,
         is_controller: bool,
+        is_secured: bool,
     ) -> None:
         self._id = broker_id
         self._directory = directory
@@ -87,6 +88,8 @@ class Broker(Connected):
         self._is_paused = False
         self._port = _Port()
         self._controller_port = _Port()
+        # For other brokers and the cluster's own clients; see `Keyring`.
+        self._internal_port = _Port() if is_secured else self._port
         # What was done to the broker, and when, in seconds since 1970.
         self._changes: list[tuple[float, BrokerChange]] = []
 
@@ -104,6 +107,10 @@ class Broker(Connected):
     def controller_address(self) -> str:
         """``host:port`` of the controller's listener, if the broker is a controller, too."""
         return f"127.0.0.1:{self._controller_port.number}"
+
+    @property
+    def _internal_address(self) -> str:
+        return f"127.0.0.1:{self._internal_port.number}"
 
     @property
     def directory(self) -> Path:
@@ -156,7 +163,10 @@ class Broker(Connected):
             self._wait(limit)
 
     def _begin(self) -> None:
-        listeners = f"PLAINTEXT://127.0.0.1:{self._port.number}"
+        if self._internal_port is self._port:
+            listeners = f"PLAINTEXT://{self.address}"
+        else:
+            listeners = f"CLIENT://{self.address},INTERNAL://{self._internal_address}"
         if self._is_controller:
             listeners += f",CONTROLLER://127.0.0.1:{self._controller_port.number}"
         self._is_paused = False
@@ -295,6 +305,9 @@ class Broker(Connected):
         paths.append(self._config.get("metadata.log.dir", paths[0]))
         return [Path(path) for path in dict.fromkeys(path.strip() for path in paths)]
 
+    def _ports(self) -> set[_Port]:
+        return {self._port, self._internal_port, self._controller_port}
+
     def _release_ports(self) -> None:
-        self._port.release()
-        self._controller_port.release()
+        for port in self._ports():
+            port.release()

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.arguments import Connected
+from pabal.cluster.logins import ClusterLogins
 from pabal.group import Group
 
 if TYPE_CHECKING:
@@ -21,25 +21,20 @@ if TYPE_CHECKING:
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
 
 
-class ClusterClients(Connected, ABC):
+class ClusterClients(ClusterLogins):
     """The methods of `pabal.Cluster` that connect something to it."""
 
     def __init__(self) -> None:
         self._services = ExitStack()  # Closed before the brokers stop.
 
-    @property
-    @abstractmethod
-    def bootstrap_servers(self) -> str:
-        """The addresses of the brokers."""
-
-    @abstractmethod
-    def _check_open(self) -> None: ...
-
     @abstractmethod
     def _admin(self) -> _core.Admin: ...
 
-    def producer(self, **config: Unpack[ProducerArguments]) -> Producer:
+    def producer(self, *, user: str | None = None, **config: Unpack[ProducerArguments]) -> Producer:
         """A `pabal.Producer` that is connected to this cluster. It takes the same settings.
+
+        In a cluster with `Security` it logs in as ``user``. Without a user and without security
+        settings it may do everything. The same holds for the other clients, workers and registries.
 
         Examples
         --------
@@ -49,9 +44,11 @@ class ClusterClients(Connected, ABC):
         """
         from pabal.producer import Producer
 
-        return Producer(self.bootstrap_servers, **config)
+        return Producer(**self._arguments(user, config))
 
-    def consumer(self, *topics: str, **config: Unpack[ConsumerArguments]) -> Consumer:
+    def consumer(
+        self, *topics: str, user: str | None = None, **config: Unpack[ConsumerArguments]
+    ) -> Consumer:
         """A `pabal.Consumer` that is connected to this cluster. It takes the same settings.
 
         Examples
@@ -63,9 +60,9 @@ class ClusterClients(Connected, ABC):
         """
         from pabal.consumer import Consumer
 
-        return Consumer(*topics, bootstrap_servers=self.bootstrap_servers, **config)
+        return Consumer(*topics, **self._arguments(user, config))
 
-    def admin(self, **config: Unpack[AdminSettings]) -> Admin:
+    def admin(self, *, user: str | None = None, **config: Unpack[AdminSettings]) -> Admin:
         """A `pabal.Admin` that is connected to this cluster. It takes the same settings.
 
         Examples
@@ -76,9 +73,9 @@ class ClusterClients(Connected, ABC):
         """
         from pabal.admin import Admin
 
-        return Admin(self.bootstrap_servers, **config)
+        return Admin(**self._arguments(user, config))
 
-    def worker(self, **options: Any) -> Worker:
+    def worker(self, *, user: str | None = None, **options: Any) -> Worker:
         """A `pabal.connect.Worker` with these options. It is closed with the cluster.
 
         Examples
@@ -90,9 +87,9 @@ class ClusterClients(Connected, ABC):
         from pabal.connect.worker import Worker
 
         self._check_open()
-        return self._services.enter_context(Worker(self.bootstrap_servers, **options))
+        return self._services.enter_context(Worker(**self._arguments(user, options)))
 
-    def registry(self, **options: Any) -> Registry:
+    def registry(self, *, user: str | None = None, **options: Any) -> Registry:
         """A `pabal.registry.Registry` of schemas on a free port. It is closed with the cluster.
 
         Examples
@@ -104,7 +101,7 @@ class ClusterClients(Connected, ABC):
         from pabal.registry import Registry
 
         self._check_open()
-        return self._services.enter_context(Registry(self.bootstrap_servers, **options))
+        return self._services.enter_context(Registry(**self._arguments(user, options)))
 
     def group(self, group_id: str) -> Group:
         """The consumer group with this id, which need not exist yet.

@@ -90,6 +90,10 @@ class Clock(Connected):
         if by > 0:
             self._advances.append(_Advance(begin, since_1970(), by))
 
+    def _now(self) -> float:
+        """The brokers' time, in seconds since 1970."""
+        return since_1970() + sum(advance.by for advance in self._advances)
+
     def _real_time(self, timestamp: float) -> float:
         """When the brokers' clock showed ``timestamp``; both in seconds since 1970."""
         ahead = 0.0

@@ -11,15 +11,18 @@ from typing import TYPE_CHECKING, TypeVar
 
 from pabal import _core, ending
 from pabal.arguments import INT32, items, mapping_of, text, topic_count, whole
+from pabal.cluster.access import ClusterAccess
 from pabal.cluster.broker import Broker, BrokerRun, Isolation
 from pabal.cluster.clients import ClusterClients
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
+from pabal.cluster.keyring import Keyring
 from pabal.cluster.network import BrokerNetwork
 from pabal.cluster.overview import overview_html
 from pabal.cluster.process import ServerProcess
 from pabal.cluster.quorum import MetadataQuorum
+from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
@@ -37,7 +40,7 @@ __all__ = ["Cluster"]
 T = TypeVar("T")
 
 
-class Cluster(ClusterClients):
+class Cluster(ClusterClients, ClusterAccess):
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
     Parameters
@@ -57,6 +60,8 @@ class Cluster(ClusterClients):
         topics have up to three replicas by default (``default.replication.factor``,
         ``offsets.topic.replication.factor``); with three or more, ``acks=all`` needs two of them
         (``min.insync.replicas``).
+    security : Security, optional
+        Turns on TLS, users and ACLs. Clients then connect with `client_settings`.
     timeout : timedelta or float
         How long the start may take, in seconds.
 
@@ -84,6 +89,7 @@ class Cluster(ClusterClients):
         isolation: Isolation = "thread",
         data_dir: str | os.PathLike[str] | None = None,
         config: Mapping[str, object] | None = None,
+        security: Security | None = None,
         timeout: Duration = 30.0,
     ) -> None:
         if not isinstance(brokers, int) or isinstance(brokers, bool):
@@ -99,11 +105,21 @@ class Cluster(ClusterClients):
             raise TypeError(f"data_dir must be a path, got {type(data_dir).__name__}")
         if data_dir is not None and "\0" in os.fspath(data_dir):
             raise ValueError(f"data_dir contains a NUL character: {data_dir!r}")
-        limit = seconds(timeout, "timeout")
+        if security is not None:
+            Keyring.check_arguments(security, properties)
+        deadline = monotonic() + seconds(timeout, "timeout")
         super().__init__()
         self._pid = os.getpid()
         self._isolation = isolation
         self._directory = ClusterDirectory(data_dir)
+        if security is not None:
+            self._keyring = Keyring(security, self._directory.of_keys())
+            properties = self._keyring.broker_properties(properties)
+        elif self._directory.of_keys().exists():
+            raise ValueError(
+                f"the cluster in {self.data_dir} is secured: pass security=pabal.Security(...), "
+                f"or remove {self._directory.of_keys()} to open it to all clients"
+            )
         self._stored_id = self._directory.cluster_id()
         if brokers > 1 and self._stored_id is None:
             self._stored_id = new_cluster_id()
@@ -127,7 +143,8 @@ class Cluster(ClusterClients):
         )
         try:
             self._quorum.configure(self._brokers)
-            self._start(limit)
+            self._start(time_until(deadline))
+            self._add_first_users(deadline)
         except BaseException:
             self._abandon()
             raise
@@ -141,8 +158,9 @@ class Cluster(ClusterClients):
             self._start_run,
             self._close_admin,
             is_controller=is_controller,
+            is_secured=self._keyring is not None,
         )
-        for port in (broker._port, broker._controller_port):
+        for port in broker._ports():
             self._world.place(broker_id, port.number)
         return broker
 
@@ -165,11 +183,6 @@ class Cluster(ClusterClients):
                 started.append(broker)
         for broker in started:
             broker._wait(time_until(deadline))
-
-    @property
-    def bootstrap_servers(self) -> str:
-        """The value for a client's ``bootstrap.servers``: ``host:port`` of every broker."""
-        return ",".join(broker.address for broker in self._brokers)
 
     @property
     def brokers(self) -> tuple[Broker, ...]:
@@ -587,7 +600,7 @@ class Cluster(ClusterClients):
             list(property_texts(config, "config").items()),
             seconds(timeout, "timeout"),
         )
-        wait_for_topic(self._brokers, name, topic_id)
+        wait_for_topic(self._brokers, name, topic_id, self._connect)
         return self._topic(name, topic_id)
 
     def delete_topic(self, name: str, *, timeout: Duration = 30.0) -> None:
@@ -639,6 +652,7 @@ class Cluster(ClusterClients):
                 broker._release_ports()
             if self._timeline is not None:
                 self._timeline._close()  # It reads the directory.
+            self._remove_client_files()
             self._directory.remove()
 
     def _abandon(self) -> None:
@@ -651,6 +665,7 @@ class Cluster(ClusterClients):
         for broker in self._brokers:
             broker.kill()
             broker._release_ports()
+        self._remove_client_files()
         self._directory.remove()
 
     def _check_open(self) -> None:
@@ -667,10 +682,12 @@ class Cluster(ClusterClients):
     def _admin(self) -> _core.Admin:
         self._check_open()
         if self._admin_client is None:
-            # Brokers that can answer come first.
-            brokers = sorted(self._brokers, key=lambda one: one.is_paused or not one.is_running)
-            self._admin_client = _core.Admin(",".join(broker.address for broker in brokers))
+            self._admin_client = self._connect(self._internal_servers())
         return self._admin_client
+
+    def _connect(self, servers: str) -> _core.Admin:
+        credentials = self._keyring.own_credentials if self._keyring else None
+        return _core.Admin(servers, credentials=credentials)
 
     def _close_admin(self) -> None:
         admin, self._admin_client = self._admin_client, None

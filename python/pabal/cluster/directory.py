@@ -37,6 +37,10 @@ class ClusterDirectory:
         """The log directory of one broker."""
         return self.path / f"broker-{broker_id}"
 
+    def of_keys(self) -> Path:
+        """The keys and certificates of a secured cluster."""
+        return self.path / "pabal-keys"
+
     def cluster_id(self) -> str | None:
         """The cluster id that an earlier run stored; None in a new directory."""
         for properties in sorted(self.path.glob("broker-*/meta.properties")):

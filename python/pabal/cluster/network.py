@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 
 from pabal import _core
@@ -23,6 +24,19 @@ class BrokerNetwork:
         self._world = world
         self._brokers = brokers
         self._broker = broker
+        self._cuts: set[tuple[int, int]] = set()
+
+    @property
+    def is_cut(self) -> bool:
+        """Whether some brokers cannot reach each other."""
+        return bool(self._cuts)
+
+    def best_connected(self) -> list[Broker]:
+        """All brokers, starting with those that run and are cut off from the fewest others."""
+        cuts = Counter(broker_id for pair in self._cuts for broker_id in pair)
+        return sorted(
+            self._brokers(), key=lambda one: (one.is_paused or not one.is_running, cuts[one.id])
+        )
 
     def cut(self, one: Collection[int], other: Collection[int], *, one_way: bool) -> None:
         """Lose everything that brokers of the two sides send each other."""
@@ -33,6 +47,7 @@ class BrokerNetwork:
             raise ValueError("cannot cut the network: one side has no brokers")
         for sender, receiver in pairs:
             self._world.cut(sender, receiver)
+        self._cuts.update(pairs)
 
     def delay(
         self,
@@ -53,6 +68,7 @@ class BrokerNetwork:
     def heal(self) -> None:
         """Undo every cut and delay."""
         self._world.heal()
+        self._cuts.clear()
 
     def _pairs(
         self, one: Collection[int], other: Collection[int], *, one_way: bool

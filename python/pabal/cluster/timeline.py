@@ -179,7 +179,7 @@ class Timeline(Connected):
         self._close()
 
     def _watch_producer(self, producer: Producer) -> None:
-        ports = {broker.address.rpartition(":")[2] for broker in self._brokers()}
+        ports = {str(port.number) for broker in self._brokers() for port in broker._ports()}
         if any(server.rpartition(":")[2] in ports for server in producer._bootstrap.split(",")):
             assert self._deliveries is not None
             producer._core.report_to(self._deliveries)

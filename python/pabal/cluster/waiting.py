@@ -1,16 +1,18 @@
-"""Waiting for a cluster: until a condition is true, replicas are in sync, a topic is known."""
+"""Waiting for a cluster: until a condition is true, replicas are in sync, a change is applied."""
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from typing import TypeVar
 
 from pabal import _core
 from pabal.cluster.broker import Broker
-from pabal.real_time import monotonic
+from pabal.real_time import monotonic, time_until
 
-__all__ = ["wait_for_topic", "wait_until", "wait_until_in_sync"]
+__all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 
 T = TypeVar("T")
 
@@ -82,29 +84,52 @@ def _out_of_sync(
     ]
 
 
-def wait_for_topic(brokers: Sequence[Broker], topic: str, topic_id: str) -> None:
+def wait_for_brokers(
+    brokers: Sequence[Broker],
+    is_applied_by: Callable[[Broker, float], bool],
+    what: str,
+    deadline: float,
+    *,
+    is_cut: bool = False,
+) -> None:
+    """Return when all running brokers have applied a change. The check gets a deadline.
+
+    If the network ``is_cut``, a broker may never get the change: this returns after three seconds.
+    """
+    from pabal.errors import PabalError
+
+    if is_cut:
+        deadline = min(deadline, monotonic() + _LONGEST_PROPAGATION)
+    for broker in brokers:
+        failure: Exception | None = None
+        while broker.is_running and not broker.is_paused:
+            try:
+                if is_applied_by(broker, deadline):
+                    break
+            except (PabalError, OSError) as error:
+                failure = error
+            if monotonic() >= deadline:
+                if is_cut:
+                    return
+                raise TimeoutError(f"broker {broker.id} did not update {what} in time") from failure
+            time.sleep(_PAUSE)
+
+
+def wait_for_topic(
+    brokers: Sequence[Broker],
+    topic: str,
+    topic_id: str,
+    connect: Callable[[str], _core.Admin],
+) -> None:
     """Return when all running brokers have the topic in their metadata.
 
     A broker that is cut off from the others may not get it. This waits three seconds at most.
     """
-    running = [broker for broker in brokers if broker.is_running and not broker.is_paused]
-    if len(running) == 1:
-        return
-    deadline = monotonic() + _LONGEST_PROPAGATION
-    for broker in running:
-        while (left := deadline - monotonic()) > 0:
-            if _has_topic(broker.address, topic, topic_id, left):
-                break
-            time.sleep(_PAUSE)
 
+    def has_topic(broker: Broker, deadline: float) -> bool:
+        # The first request of a client goes to its bootstrap server.
+        with closing(connect(broker._internal_address)) as admin:
+            return admin.describe_topic(topic, time_until(deadline)).id == topic_id
 
-def _has_topic(address: str, topic: str, topic_id: str, timeout: float) -> bool:
-    from pabal.errors import PabalError
-
-    admin = _core.Admin(address)  # The first request of a client goes to its bootstrap server.
-    try:
-        return admin.describe_topic(topic, timeout).id == topic_id
-    except PabalError:
-        return False
-    finally:
-        admin.close()
+    if sum(broker.is_running and not broker.is_paused for broker in brokers) > 1:
+        wait_for_brokers(brokers, has_topic, "its topics", math.inf, is_cut=True)

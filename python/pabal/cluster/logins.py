@@ -1,0 +1,105 @@
+"""The part of `pabal.Cluster` that gives clients their addresses, certificates and passwords."""
+
+from __future__ import annotations
+
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from pabal import watchdog
+from pabal.arguments import Connected, text
+from pabal.cluster.certificates import write_private
+from pabal.cluster.client_settings import Library, Login, java_properties_text, settings_for
+from pabal.cluster.security import OWN_USER
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from pabal.cluster.broker import Broker
+    from pabal.cluster.keyring import Keyring
+
+__all__ = ["ClusterLogins"]
+
+
+class ClusterLogins(Connected, ABC):
+    """A base of `pabal.Cluster`, which starts the brokers."""
+
+    _brokers: tuple[Broker, ...]
+    _keyring: Keyring | None = None  # None without security.
+    _client_files: Path | None = None  # Not in the data directory, because they have passwords.
+
+    @property
+    def bootstrap_servers(self) -> str:
+        """The value for a client's ``bootstrap.servers``: ``host:port`` of every broker."""
+        return ",".join(broker.address for broker in self._brokers)
+
+    @abstractmethod
+    def _check_open(self) -> None: ...
+
+    def client_settings(
+        self, user: str | None = None, library: Library = "pabal"
+    ) -> dict[str, Any]:
+        """The settings with which a client connects: addresses, certificates and login.
+
+        Parameters
+        ----------
+        user : str, optional
+            A user of a cluster with `Security`; by default its super user, ``pabal``.
+        library : {"pabal", "librdkafka", "confluent-kafka", "java", "kafka-python", "aiokafka"}
+            The library whose names the settings have.
+
+        Examples
+        --------
+        >>> cluster.client_settings(library="librdkafka")
+        {'bootstrap.servers': '127.0.0.1:...', 'security.protocol': 'PLAINTEXT'}
+        """
+        if user is None and self._keyring is None:
+            return settings_for(library, Login(self.bootstrap_servers))
+        name = OWN_USER if user is None else text(user, "user")
+        return settings_for(library, self._secured().login(self.bootstrap_servers, name))
+
+    def client_properties(self, user: str | None = None) -> Path:
+        """A file with Java's `client_settings`, for ``--command-config``. `close` removes it.
+
+        Examples
+        --------
+        >>> print(cluster.client_properties().read_text(), end="")
+        bootstrap.servers=127.0.0.1:...
+        security.protocol=PLAINTEXT
+        """
+        self._check_open()
+        content = java_properties_text(self.client_settings(user, "java"))
+        self._client_files = self._client_files or watchdog.make_directory()
+        return write_private(self._client_files / f"{os.urandom(8).hex()}.properties", content)
+
+    def _arguments(self, user: str | None, config: Mapping[str, object]) -> dict[str, Any]:
+        """All arguments of one of pabal's clients."""
+        from pabal.client_config import SECURITY
+        from pabal.client_security import with_defaults
+
+        if user is not None or self._keyring is None:
+            return with_defaults(config, self.client_settings(user))
+        if config.keys() & SECURITY.keys():
+            login = self._keyring.login(self.bootstrap_servers, None)
+        else:
+            login = self._keyring.own_login(self._internal_servers())
+        return with_defaults(config, settings_for("pabal", login))
+
+    def _internal_servers(self) -> str:
+        # Brokers that can answer come first.
+        brokers = sorted(self._brokers, key=lambda one: one.is_paused or not one.is_running)
+        return ",".join(broker._internal_address for broker in brokers)
+
+    def _secured(self) -> Keyring:
+        if self._keyring is None:
+            raise RuntimeError(
+                "the cluster has no users, ACLs or certificates: "
+                "start it with security=pabal.Security(...)"
+            )
+        return self._keyring
+
+    def _remove_client_files(self) -> None:
+        directory, self._client_files = self._client_files, None
+        if directory is not None:
+            watchdog.remove_directory(directory)
