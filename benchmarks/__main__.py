@@ -14,8 +14,7 @@ from benchmarks.servers import Kafka, makers
 TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions", "large_image"),
     *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
-    "lake",
-    "change_capture",
+    "security",
 )
 NAMES = (*page.SECTIONS, *TABLES, "page")
 

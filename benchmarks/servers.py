@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from conformance.kafka import KafkaBroker, KafkaMissing, KafkaReference
+from conformance.kafka import KafkaBroker, KafkaMissing, KafkaReference, with_listeners
 from pabal.cluster.process import ServerProcess
 
 
@@ -66,10 +66,9 @@ class Pabal:
         properties = {
             "process.roles": "broker,controller",
             "node.id": "1",
-            "listeners": f"PLAINTEXT://127.0.0.1:{self._port},CONTROLLER://127.0.0.1:0",
             "controller.listener.names": "CONTROLLER",
             "log.dirs": self._directory,
-            **self._config,
+            **with_listeners(self._config, self._port, 0),
         }
         self._process = ServerProcess(properties, launcher=self._launcher)
         self._process.wait(60)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 SOURCES = Path(__file__).parent
 BUILD = SOURCES.parents[1] / "build" / "raw"
+LIBRARIES = {"tls_server": ("-lssl", "-lcrypto")}
 CORES = tuple(sorted(os.sched_getaffinity(0)))
 
 
@@ -27,7 +28,7 @@ def compiled(name: str) -> Path:
         BUILD.mkdir(parents=True, exist_ok=True)
         partial = program.with_suffix(f".{os.getpid()}")
         flags = ["-std=c++20", "-O2", "-Wall", "-Wextra", "-pthread"]
-        subprocess.run(["c++", *flags, source, "-o", partial], check=True)
+        subprocess.run(["c++", *flags, source, "-o", partial, *LIBRARIES.get(name, ())], check=True)
         partial.replace(program)
     return program
 
@@ -61,7 +62,7 @@ class Program:
 
 @contextmanager
 def running(name: str, cores: Sequence[int], **options: object) -> Iterator[Program]:
-    """Runs ``client`` or ``server`` on these cores, with as many open files as are allowed."""
+    """Runs one of the programs on these cores, with as many open files as are allowed."""
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     command = ["prlimit", f"--nofile={files}", *pinned(cores), str(compiled(name))]
     command += [f"{option}={value}" for option, value in options.items()]

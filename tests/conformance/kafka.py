@@ -274,7 +274,6 @@ class KafkaBroker(KafkaNode):
         properties = {
             "process.roles": "broker,controller",
             "node.id": "1",
-            "listeners": f"PLAINTEXT://{self.bootstrap_servers},CONTROLLER://{controller}",
             "controller.listener.names": "CONTROLLER",
             "controller.quorum.bootstrap.servers": controller,
             "offsets.topic.replication.factor": "1",
@@ -282,7 +281,7 @@ class KafkaBroker(KafkaNode):
             "transaction.state.log.min.isr": "1",
             "share.coordinator.state.topic.replication.factor": "1",
             "share.coordinator.state.topic.min.isr": "1",
-            **config,
+            **with_listeners(config, self.port, controller_port),
         }
         super().__init__(kafka, properties, "--standalone", heap=heap)
 
@@ -315,6 +314,12 @@ class KafkaBroker(KafkaNode):
             yield server
         finally:
             server.stop(60)
+
+
+def with_listeners(config: Mapping[str, str], port: int, controller_port: int) -> dict[str, str]:
+    """Returns ``config`` with the listeners PLAINTEXT and CONTROLLER before those that it has."""
+    usual = f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}"
+    return {**config, "listeners": f"{usual},{config.get('listeners', '')}".rstrip(",")}
 
 
 def wait_until_served(port: int, process: subprocess.Popen[bytes], timeout: float) -> None:
