@@ -220,6 +220,7 @@ class Producer(Connected):
         keys: Sequence[object] | None = None,
         partition: int | None = None,
         timestamps: Sequence[int] | None = None,
+        headers: Headers | None = None,
     ) -> BulkDelivery:
         """Send many records with one call, which is the fastest way.
 
@@ -235,6 +236,8 @@ class Producer(Connected):
             The partition of all records.
         timestamps : sequence of int, optional
             One per record, in milliseconds since 1970.
+        headers : mapping or pairs of a str and bytes, optional
+            The headers of every record.
 
         Returns
         -------
@@ -260,6 +263,8 @@ class Producer(Connected):
             all_values = [
                 serialized(self._value_serializer, value, topic, "value") for value in all_values
             ]
+        if headers is not None:  # A copy, because the core reads it while other threads run.
+            headers = items(headers.items() if isinstance(headers, Mapping) else headers, "headers")
         if isinstance(partition, list):
             raise TypeError("partition must be an integer, not list")
         if self._partitioner is not None and partition is None:
@@ -268,8 +273,8 @@ class Producer(Connected):
                 self._partitioner(topic, _bytes(key), _bytes(value), count)
                 for key, value in zip(all_keys or [None] * len(all_values), all_values, strict=True)
             ]
-            return self._core.send_many(topic, all_values, all_keys, chosen, times)
-        return self._core.send_many(topic, all_values, all_keys, partition, times)
+            return self._core.send_many(topic, all_values, all_keys, chosen, times, headers=headers)
+        return self._core.send_many(topic, all_values, all_keys, partition, times, headers=headers)
 
     def send_arrow(
         self, topic: str, data: SpeaksArrow, *, partition: int | None = None

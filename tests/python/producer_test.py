@@ -246,6 +246,20 @@ def test_callbacks_run_in_a_python_thread(servers: str) -> None:
         assert called[-1] == (-1, "now")
 
 
+def test_many_records_share_their_headers(cluster: pabal.Cluster) -> None:
+    topic = fresh()
+    with cluster.producer(partitioner=lambda *_: 0) as producer:
+        producer.send_many(topic, [b"a", b"b"], headers={"till": "7", "note": None})
+        producer.send_many(
+            topic, [b"c"], partition=0, headers=iter([("till", b"7"), ("note", None)])
+        )
+        with pytest.raises(TypeError, match="a header must be a pair"):
+            producer.send_many(topic, [b"d"], headers=["till"])
+    with cluster.consumer(topic, auto_offset_reset="earliest") as reader:
+        headers = [list(record.headers) for record in read(reader, 3)]
+    assert headers == [[("till", b"7"), ("note", None)]] * 3
+
+
 def test_many_records_with_one_call(servers: str) -> None:
     topic = fresh()
     with pabal.Producer(servers) as producer:
