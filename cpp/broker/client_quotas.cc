@@ -8,6 +8,9 @@ namespace {
 // As in Kafka, so that request_percentage never costs a member its group.
 constexpr Duration longest_pause_for_time = Duration::seconds(1);
 
+// Consumers that share a quota are nearly always in debt, and each should still get its turn.
+constexpr Duration tolerated_debt = Duration::seconds(3);
+
 bool is_exempt_from_quotas(const RequestContext& request) {
     using enum wire::ApiKey;
     switch (wire::ApiKey{request.api_key}) {
@@ -54,6 +57,14 @@ void Usage::find_quotas(std::int32_t* max_fetch_bytes) {
     if (found.bytes || found.time) quotas_ = std::make_unique<Quotas>(std::move(found));
 }
 
+io::Task<void> Usage::look_up_debt() {
+    return context_->siblings.call(io::first_shard, [this](Context* first) {
+        if (!quotas_->bytes) return;
+        const Duration debt = first->quotas->take(quotas_->bytes_key, *quotas_->bytes, 0);
+        if (debt > tolerated_debt) request_->throttle = debt;
+    });
+}
+
 io::Task<void> Usage::charge(std::size_t response_bytes) {
     const bool reads = quotas_->bytes_key == metadata::consumer_byte_rate;
     const auto bytes = static_cast<double>(reads ? response_bytes : request_->size_bytes);
@@ -67,7 +78,7 @@ io::Task<void> Usage::charge(std::size_t response_bytes) {
             for_bytes = first->quotas->take(quotas_->bytes_key, *quotas_->bytes, bytes);
         const std::int64_t milliseconds = std::max(for_time, for_bytes).to_milliseconds();
         if (milliseconds == 0) return;
-        request_->throttle = Duration::milliseconds(milliseconds);
+        request_->throttle = std::max(request_->throttle, Duration::milliseconds(milliseconds));
         const auto key = for_bytes > for_time ? quotas_->bytes_key : metadata::request_percentage;
         first->metrics
             .counter("pabal_throttled_milliseconds_total",

@@ -47,7 +47,9 @@ public:
     }
 
     bool has_quota() const { return quotas_ != nullptr; }
-    // Sets the request's throttle time.
+    // Both set the request's throttle time. A fetch that has one before it starts gets no records,
+    // so that more connections do not mean more bytes.
+    io::Task<void> look_up_debt();
     io::Task<void> charge(std::size_t response_bytes);
 
     // Counts the time from here until the coroutine first waits as request time.

@@ -237,7 +237,7 @@ void Connection::reset() {
 }
 
 void Connection::expire() {
-    if (writing_) {
+    if (writing_ || is_throttled()) {
         reset();
     } else {
         input_ended_ = true;

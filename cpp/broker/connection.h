@@ -87,8 +87,8 @@ public:
     // Link time since which the connection is idle. Returns never() while a request is handled or
     // waits for memory, because then the peer waits for this broker.
     Instant idle_since() const {
-        if (waiting_memory_ || is_throttled()) return Instant::never();
-        return calls_.empty() || writing_ ? last_active_ : Instant::never();
+        if (waiting_memory_) return Instant::never();
+        return calls_.empty() || writing_ || is_throttled() ? last_active_ : Instant::never();
     }
 
 private:

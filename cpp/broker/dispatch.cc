@@ -151,6 +151,9 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
         co_return accounted(*call, std::move(answer));
     }
     Usage usage(context_, &call->request, &message);
+    if constexpr (Request::api_key == wire::ApiKey::fetch) {
+        if (usage.has_quota()) co_await usage.look_up_debt();
+    }
     Visit visit(context_, &call->request, shard_for(*context_, message));
     co_await visit.begin();
     if constexpr (rights_of(Request::api_key).forwarded) {

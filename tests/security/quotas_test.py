@@ -8,7 +8,7 @@ from contextlib import ExitStack
 import pytest
 
 import pabal
-from clients_world import eventually
+from clients_world import eventually, read
 from conformance.wire import Closed, Plain, Wire
 from security.listeners import Serve, Server
 
@@ -51,9 +51,32 @@ def test_connections_on_all_shards_share_a_quota(server: Server) -> None:
     with Wire(server.port) as one, Wire(server.port) as other:
         first, second = fetch(one), fetch(other)
         assert len(first["responses"][0]["partitions"][0]["records"]) < 200_000
-        assert [round(each["throttle_time"] / 1e6) for each in (first, second)] == [1, 2]
+        assert [round(each["throttle_time"] / 1e6) for each in (first, second)] == [1, 1]
+        assert not second["responses"], "a new connection gets around the quota"
         assert is_held_back(one)
         fill(server.address, 1)
+
+
+def test_consumers_that_share_a_quota_get_all_records(server: Server) -> None:
+    fill(server.address, 10)
+    server.admin.alter_quotas({"user": None}, {"consumer_byte_rate": 800_000})
+    settings: dict[str, Plain] = {
+        "bootstrap_servers": server.address,
+        "auto_offset_reset": "earliest",
+        "max_partition_fetch_bytes": 300_000,
+    }
+    with pabal.Consumer("orders", **settings) as one, pabal.Consumer("orders", **settings) as other:
+        offsets = [read(each, 1)[0].offset for _ in range(10) for each in (one, other)]
+    assert offsets == sorted([*range(10)] * 2)
+
+
+def test_a_long_pause_counts_as_idle_time(serve: Serve) -> None:
+    server = serve("PLAINTEXT", {"connections.max.idle.ms": 1000})
+    fill(server.address, 1)
+    server.admin.alter_quotas(CLIENT, {"consumer_byte_rate": 1})
+    with Wire(server.port) as wire:
+        assert fetch(wire)["throttle_time"] > 3_600_000
+        assert not is_served(wire)
 
 
 def test_a_pause_does_not_count_towards_the_time_out_of_a_producer() -> None:

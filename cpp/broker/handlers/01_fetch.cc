@@ -457,6 +457,10 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     }
     const bool continues = !full;
     const auto epoch = session->epoch();
+    if (request->throttle > Duration()) {
+        if (continues) response.session_id = session->id();
+        co_return response;
+    }
 
     if (access.is_restricted()) session->judge_by(access.image().acls());
     Fetch fetch(context, request, &access, session.get(), message, full);
