@@ -51,6 +51,12 @@ TlsSession::TlsSession(int descriptor, io::TlsOptions options)
     ASSERT(ssl_, "there is memory for a TLS session");
     SSL_set_fd(ssl_, descriptor);
     SSL_set_app_data(ssl_, &refused_subject_);
+    SSL_set_msg_callback_arg(ssl_, this);
+    SSL_set_msg_callback(ssl_,
+                         [](int is_own, int, int type, const void*, std::size_t, SSL*, void* self) {
+                             if (!is_own && type == SSL3_RT_HANDSHAKE)
+                                 static_cast<TlsSession*>(self)->count_handshake_message();
+                         });
     SSL_set_verify(ssl_, SSL_get_verify_mode(ssl_), note_refused_subject);
     X509_VERIFY_PARAM* checks = SSL_get0_param(ssl_);
     if (options_.now) X509_VERIFY_PARAM_set_time(checks, options_.now->milliseconds / 1000);
@@ -75,6 +81,15 @@ TlsSession::~TlsSession() {
 
 bool TlsSession::is_server() const {
     return options_.context->role == security::TlsRole::server;
+}
+
+// OpenSSL handles key updates without returning, so an endless series would occupy the shard.
+// Taking the socket away makes the read fail.
+void TlsSession::count_handshake_message() {
+    const std::uint64_t mebibytes =
+        (BIO_number_read(SSL_get_rbio(ssl_)) + BIO_number_written(SSL_get_wbio(ssl_))) >> 20;
+    if (++handshake_message_count_ > 64 + mebibytes / 16)
+        BIO_set_fd(SSL_get_rbio(ssl_), -1, BIO_NOCLOSE);
 }
 
 // Answers plain text with a TLS alert, by which Kafka's clients recognize their mistake.

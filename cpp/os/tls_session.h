@@ -42,6 +42,7 @@ public:
 
 private:
     IoStatus require_client_hello();
+    void count_handshake_message();
     IoError failure(int kind);
     std::string certificate_problem() const;
 
@@ -51,6 +52,7 @@ private:
     bool kernel_encrypts_ = false;
     bool needs_bytes_ = false;  // What OpenSSL has read is not a whole TLS record.
     bool ended_ = false;
+    std::uint64_t handshake_message_count_ = 0;
     std::optional<IoError> failure_;
     std::string refused_subject_;
     std::string encrypted_;

@@ -8,6 +8,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -293,3 +294,19 @@ def test_an_unfinished_handshake_is_ended(serve: Serve) -> None:
     with Wire(server.port) as wire:
         wire.send(b"\x16\x03\x01")
         server.await_log("did not log in within pabal.login.timeout.ms")
+
+
+@pytest.mark.skipif(
+    not shutil.which("openssl"), reason="KEY UPDATES NOT TESTED: openssl is missing"
+)
+def test_a_client_cannot_keep_a_shard_busy_with_key_updates(serve: Serve) -> None:
+    command = ["openssl", "s_client", "-connect", serve("SSL", INLINE).address]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as tool:
+
+        def update_keys() -> bool:
+            assert tool.stdin
+            with suppress(BrokenPipeError):
+                tool.stdin.write(b"k\n")
+            return tool.poll() is not None
+
+        eventually(update_keys)
