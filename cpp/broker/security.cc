@@ -39,8 +39,10 @@ Security::Security(const io::Ports* ports, const metadata::BrokerConfig* config,
 }
 
 io::Task<Status> Security::start() {
-    Status loaded = co_await reload();
-    if (!loaded.ok() || listeners_.empty()) co_return loaded;
+    if (listeners_.empty()) co_return Status();
+    co_await reload();
+    for (const Listener& each : listeners_)
+        if (!each.current) co_return security::invalid_setting(each.problem);
     co_await fetch_key_sets();
     watching_ = true;
     io::detach(watch());
@@ -112,18 +114,18 @@ io::Task<void> Security::watch() {
         } else if (due == next_fetch_) {
             co_await fetch_key_sets();
         } else {
-            auto logged = co_await reload();
-            static_cast<void>(logged);
+            co_await reload();
         }
     }
     watching_ = false;
     changed_.notify_all();
 }
 
-io::Task<Status> Security::reload() {
+io::Task<void> Security::reload() {
+    io::Turnstile::Pass pass(&reloading_, &ports_->clock);
+    co_await pass.admitted();
     next_reload_ =
         ports_->clock.now() + Duration::milliseconds(config_->integer("pabal.security.reload.ms"));
-    Status status;
     for (std::size_t index = 0; index < listeners_.size(); ++index) {
         Listener* each = &listeners_[index];
         auto loaded = co_await load(*each, dynamic_);
@@ -131,12 +133,10 @@ io::Task<Status> Security::reload() {
             install(each, *loaded);
             continue;
         }
-        status = loaded.error();
         if (std::exchange(each->problem, loaded.error().message) != loaded.error().message &&
             each->current)
             log_->warning("keeping the previous security settings", {{"reason", each->problem}});
     }
-    co_return status;
 }
 
 io::Task<Security::Loaded> Security::load(Listener listener, security::Texts dynamic) {
@@ -207,8 +207,7 @@ io::Task<void> Security::fetch_key_sets() {
             want_new_keys();
         }
     }
-    auto logged = co_await reload();
-    static_cast<void>(logged);
+    co_await reload();
 }
 
 }  // namespace pabal::broker

@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "broker/listener_security.h"
 #include "io/condition.h"
+#include "io/turnstile.h"
 
 namespace pabal::broker {
 
@@ -26,6 +27,8 @@ public:
     std::shared_ptr<const ListenerSecurity> listener(const std::string& name) const;
     // Takes over this node's dynamic settings.
     void apply(const metadata::ClusterImage& image);
+    // Loads what has changed, and logs what cannot be loaded.
+    io::Task<void> reload();
     // Checks whether the listeners would work with these changes of the node's dynamic settings.
     io::Task<Status> validate(Changes changes);
     // Fetches the key sets soon, because a token was signed with an unknown key.
@@ -41,8 +44,6 @@ private:
     };
 
     io::Task<void> watch();
-    // Returns the last error.
-    io::Task<Status> reload();
     io::Task<Loaded> load(Listener listener, security::Texts dynamic);
     void install(Listener* listener, std::shared_ptr<const ListenerSecurity> loaded);
     io::Task<void> fetch_key_sets();
@@ -60,6 +61,7 @@ private:
     bool watching_ = false;
     bool stopping_ = false;
     io::Condition changed_;
+    io::Turnstile reloading_;
 };
 
 }  // namespace pabal::broker

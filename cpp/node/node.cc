@@ -288,6 +288,8 @@ io::Task<Status> Node::Parts::start() {
         Status partitions_status = co_await first->partitions->start();
         if (!partitions_status.ok()) co_return partitions_status;
     }
+    // From here on, kill() can end the waits for other nodes.
+    if (killed) co_return Error{ErrorCode::broker_not_available, "the node was killed"};
     make_broker(controller_options, std::move(broker_endpoints));
     controller_started = true;
     runtime::StoreAccess access;
@@ -473,6 +475,9 @@ io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterD
                                         runtime::ImagePointer image) {
     if (!knows_partitions) {
         if (!is_member(*image) && !SABOTAGED("leads-before-it-is-registered")) co_return;
+        // The first client must already meet the dynamic settings.
+        security.apply(*image);
+        co_await security.reload();
         knows_partitions = true;
         delta =
             std::make_shared<const metadata::ClusterDelta>(metadata::ClusterDelta::all_of(*image));
