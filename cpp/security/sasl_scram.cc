@@ -77,8 +77,8 @@ struct ScramServer {
         } else if (const ScramCredential* kept = accounts.credential(user, mechanism)) {
             credential = *kept;
             account = mechanism;
-        } else if (!accounts.any_credential() && !own_password.empty()) {
-            derive(user == own_user ? own_password : secret_random(32));
+        } else if (user == own_user && !own_password.empty()) {
+            derive(own_password);
         }
     }
 
@@ -127,8 +127,8 @@ struct ScramServer {
 
     ScramMechanism mechanism;
     std::string token_key;
-    // A controller accepts its own login while it knows no users: they are in the metadata log,
-    // which needs a quorum first.
+    // A controller accepts its own login while it does not know that user: users are in the
+    // metadata log, which needs a quorum first.
     std::string own_user;
     std::string own_password;
 
