@@ -62,7 +62,8 @@ Result<ListenerSettings> ListenerSettings::read(const metadata::BrokerConfig& co
     general.values["listener.of.controller"] =
         name == config.controller_listener() ? "true" : "false";
     general.values["security.protocol"] = config.security_protocol(name);
-    if (general.uses_sasl()) general.values.erase("ssl.client.auth");  // KIP-684
+    if (general.uses_sasl()) general.values.erase("ssl.client.auth");              // KIP-684
+    if (general.has("pabal.jaas.file")) general.values.erase("sasl.jaas.config");  // As in Kafka.
     const std::string prefix = metadata::listener_prefix(name);
     prefer(&general, node, prefix);
     const auto of_mechanism = [&](const std::string& mechanism) -> Result<Settings> {

@@ -110,6 +110,20 @@ bool names_security_class(std::string_view name) {
         wire::without_listener(name));
 }
 
+Status check_super_users(const BrokerConfig& config) {
+    const std::string super_users = config.text("super.users");
+    for (const std::string_view each : security::split(super_users, ';'))
+        if (!security::trim(each).empty() && each.find(':') == each.npos)
+            return invalid("super.users has the invalid entry '" + std::string(each) +
+                           "'; expected User:NAME");
+    if (super_users.empty() && !config.text("authorizer.class.name").empty() &&
+        config.is_controller() && config.quorum_voters().size() > 1)
+        return invalid(
+            "super.users must name the controllers, which elect a leader before they can read "
+            "ACLs; without logins, they are User:ANONYMOUS");
+    return {};
+}
+
 }  // namespace
 
 std::string listener_prefix(std::string_view listener) {
@@ -190,7 +204,12 @@ Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string
                 warnings->push_back(wire::unknown_config(ConfigScope::broker, name).message);
             continue;
         }
-        PABAL_TRY(validate_config(ResourceType::broker, name, text));
+        if (const Status valid = validate_config(ResourceType::broker, name, text); !valid.ok()) {
+            // Kafka also takes host names here, which should not keep a broker from starting.
+            if (name != "max.connections.per.ip.overrides") return valid.error();
+            if (warnings) warnings->push_back(valid.error().message);
+            continue;
+        }
         config.properties_[name] = text;
     }
     if (!config.is_set("node.id") && config.integer("broker.id") >= 0)
@@ -198,15 +217,11 @@ Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string
     for (const ConfigRow& row : wire::config_table())
         if (row.scope == ConfigScope::broker && row.required && !config.is_set(row.name))
             return invalid(std::string(row.name) + " must be set, and has no default");
-    const std::string super_users = config.text("super.users");
-    for (const std::string_view each : security::split(super_users, ';'))
-        if (!security::trim(each).empty() && each.find(':') == each.npos)
-            return invalid("super.users has the invalid entry '" + std::string(each) +
-                           "'; expected User:NAME");
     PABAL_TRY(config.settle_roles());
     PABAL_TRY(config.settle_quorum());
     PABAL_TRY(config.settle_listeners());
     PABAL_TRY(config.settle_directories());
+    PABAL_TRY(check_super_users(config));
     return config;
 }
 
@@ -314,6 +329,10 @@ Status BrokerConfig::settle_listeners() {
     if (!is_set("listener.security.protocol.map") && all_plain)
         for (const std::string& name : controller_names) protocols_.try_emplace(name, "PLAINTEXT");
 
+    if (!all_plain && !protocols_.contains(controller_listener_))
+        return invalid("listener.security.protocol.map has no entry for listener " +
+                       controller_listener_);
+
     std::set<std::string> names;
     for (const Endpoint& endpoint : bound) names.insert(endpoint.name);
     for (const Endpoint& endpoint : advertised)
@@ -373,10 +392,14 @@ Status BrokerConfig::settle_listeners() {
     }
     inter_broker_listener_ = security::to_upper(text("inter.broker.listener.name"));
     const std::string by_protocol(security::trim(text("security.inter.broker.protocol")));
-    if (inter_broker_listener_.empty() && names.contains(by_protocol) &&
-        !controller_names.contains(by_protocol) &&
-        (!all_plain || is_set("security.inter.broker.protocol")))
-        inter_broker_listener_ = by_protocol;
+    if (inter_broker_listener_.empty()) {
+        const bool exists = names.contains(by_protocol) && !controller_names.contains(by_protocol);
+        if (exists && !all_plain) inter_broker_listener_ = by_protocol;
+        if (!exists && by_protocol != "PLAINTEXT")
+            return invalid(
+                "security.inter.broker.protocol is " + by_protocol +
+                ", but no listener for brokers has that name; set inter.broker.listener.name");
+    }
     for (const ListenerConfig& listener : listeners_) {
         if (listener.controller) continue;
         if (inter_broker_listener_.empty()) inter_broker_listener_ = listener.bind.name;

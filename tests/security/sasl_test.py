@@ -15,12 +15,14 @@ from conformance.kafka import free_ports
 from conformance.logins import log_in_plain, log_in_scram
 from conformance.wire import Closed, Plain, Wire
 from pabal.cluster.process import ServerProcess
-from security.listeners import Serve, Server, certificate_in, issue
+from security.listeners import Serve, Server, certificate_in, issue, serving
 
 JAAS = "listener.name.client.plain.sasl.jaas.config"
 USERS = (
     'org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="s3cret" user_bo=b;'
 )
+PROVIDERS = "org.apache.kafka.common.config.provider"
+AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SCRAM = "SCRAM-SHA-256"
 CONFIG = {"sasl.enabled.mechanisms": f"PLAIN,{SCRAM}", JAAS: USERS}
 
@@ -159,6 +161,18 @@ def test_a_session_ends_unless_the_same_user_logs_in_again(serve: Serve) -> None
             "column 33: expected a closing quote",
         ),
         (CONFIG | {"inter.broker.listener.name": "CLIENT"}, "sasl.mechanism.inter.broker.protocol"),
+        (
+            CONFIG | {"security.inter.broker.protocol": "SSL"},
+            "no listener for brokers has that name",
+        ),
+        (
+            CONFIG
+            | {
+                "authorizer.class.name": AUTHORIZER,
+                "controller.quorum.voters": "1@127.0.0.1:0,2@127.0.0.1:0",
+            },
+            "super.users must name",
+        ),
     ],
 )
 def test_a_bad_setting_stops_the_start(serve: Serve, config: dict[str, str], problem: str) -> None:
@@ -175,7 +189,11 @@ def test_users_come_from_the_jaas_file_of_kafka_opts(
     monkeypatch.setenv(
         "KAFKA_OPTS", f"-Xmx1g -Djava.security.auth.login.config={tmp_path}/jaas.conf"
     )
-    with Wire(serve("SASL_PLAINTEXT", {"sasl.enabled.mechanisms": "PLAIN"}).port) as wire:
+    config = {
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.jaas.config": "Stray required user_ann=old;",
+    }
+    with Wire(serve("SASL_PLAINTEXT", config).port) as wire:
         assert log_in_plain(wire, "ann", "s3cret")
 
 
@@ -187,11 +205,38 @@ def test_config_providers_fill_in_secrets(
     config = {
         JAAS: f'Module required user_ann="${{env:PART}}-${{file:{tmp_path}/secrets:part}}";',
         "config.providers": "env, file",
-        "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider",
-        "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+        "config.providers.env.class": f"{PROVIDERS}.EnvVarConfigProvider",
+        "config.providers.file.class": f"{PROVIDERS}.FileConfigProvider",
     }
     with Wire(serve("SASL_PLAINTEXT", CONFIG | config).port) as wire:
         assert log_in_plain(wire, "ann", "one-two")
+
+
+def test_a_user_who_was_removed_dynamically_stays_out_after_a_restart(tmp_path: Path) -> None:
+    change = {
+        "resource_type": 4,
+        "resource_name": "1",
+        "configs": [{"name": JAAS, "value": "Module required user_bo=b;"}],
+    }
+    with serving(tmp_path, "SASL_PLAINTEXT", CONFIG) as server, Wire(server.process.port) as wire:
+        wire.ask("incremental_alter_configs", 1, resources=[change])
+    with serving(tmp_path, "SASL_PLAINTEXT", CONFIG) as server, Wire(server.port) as wire:
+        assert not log_in_plain(wire, "ann", "s3cret")
+        assert server.log.index("loaded new security") < server.log.index("listener=CLIENT host=")
+
+
+def test_the_first_user_does_not_lock_the_controllers_out(serve: Serve) -> None:
+    config = {
+        "controller.listener.names": "CLIENT,CONTROLLER",
+        "sasl.enabled.mechanisms": SCRAM,
+        "sasl.mechanism.controller.protocol": SCRAM,
+        "sasl.jaas.config": "Module required username=node password=s3cret;",
+    }
+    server = serve("SASL_PLAINTEXT", config)
+    server.admin.set_user("ann", "another")
+    with Wire(server.port) as right, Wire(server.port) as wrong:
+        assert log_in_scram(right, "node", "s3cret")
+        assert not log_in_scram(wrong, "node", "another")
 
 
 def test_three_nodes_use_scram_over_tls_among_themselves(tmp_path: Path) -> None:
@@ -211,7 +256,7 @@ def test_three_nodes_use_scram_over_tls_among_themselves(tmp_path: Path) -> None
         "sasl.mechanism.controller.protocol": SCRAM,
         "sasl.jaas.config": 'ScramLoginModule required username="node" password="s3cret";',
         "connections.max.reauth.ms": "1000",
-        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "authorizer.class.name": AUTHORIZER,
         "super.users": "User:node",
         "default.replication.factor": "3",
         "min.insync.replicas": "3",
