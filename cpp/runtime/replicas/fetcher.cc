@@ -124,10 +124,15 @@ void Fetcher::send_changes() {
     if (stopping_) return;
     if (connection_ || connect_back_off_ <= Duration()) wait_over_.notify_all();
     if (receiving_ && !sending_ && !session_lost_ && session_id_ != 0 && out_of_range_.empty() &&
-        in_flight_.size() < most_in_flight && has_changes()) {
+        has_room() && has_changes()) {
         sending_ = true;
         io::detach(send_another());
     }
+}
+
+// A login can be repeated only while no fetch is in flight.
+bool Fetcher::has_room() const {
+    return in_flight_.size() < most_in_flight && !connection_->session().should_log_in_again();
 }
 
 // --- the loop
@@ -153,8 +158,8 @@ io::Task<void> Fetcher::run() {
             continue;
         }
         drop_unfetchable();
-        const bool may_send = has_changes() && in_flight_.size() < most_in_flight &&
-                              session_id_ != 0 && out_of_range_.empty();
+        const bool may_send =
+            has_changes() && has_room() && session_id_ != 0 && out_of_range_.empty();
         if (!session_lost_ && !sending_ && (in_flight_.empty() || may_send)) {
             // No partition can be fetched now.
             if (session_size_ == 0 && pending_.empty() && in_flight_.empty()) {

@@ -87,6 +87,7 @@ private:
     };
 
     io::Task<void> run();
+    bool has_room() const;
     io::Task<bool> connect();
     io::Task<void> wait(Instant until);
     io::Task<bool> send_fetch();
