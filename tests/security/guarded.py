@@ -1,4 +1,4 @@
-"""Two nodes with an authorizer: node 0 is the controller and has all partitions, node 1 forwards."""
+"""Two nodes with an authorizer: node 0 is the controller and has all partitions; 1 forwards."""
 
 from __future__ import annotations
 

@@ -19,6 +19,7 @@ RINGS = {
     "base": 0,
     "wire": 1,
     "record": 1,
+    "security": 1,
     "raft": 2,
     "metadata": 2,
     "controller": 2,
@@ -69,7 +70,9 @@ BORDERS = {
     r"<pybind11/": {"bindings"},
     r"<CLI/": {"bin"},
     r"<toml\+\+/": {"sim", "bin"},
-    r"<re2/": {"group"},
+    r"<re2/": {"group", "security"},
+    r"<openssl/": {"security", "os"},
+    r"<nlohmann/": {"security"},
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},
 }
 # The subpackages of the Python package, and which others each of them may import. All of them may

@@ -137,8 +137,8 @@ protected:
         options.reset_to = -2;
         records =
             std::make_shared<FetchedRecords>([this] { clock.post([this] { consumer->pump(); }); });
-        consumer = std::make_unique<Consumer>(&clock, &client->ports().network, Prng(1),
-                                              std::move(options), records);
+        ports.emplace(client->ports());
+        consumer = std::make_unique<Consumer>(&*ports, Prng(1), std::move(options), records);
     }
     ~ConsumerOf() override {
         sim::run_task(scheduler, consumer->stop());
@@ -150,6 +150,7 @@ protected:
     RestlessClock clock{&client->clock()};
     Broker broker{broker_process.get()};
     std::shared_ptr<FetchedRecords> records;
+    std::optional<io::Ports> ports;
     std::unique_ptr<Consumer> consumer;
 };
 

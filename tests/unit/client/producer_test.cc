@@ -148,8 +148,8 @@ protected:
         accumulator = std::make_shared<RecordAccumulator>(
             collecting, Prng(1), [this] { return client->clock().now(); },
             [this] { client->clock().post([this] { producer->pump(); }); }, [] {});
-        producer = std::make_unique<Producer>(&client->clock(), &client->ports().network, Prng(2),
-                                              options, accumulator);
+        ports.emplace(client->ports());
+        producer = std::make_unique<Producer>(&*ports, Prng(2), options, accumulator);
     }
     // Sends numbers, each in its own batch unless `batch_size` is larger.
     void send(int count) {
@@ -187,6 +187,7 @@ protected:
     PartitionInMemory broker{broker_process.get()};
     Producer::Options options;
     std::shared_ptr<RecordAccumulator> accumulator;
+    std::optional<io::Ports> ports;
     std::unique_ptr<Producer> producer;
     std::size_t batch_size = 100;
     std::vector<Sent> deliveries;
