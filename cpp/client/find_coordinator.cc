@@ -22,10 +22,10 @@ io::Task<Result<BrokerId>> find_coordinator(Brokers* brokers, CoordinatorKind ki
     if (!response.ok()) co_return response.error();
     auto found = coordinator_in(std::move(*response));
     if (found.error_code != ErrorCode::none) {
-        co_return Error{
-            found.error_code,
-            found.error_message.value_or(refusal_text(
-                found.error_code, kind == CoordinatorKind::group ? "READ" : "WRITE", key))};
+        const char* operation = kind == CoordinatorKind::group ? "READ" : "WRITE";
+        if (auto refused = not_authorized(found.error_code, operation, key)) co_return *refused;
+        co_return Error{found.error_code,
+                        found.error_message.value_or(std::string(error_message(found.error_code)))};
     }
     brokers->learn(found.node_id, std::move(found.host), found.port);
     co_return found.node_id;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include "client/classic_member.h"
 #include "client/consumer_group_member.h"
 #include "client/find_coordinator.h"
@@ -42,13 +42,13 @@ bool GroupMembership::coordinator_is_unavailable(ErrorCode code) {
 }
 
 Error GroupMembership::refusal(ErrorCode code, const std::optional<std::string>& message) const {
+    const bool of_topics = code == ErrorCode::topic_authorization_failed;
+    const std::string topics = fmt::to_string(fmt::join(topics_, " or "));
+    if (auto refused = not_authorized(code, "READ", of_topics ? topics : options_.group_id))
+        return *refused;
     const bool has_message = message && !message->empty();
     return {code, "group " + options_.group_id + ": " +
-                      (has_message ? *message
-                                   : refusal_text(code, "READ",
-                                                  code == ErrorCode::topic_authorization_failed
-                                                      ? fmt::to_string(fmt::join(topics_, " or "))
-                                                      : options_.group_id))};
+                      (has_message ? *message : std::string(error_message(code)))};
 }
 
 void GroupMembership::subscribe(std::vector<std::string> topics, std::string pattern) {
