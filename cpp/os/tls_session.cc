@@ -173,10 +173,11 @@ IoError TlsSession::failure(int kind) {
     const int reason = ERR_GET_REASON(ERR_peek_error());
     const std::string text = security::take_openssl_error();
     if (kind != SSL_ERROR_SSL) {
-        const bool is_unanswered = !is_server() && BIO_number_read(SSL_get_rbio(ssl_)) == 0;
-        return {ECONNRESET, is_unanswered ? "the connection was closed without an answer; the "
-                                            "listener may not use TLS, so check security.protocol"
-                                          : describe(ECONNRESET)};
+        if (is_server() || BIO_number_read(SSL_get_rbio(ssl_)) > 0)
+            return {ECONNRESET, describe(ECONNRESET)};
+        return {ENOMSG,
+                "the connection was closed without an answer; the listener may not use TLS, so "
+                "check security.protocol"};
     }
     switch (reason) {
         case SSL_R_CERTIFICATE_VERIFY_FAILED:

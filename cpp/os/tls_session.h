@@ -14,7 +14,7 @@ namespace pabal::os {
 
 enum class Direction;
 
-// Errors have EPROTO if another attempt would fail as well.
+// Errors have EPROTO if another attempt would fail as well, and ENOMSG if a server said nothing.
 class TlsSession {
 public:
     TlsSession(int descriptor, io::TlsOptions options);

@@ -49,10 +49,9 @@ io::Task<Result<std::unique_ptr<Connection>>> Connection::open(
     if (!stream.ok()) {
         co_return Error{ErrorCode::broker_not_available, stream.error().message};
     }
-    if (credentials && credentials->profile()->tls) {
-        const io::TlsOptions options{credentials->profile()->tls, address.host};
-        auto secured = co_await (*stream)->start_tls(options, deadline);
-        if (!secured.ok()) co_return connection_error(secured.error());
+    if (credentials) {
+        Status secured = co_await credentials->start_tls(stream->get(), address.host, deadline);
+        if (!secured.ok()) co_return secured.error();
     }
     const Session session(ports, address, std::move(credentials));
     std::unique_ptr<Connection> connection(

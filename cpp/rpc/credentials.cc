@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "rpc/http.h"
+#include "rpc/session.h"
 #include "security/jaas.h"
 #include "security/json_object.h"
 #include "security/jwt.h"
@@ -77,6 +78,20 @@ void Credentials::set_token(std::string token, security::Texts extensions) {
 std::shared_ptr<const Credentials::Profile> Credentials::profile() const {
     const std::lock_guard lock(mutex_);
     return profile_;
+}
+
+io::Task<Status> Credentials::start_tls(io::Stream* stream, std::string host, Instant deadline) {
+    const io::TlsOptions options{profile()->tls, host};
+    if (!options.context) co_return Status();
+    auto secured = co_await stream->start_tls(options, deadline);
+    const std::lock_guard lock(mutex_);
+    tls_has_worked_ |= secured.ok();
+    if (secured.ok()) co_return Status();
+    // A plain listener of Kafka closes the connection, but so does a broker that is stopping.
+    if (!tls_has_worked_ && secured.error().errno_value == ENOMSG &&
+        ++unanswered_handshake_count_ >= 3)
+        co_return security::login_failure(secured.error().message);
+    co_return connection_error(secured.error());
 }
 
 io::Task<Result<security::SaslClient>> Credentials::sasl_client(const io::Ports* ports,

@@ -40,6 +40,8 @@ public:
     void set_token(std::string token, security::Texts extensions);
 
     std::shared_ptr<const Profile> profile() const;
+    // Secures a new connection to `host`, if the profile has TLS.
+    io::Task<Status> start_tls(io::Stream* stream, std::string host, Instant deadline);
     // Returns the client's side of a new exchange, which must not outlive this object.
     io::Task<Result<security::SaslClient>> sasl_client(const io::Ports* ports, Instant deadline);
 
@@ -57,6 +59,8 @@ private:
     mutable std::mutex mutex_;
     std::shared_ptr<const Profile> profile_ = std::make_shared<const Profile>();
     Token token_;
+    bool tls_has_worked_ = false;
+    std::uint64_t unanswered_handshake_count_ = 0;
     // The last result of pbkdf2, and its input.
     std::string salted_;
     std::tuple<std::string, std::string, std::string, int> salted_from_;

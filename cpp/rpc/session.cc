@@ -12,7 +12,7 @@ Error connection_error(const IoError& error) {
 }
 
 io::Task<Status> Session::log_in(Calls calls, Instant deadline) {
-    renew_at_ = Instant::never();
+    const bool is_repeated = std::exchange(renew_at_, Instant::never()) != Instant::never();
     const auto profile = credentials_->profile();
     const std::string failed = "cannot log in to " + io::text(address_) +
                                (profile->user.empty() ? "" : " as " + profile->user) + ": ";
@@ -22,6 +22,9 @@ io::Task<Status> Session::log_in(Calls calls, Instant deadline) {
     choice.mechanism = profile->mechanism;
     auto offer = co_await calls.handshake(choice);
     if (!offer.ok()) co_return offer.error();
+    // Kafka refuses two repetitions within a second, but accepts a new connection.
+    if (is_repeated && offer->error_code != ErrorCode::none)
+        co_return Error{ErrorCode::network_exception, failed + "the login cannot be repeated"};
     if (offer->error_code == ErrorCode::unsupported_sasl_mechanism)
         co_return Error{offer->error_code,
                         fmt::format("{}the listener does not offer {}, only {}", failed,
