@@ -271,12 +271,8 @@ class _Sender:
                 self._add_record(SourceRecord(topic, value, key, offset=None, headers=headers))
             return
         self._use(topic)
-        if headers:
-            send = self._send_natively
-            for value, key in zip(values, keys, strict=True):
-                send(topic, value, key=key, headers=headers)
-        elif values:
-            self._producer.send_many(topic, values, keys=keys)
+        if values:
+            self._producer.send_many(topic, values, keys=keys, headers=headers)
         self._records += len(values)
         self._bytes += sum(map(len, filter(None, values))) + sum(map(len, filter(None, keys)))
 
