@@ -15,6 +15,8 @@ TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions", "large_image"),
     *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
     "security",
+    "lake",
+    "change_capture",
 )
 NAMES = (*page.SECTIONS, *TABLES, "page")
 
