@@ -14,9 +14,7 @@ from benchmarks.servers import Kafka, makers
 TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions", "large_image"),
     *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
-    "security",
-    "lake",
-    "change_capture",
+    *("security", "lake", "change_capture"),
 )
 NAMES = (*page.SECTIONS, *TABLES, "page")
 

@@ -22,6 +22,7 @@ from multiprocessing import get_context
 from pathlib import Path
 
 import pabal
+from benchmarks.load import touch_free_memory
 from benchmarks.raw import CORES, running
 from benchmarks.report import Report, progress
 from benchmarks.secure_wire import MECHANISM, PASSWORD, SecureConnection, connect
@@ -71,6 +72,8 @@ class Meter:
         return [self._cost(work, SECONDS, most) * scale for _ in range(self.runs)]
 
     def _cost(self, work: Callable[[], object], seconds: float, most: float) -> float:
+        if most < math.inf:  # The log grows.
+            touch_free_memory()
         count, before, end = 0, self._cpu_seconds(), time.perf_counter() + seconds
         while count == 0 or (count < most and time.perf_counter() < end):
             work()
@@ -119,6 +122,7 @@ def measure_connections(
 
 def log_in_at_once(port: int, authority: Path, count: int) -> float:
     """Takes all connections through each step of TLS and SCRAM together; returns the seconds."""
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))  # It stands for other machines.
     tls = ssl.create_default_context(cafile=authority)
     began = time.perf_counter()
     with ExitStack() as stack:
@@ -134,7 +138,7 @@ def measure_many_logins(meter: Meter, port: int, authority: Path) -> None:
     """Times a request in each millisecond, while a process of low priority logs in."""
     with (
         connect(port, ssl.create_default_context(cafile=authority), USER) as connection,
-        ProcessPoolExecutor(1, get_context("spawn"), os.nice, (10,)) as other,
+        ProcessPoolExecutor(1, get_context("spawn")) as other,
     ):
         produce = producing(connection, "small", SMALL)
         other.submit(log_in_at_once, port, authority, LOGIN_COUNT // 10).result()

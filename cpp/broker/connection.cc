@@ -63,14 +63,21 @@ io::Task<void> Connection::begin() {
     if (begin_at > clock->now() && !input_ended_ && !broken_)
         co_await ending_.wait(clock, begin_at);
     if (!login_ || input_ended_) co_return;
+    restart_login_timer();
+    waiting_input_ = true;
+    co_await login_->begin(shared_.context, stream_.get());
+    waiting_input_ = false;
+    restart_login_timer();
+    co_await follow_login();
+}
+
+void Connection::restart_login_timer() {
+    io::Clock* clock = &shared_.context->clock;
+    clock->cancel(login_timer_);
     login_timer_ = clock->at(clock->now() + login_->listener().login_timeout, [this] {
         refuse("the client did not log in within pabal.login.timeout.ms");
         reset();
     });
-    waiting_input_ = true;
-    co_await login_->begin(shared_.context, stream_.get());
-    waiting_input_ = false;
-    co_await follow_login();
 }
 
 // Acts on the end of a login. Only this connection waits out the delay of a failed one.

@@ -110,6 +110,7 @@ private:
     void throttle(Duration pause);
     void end_waits();
     io::Task<void> begin();
+    void restart_login_timer();
     io::Task<void> follow_login();
     bool accepts_length(std::int32_t length);
     bool should_write();

@@ -47,7 +47,7 @@ Login::Login(std::shared_ptr<const ListenerSecurity> listener, Peer* peer)
 io::Task<void> Login::begin(Context* context, io::Stream* stream) {
     if (!listener_->tls) co_return;
     const io::TlsOptions options{.context = listener_->tls, .now = context->clock.wall_now()};
-    const Instant never = Instant::never();  // The connection limits the time of the whole login.
+    const Instant never = Instant::never();  // The connection limits the time.
     auto client = co_await stream->start_tls(options, never);
     if (!client.ok()) {
         state_ = State::failed;
@@ -121,7 +121,13 @@ io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes mes
     std::function<void()> work = [&] {
         result = mechanism_.server(message.text(), AccountsInImage(*image), now);
     };
-    co_await context->partitions.ports().compute(work);
+    // SCRAM hashes a password only for delegation tokens and for a controller's own login.
+    if (security::scram_mechanism(mechanism_name_) && peer_->role == ListenerRole::broker &&
+        message.text().find("tokenauth") == std::string_view::npos) {
+        work();
+    } else {
+        co_await context->partitions.ports().compute(work);
+    }
     if (result.needs_new_keys) context->security->want_new_keys();
     if (is_repeated_ && result.principal && result.principal->text != peer_->principal.text)
         result = security::SaslStep::refused(": a connection cannot change its user",

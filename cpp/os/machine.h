@@ -22,6 +22,8 @@ public:
     std::function<decltype(resolve)> resolver = resolve;
     ThreadPool disk_pool{"pabal-disk", core_count() + 2};
     ThreadPool compute_pool{"pabal-compute", core_count()};
+    // A burst of TLS handshakes neither delays large batches nor takes all cores.
+    ThreadPool handshake_pool{"pabal-tls", (core_count() + 1) / 2};
 };
 
 }  // namespace pabal::os

@@ -29,7 +29,7 @@ namespace {
 using io::Address;
 using io::Task;
 
-constexpr int backlog = 1024;
+constexpr int backlog = 4096;
 // The pause after a failed accept when no descriptors are left, until others are closed.
 constexpr Duration accept_pause = Duration::milliseconds(50);
 // The pause after a refused connection, so that clients that retry cannot occupy the shard.
@@ -176,7 +176,7 @@ public:
           peer_(std::move(peer)) {}
     ~Stream() override { close(); }
 
-    // The steps run on the compute pool: one signature can take milliseconds.
+    // The steps run on a pool: one signature can take milliseconds.
     Task<IoResult<io::TlsPeer>> start_tls(io::TlsOptions options, Instant deadline) override {
         if (!socket_->is_open()) co_return closed_here("starting TLS");
         const auto tls = std::make_shared<TlsSession>(socket_->descriptor(), std::move(options));
@@ -193,7 +193,7 @@ public:
             if (readiness == Readiness::deadline_passed)
                 co_return tls_error({ETIMEDOUT, "no answer in time"});
             socket_->lend();
-            co_await machine_->compute_pool.run(&socket_->shard(), step);
+            co_await machine_->handshake_pool.run(&socket_->shard(), step);
             socket_->take_back();
             if (!needed.ok()) co_return tls_error(needed.error());
         }

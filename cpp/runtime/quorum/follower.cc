@@ -80,9 +80,9 @@ io::Task<bool> Quorum::connect(raft::FetchAsk ask, io::Address address) {
     if (fetch_connection_ && fetch_connection_->address() == address) co_return true;
     fetch_connection_.reset();
     // Without a known leader, other controllers can be asked instead, so the timeout is short.
-    const Duration patience = fetching_from_ == no_broker ? options_.settings.election_timeout
-                                                          : options_.settings.fetch_timeout;
-    const Instant deadline = ports_.clock.now() + patience;
+    const Duration timeout = fetching_from_ == no_broker ? options_.settings.election_timeout
+                                                         : options_.settings.fetch_timeout;
+    const Instant deadline = ports_.clock.now() + timeout;
     std::string client_id = "pabal-quorum-" + std::to_string(options_.node_id.value());
     io::Address target = address;
     auto opened = co_await rpc::Connection::open(&ports_, std::move(target), std::move(client_id),
