@@ -57,13 +57,18 @@ FIRST = (
     "notebooks",
     "testing",
     "migrating",
+    "security",
     "simulation",
     "servers",
+    "security-servers",
+    "security-acls",
+    "quotas",
     "cli",
     "durability",
     "monitoring",
     "upgrading",
     "kafka-users",
+    "performance",
 )
 SECTIONS = (
     "Parameters",
