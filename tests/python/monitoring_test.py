@@ -20,12 +20,17 @@ DASHBOARD = (DOCS / "monitoring" / "dashboard.json").read_text(encoding="utf-8")
 
 @pytest.fixture(scope="module")
 def served() -> str:
-    """What Prometheus reads from a broker that has answered a request with an error."""
+    """What Prometheus reads from a broker that has refused a request and throttled a client."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"127.0.0.1:{free.getsockname()[1]}"
-    with pabal.Cluster(config={"pabal.metrics.listener": address}) as cluster:
-        with pytest.raises(pabal.errors.UnknownTopicOrPartitionError):
-            cluster.topic("missing")
+    config = {"pabal.metrics.listener": address}
+    with pabal.Cluster(config=config, security=pabal.Security(users=["ann"])) as cluster:
+        cluster.allow("ann", "produce", topic="orders")
+        cluster.set_quota("ann", producer_byte_rate=1)
+        with cluster.producer(user="ann") as producer:
+            with pytest.raises(pabal.errors.TopicAuthorizationFailedError):
+                producer.send("salaries", b"1").result()
+            producer.send("orders", b"tea").result()
         with urllib.request.urlopen(f"http://{address}/metrics", timeout=30) as response:
             return str(response.read().decode())
 
