@@ -24,6 +24,7 @@ class Parsed(Protocol):
     @property
     def text(self) -> str:
         """The spelling to store."""
+        ...
 
     def check_reads(self, writer: Any) -> None:
         """Raise `Incompatible` unless this schema reads all data of another of its format."""
