@@ -51,6 +51,56 @@ def test_batches_are_gathered_up_to_their_size(cluster: Cluster, worker: Worker)
     assert sizes == [4, 4, 2]
 
 
+@pytest.mark.parametrize("method", ["write", "write_arrow"])
+def test_headers_count_towards_batch_bytes(cluster: Cluster, worker: Worker, method: str) -> None:
+    with cluster.producer(compression="zstd") as producer:  # One fetch brings them all.
+        for _ in range(6000):
+            producer.send("orders", b"1", headers={"columns": "x" * 1000})
+    sizes = []
+    members = {"batch_bytes": 2_000_000, "batch_seconds": 3600}
+    members[method] = lambda _, batch: sizes.append(len(batch))
+    worker.create("out", type("Measure", (Sink,), members)(), topics=["orders"])
+    worker.wait_until_caught_up()
+    assert sum(sizes) == 6000 and 1900 < max(sizes) <= 2000
+
+
+@pytest.mark.parametrize("halt", ["pause", "stop"])
+@pytest.mark.parametrize("method", ["write", "write_arrow"])
+def test_records_that_are_deleted_unread_are_reported(
+    cluster: Cluster, caplog: pytest.LogCaptureFixture, method: str, halt: str
+) -> None:
+    worker = cluster.worker(max_partition_fetch_bytes=1)  # It fetches one batch ahead at most.
+    send(cluster, [0])
+    worker.create("out", type("Drop", (Sink,), {method: lambda *_: None})(), topics=["orders"])
+    worker.wait_until_caught_up()
+    getattr(worker, halt)("out")
+    for number in range(1, 10):
+        send(cluster, [number])
+    with cluster.admin() as admin:
+        admin.delete_records({("orders", 0): 8})
+    worker.resume("out")
+    worker.wait_until_caught_up(retries=0)
+    (task,) = worker.status("out").tasks
+    assert task.details["lost_offsets"] == 10 - task.records > 0
+    assert "of orders-0 before offset 8 were deleted" in task.details["warning"]
+    assert task.details["warning"] in caplog.text
+
+
+def test_a_deleted_transaction_marker_is_no_loss(
+    cluster: Cluster, worker: Worker, tmp_path: Path
+) -> None:
+    worker.create("in", Values([1]))
+    worker.create("out", Ledger(tmp_path / "db"), topics=["orders"])
+    cluster.wait_until(lambda: worker.status("out").records == 1)
+    worker.wait_until_caught_up()
+    worker.stop("out")
+    with cluster.admin() as admin:
+        admin.delete_records({("orders", 0): "latest"})
+    worker.resume("out")
+    worker.wait_until_caught_up()
+    assert worker.status("out").tasks[0].details == {}
+
+
 @pytest.mark.parametrize("transforms", [[], [lambda record: [record, record]]])
 @pytest.mark.parametrize("how", ["named", "unnamed", "context"])
 @pytest.mark.parametrize("method", ["write", "write_arrow"])

@@ -271,7 +271,7 @@ class Sink(Connector):
     Attributes
     ----------
     batch_records, batch_bytes : int
-        A batch is written when it has this many records, or about this many bytes.
+        A batch is written when it has this many records, or about this many bytes with headers.
     batch_seconds : float
         How long a smaller batch waits for more records.
     max_tasks : int or None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
 from pabal.connect.api import RecordOrPlace, require
@@ -52,6 +52,15 @@ class RecordBatch:
     def __len__(self) -> int:
         return len(self._records)
 
+    def size_bytes(self) -> int:
+        """Return the size of all keys, values and headers."""
+        size = 0
+        for record in self._records:
+            size += len(record.key or b"") + len(record.value or b"")
+            for name, value in record.headers:
+                size += len(name) + len(value or b"")
+        return size
+
     def content(self, indexes: Sequence[int]) -> Any:
         if self._results is None:
             return [self._records[index] for index in indexes]
@@ -84,6 +93,15 @@ class TableBatch:
     def __len__(self) -> int:
         return len(self._table)
 
+    def size_bytes(self) -> int:
+        """Return the size of the columns of keys, values and headers."""
+        return int(self._table.select(["key", "value", "headers"]).nbytes)
+
+    def places(self) -> Iterator[Place]:
+        """Return the topic, partition and offset of each record."""
+        columns = [self._table[name].to_pylist() for name in ("topic", "partition", "offset")]
+        return zip(*columns, strict=True)
+
     def content(self, indexes: Sequence[int]) -> Any:
         if isinstance(indexes, range):
             return self._table.slice(indexes.start, len(indexes))
@@ -91,8 +109,7 @@ class TableBatch:
 
     def find(self, record: RecordOrPlace) -> int | None:
         if not self._indexes:
-            columns = [self._table[name].to_pylist() for name in ("topic", "partition", "offset")]
-            self._indexes = {place: at for at, place in enumerate(zip(*columns, strict=True))}
+            self._indexes = {place: at for at, place in enumerate(self.places())}
         return self._indexes.get(place_of(record))
 
     def original(self, index: int) -> ConnectRecord:

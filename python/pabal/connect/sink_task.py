@@ -27,12 +27,15 @@ _DISCOVERY_SECONDS = 3.0
 _WAITING_SECONDS = 0.25
 # Brokers expire the offsets of a group without members, counting from their last commit.
 _RECOMMIT_SECONDS = 600.0
+_FIRST_POLL_RECORDS = 1000  # Before the size of the records is known.
 
 
 class SinkTask(Task):
     """Writes the partitions that fall to its number."""
 
     missing_topics: Sequence[str] = ()
+    _lost_offsets = 0
+    _last_loss = ""
 
     def attempt(self, call: Caller) -> None:
         with contextlib.ExitStack() as stack:
@@ -42,7 +45,21 @@ class SinkTask(Task):
             _Feeder(self, call, consumer, writer).run()
 
     def facts(self) -> dict[str, object]:
-        return {"waiting_for_topics": self.missing_topics} if self.missing_topics else {}
+        facts = {
+            "waiting_for_topics": self.missing_topics,
+            "lost_offsets": self._lost_offsets,
+            "warning": self._last_loss,
+        }
+        return {name: value for name, value in facts.items() if value}
+
+    def report_loss(self, at: TopicPartition, count: int, log_start: int) -> None:
+        """Log that unread records were deleted, and keep that in the status."""
+        self._lost_offsets += count
+        self._last_loss = (
+            f"up to {count} records of {at.topic}-{at.partition} before offset {log_start} were "
+            "deleted before the sink read them; raise the topic's retention"
+        )
+        self.log.warning("%s", self._last_loss)
 
     def find_partitions(self) -> list[TopicPartition]:
         """Return this task's share of the partitions that exist now."""
@@ -116,8 +133,8 @@ class _Feeder:
     def _discover(self) -> None:
         partitions = self._task.find_partitions()
         if partitions != list(self._written):
-            self._writer.write()
             positions = self._positions()
+            self._write(positions)
             if added := [partition for partition in partitions if partition not in positions]:
                 positions |= self._starts(added)
             self._consumer.assign(partitions)
@@ -159,9 +176,13 @@ class _Feeder:
                     f"the sink stands at offset {offset} of {name}, which ends at {ends[at]}; "
                     "if the topic was created again, reset the offsets or use a new target"
                 )
-            if offset < starts[at]:
-                message = "offsets %d to %d of %s were deleted before the sink read them"
-                self._task.log.warning(message, offset, starts[at] - 1, name)
+            # The group is ahead of the target after transaction markers and dropped records.
+            read = max(known.get(at, 0), committed[at].offset) if at in committed else offset
+            if read < starts[at]:
+                self._task.report_loss(at, starts[at] - read, starts[at])
+            elif offset < starts[at]:
+                message = "the target stands at offset %d of %s, which now starts at %d"
+                self._task.log.warning(message, offset, name, starts[at])
             starts[at] = max(offset, starts[at])
         return starts
 
@@ -170,14 +191,37 @@ class _Feeder:
 
     def _flush(self) -> None:
         positions = self._positions()
-        self._check_not_ahead(positions)
-        has_written = self._writer.write()
+        has_written = self._write(positions)
         before, self._written = self._written, positions
         if self._written != before or monotonic() >= self._next_commit:
             self._commit()
         self._update_lag()
         if self._task.should_run and (has_written or self._task.status.lag == 0):
             self._task.mark_progress()
+
+    def _write(self, positions: dict[TopicPartition, int]) -> bool:
+        """Write the batch that ends at these positions, and return whether it had records."""
+        self._check_not_ahead(positions)
+        losses = list(self._losses(positions))
+        has_written = self._writer.write()
+        for loss in losses:  # After a failed write, the next attempt finds them.
+            self._task.report_loss(*loss)
+        return has_written
+
+    def _losses(
+        self, positions: dict[TopicPartition, int]
+    ) -> Iterator[tuple[TopicPartition, int, int]]:
+        """Yield partition, count and log start offset where the batch lacks deleted offsets.
+
+        The consumer skips them as silently as the gaps of transactions and compaction.
+        """
+        moved = {at: old for at, old in self._written.items() if positions[at] > old}
+        if sum(positions[at] - old for at, old in moved.items()) <= self._writer.record_count:
+            return
+        for at, start in self._listed(list(moved), "earliest").items():
+            deleted = min(start, positions[at]) - moved[at]
+            if deleted > 0 and (lost := deleted - self._writer.count_before(at, start)) > 0:
+                yield at, lost, start
 
     def _check_not_ahead(self, ends: dict[TopicPartition, int]) -> None:
         """End the attempt if a log has shrunk: the target would take new records for old ones."""
@@ -223,7 +267,8 @@ class _Writer:
             self._schema = require("pyarrow", "pyarrow").schema(consumer.poll_arrow())
         self._producer: Producer | None = None  # Of dead letters.
         self._polled: list[Any] = []
-        self._records = self._bytes = 0
+        self.record_count = self._bytes = 0
+        self._record_bytes = 0  # The average of the last poll.
         self._due = 0.0
         self._batch: Batch = RecordBatch([], None)
         self._rejected: set[int] = set()  # Indexes into the batch.
@@ -239,27 +284,45 @@ class _Writer:
 
     def gather(self, timeout: float) -> None:
         """Add the records of one poll to the batch."""
-        room, was_empty = self.sink.batch_records - self._records, not self._records
-        if not self._polls_arrow:
-            records = self._consumer.poll(timeout, room)
-            self._polled += records
-            self._records += len(records)
-            self._bytes += sum(len(one.value or b"") + len(one.key or b"") for one in records)
-        elif batch := self._consumer.poll_arrow(timeout, room):
-            self._polled.append(batch)
-            self._records += len(batch)
-            self._bytes += batch.data_bytes
-        if was_empty:
+        fitting = _FIRST_POLL_RECORDS
+        if self._record_bytes:
+            fitting = (self.sink.batch_bytes - self._bytes) // self._record_bytes + 1
+        count, size = self._poll(timeout, min(fitting, self.sink.batch_records - self.record_count))
+        if not count:
+            return
+        if not self.record_count:
             self._due = monotonic() + seconds(self.sink.batch_seconds, "batch_seconds")
+        self.record_count += count
+        self._bytes += size
+        self._record_bytes = size // count + 1
+
+    def _poll(self, timeout: float, most: int) -> tuple[int, int]:
+        """Poll once, and return the number and the bytes of the new records."""
+        if not self._polls_arrow:
+            records = self._consumer.poll(timeout, most)
+            self._polled += records
+            return len(records), RecordBatch(records, None).size_bytes()
+        if batch := self._consumer.poll_arrow(timeout, most):
+            self._polled.append(batch)
+            return len(batch), TableBatch([batch]).size_bytes()
+        return 0, 0
+
+    def count_before(self, at: TopicPartition, offset: int) -> int:
+        """Return how many of the gathered records lie before an offset of a partition."""
+        is_table = self._polls_arrow and self._polled
+        places = TableBatch(self._polled).places() if is_table else map(place_of, self._polled)
+        return sum(place[:2] == at and place[2] < offset for place in places)
 
     def is_due(self) -> bool:
         """Return whether the batch should not wait for more records."""
-        has_room = self._records < self.sink.batch_records and self._bytes < self.sink.batch_bytes
-        return not (self._records and has_room and monotonic() < self._due)
+        has_room = (
+            self.record_count < self.sink.batch_records and self._bytes < self.sink.batch_bytes
+        )
+        return not (self.record_count and has_room and monotonic() < self._due)
 
     def write(self) -> bool:
         """Write the batch, and return whether it had records."""
-        if not self._records:
+        if not self.record_count:
             return False
         if self._polls_arrow:
             self._batch = TableBatch(self._polled)
@@ -267,11 +330,11 @@ class _Writer:
             self._transform()
         else:
             self._batch = RecordBatch(self._polled, None)
-        self._write_some(range(self._records))
-        timestamp = self._batch.original(self._records - 1).timestamp or 0
+        self._write_some(range(self.record_count))
+        timestamp = self._batch.original(self.record_count - 1).timestamp or 0
         topics = [partition.topic for partition in self._consumer.assignment()]
-        self._task.count(self._records - len(self._rejected), self._bytes, timestamp, topics)
-        self._polled, self._records, self._bytes = [], 0, 0
+        self._task.count(self.record_count - len(self._rejected), self._bytes, timestamp, topics)
+        self._polled, self.record_count, self._bytes = [], 0, 0
         self._batch, self._rejected = RecordBatch([], None), set()
         return True
 
