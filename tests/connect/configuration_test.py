@@ -13,7 +13,7 @@ from typing import Literal
 import pytest
 
 from connect.samples import Collect, Numbers, Values, records_of
-from pabal import Cluster, connect
+from pabal import Cluster, Security, connect
 from pabal.connect import ConfigError, ConnectorFailed, Worker, catalog, configured, fields, secret
 from pabal.connect.files import read_files
 from pabal.connect.secrets import Secrets
@@ -211,9 +211,35 @@ def test_the_files_of_kafka_connect_are_read_together(tmp_path: Path) -> None:
         ("a.json", "[]", "expected"),
         ("a.yaml", "", "expected .toml"),
         ("a.properties", "bootstrap.server=a", "did you mean bootstrap.servers"),
+        (
+            "a.properties",
+            "sasl.jaas.config=s3cr3t-1\nconsumer.sasl.jaas.config=s3cr3t-2",
+            "consumer.sasl.jaas.config differs from sasl.jaas.config",
+        ),
+        ("a.properties", "bootstrap.servers=a\nproducer.bootstrap.servers=b", "differs from"),
+        ("a.properties", "producer.acks=1", "producer.acks=1 is not supported"),
+        ("a.properties", "admin.ssl.crl.location=a", "unsupported .* admin.ssl.crl.location"),
     ],
 )
 def test_a_wrong_file_is_named(tmp_path: Path, name: str, text: str, message: str) -> None:
     (tmp_path / name).write_text(text)
-    with pytest.raises(ConfigError, match=f"{name}: .*{message}"):
+    with pytest.raises(ConfigError, match=f"{name}: .*{message}") as refused:
         read_files([tmp_path / name] * 2)
+    assert "s3cr3t" not in str(refused.value)
+
+
+def test_a_worker_file_repeats_its_login_for_each_client(tmp_path: Path) -> None:
+    with Cluster(security=Security()) as cluster:
+        lines = cluster.client_properties().read_text().splitlines()
+        lines += ["ssl.protocol=TLSv1.3", "ssl.keystore.location=", "client.dns.lookup=default"]
+        prefixes = ("", "producer.", "consumer.", "admin.")
+        lines = [prefix + line for prefix in prefixes for line in lines]
+        lines += ["producer.acks=all", "request.timeout.ms=20000", "consumer.request.timeout.ms=1"]
+        (file := tmp_path / "worker.properties").write_text("\n".join(lines))
+        setup = read_files([file])
+        assert setup.client["request_timeout_ms"] == 20000
+        with Worker(setup.bootstrap_servers, **setup.client) as worker:
+            worker.create("in", Values(["tea"]))
+            worker.create("out", sink := Collect(), topics=["orders"])
+            worker.wait_until_caught_up(retries=0)
+    assert sink.values == [b"tea"]

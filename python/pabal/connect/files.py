@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from pabal.connect import fields
 from pabal.connect.api import ConfigError, require
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.worker_properties import worker_settings
 from pabal.properties import read_properties, read_text
-from pabal.settings import ClientSettings, ConsumerSettings, ProducerSettings, table_of
 
 
 @dataclass
@@ -70,7 +69,7 @@ def _read(path: Path, converters: dict[str, str]) -> dict[str, Any]:
     if "connector.class" in properties or "name" in properties:
         return _connector(properties, path)
     converters |= {key: value for key, value in properties.items() if ".converter" in key}
-    return _worker(properties)
+    return worker_settings(properties)
 
 
 def _connector(document: Any, path: Path) -> dict[str, Any]:
@@ -81,32 +80,3 @@ def _connector(document: Any, path: Path) -> dict[str, Any]:
     if document.get("initial_state", "RUNNING") != "RUNNING":
         raise ConfigError("initial_state works only in the REST interface")
     return {"connectors": {str(document.get("name", config.get("name", path.stem))): config}}
-
-
-def _worker(properties: Mapping[str, str]) -> dict[str, Any]:
-    """Kafka's connect-standalone.properties or connect-distributed.properties."""
-    config = KafkaConnectConfig(properties)
-    config.class_name = "a worker"
-    config.ignore("*.converter*", "*.storage.*", "offset.flush.*", "plugin.*", "config.providers*")
-    config.ignore("listeners", "rest.*", "exactly.once.source.support", "scheduled.rebalance.*")
-    client: dict[str, object] = {}
-    kinds = {"": ClientSettings, "producer.": ProducerSettings, "consumer.": ConsumerSettings}
-    for prefix, kind in kinds.items():
-        for name, setting in table_of(kind).items():
-            key = prefix + name.replace("_", ".")
-            if (value := config.take(key)) is None:
-                continue
-            if setting.kind == "bool":
-                client[name] = config.take_flag(key, False)
-            else:
-                is_number = setting.kind in ("int", "ms") and value.strip().isdecimal()
-                client[name] = int(value) if is_number else value
-    settings = {
-        "bootstrap_servers": config.take("bootstrap.servers"),
-        "group": config.take("group.id"),
-        "offsets_topic": config.take("offset.storage.topic"),
-        "secret_folders": config.take_list("config.providers.file.param.allowed.paths"),
-        "client": client,
-    }
-    config.refuse_the_rest()
-    return {name: value for name, value in settings.items() if value}

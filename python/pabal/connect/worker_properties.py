@@ -1,0 +1,99 @@
+"""Translates Kafka's connect-standalone.properties and connect-distributed.properties.
+
+Kafka Connect configures each kind of client under a prefix. Here, all clients share their settings.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from pabal.client_config import ADMIN, CONSUMER, PRODUCER, SECURITY
+from pabal.connect.api import ConfigError
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.settings import ClientSettings, Setting, table_of
+
+_SESSION = {name: CONSUMER[name] for name in ("session_timeout_ms", "heartbeat_interval_ms")}
+_COMMON = table_of(ClientSettings)
+# The settings of each prefix. Of several values for one setting, the first counts.
+_CLIENTS: Mapping[str, Mapping[str, Setting]] = {
+    "": {**_COMMON, **_SESSION},
+    "producer.": PRODUCER,
+    "consumer.": CONSUMER,
+    "admin.": {**_COMMON, **ADMIN},
+}
+# What a worker always does.
+_FIXED = {
+    "producer.acks": ("all", "-1"),
+    "producer.enable.idempotence": ("true",),
+    "consumer.auto.offset.reset": ("earliest",),
+    "consumer.enable.auto.commit": ("false",),
+    "consumer.isolation.level": ("read_committed",),
+}
+_WORKER_TUNING = (
+    *("*.storage.*", "config.providers*", "connector.client.config.override.policy"),
+    *("exactly.once.source.support", "listeners", "listeners.*", "offset.flush.*", "plugin.*"),
+    *("rebalance.timeout.ms", "rest.*", "scheduled.rebalance.*", "task.shutdown.*"),
+)
+# A login with Kerberos is refused by its sasl.mechanism.
+_CLIENT_TUNING = (
+    *("client.dns.lookup", "connections.max.idle.ms", "reconnect.backoff.*", "sasl.kerberos.*"),
+    *("sasl.login.*.ms", "sasl.login.refresh.*", "ssl.*manager.algorithm", "ssl.client.auth"),
+    *("ssl.protocol", "ssl.provider", "ssl.secure.random.implementation"),
+)
+_TOKEN_HANDLERS = (
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
+    "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+)
+
+
+def worker_settings(properties: Mapping[str, str]) -> dict[str, Any]:
+    """Return a worker's properties, except its converters, as the top level of a TOML file."""
+    config = KafkaConnectConfig(properties)
+    config.class_name = "a worker"
+    config.ignore("*.converter*", *_WORKER_TUNING)
+    for prefix in _CLIENTS:
+        config.ignore(*(prefix + pattern for pattern in _CLIENT_TUNING))
+        config.take_choice(f"{prefix}sasl.login.callback.handler.class", *_TOKEN_HANDLERS)
+    settings = {
+        "bootstrap_servers": _take_shared(config, "bootstrap.servers"),
+        "group": config.take("group.id", "").strip(),
+        "offsets_topic": config.take("offset.storage.topic", "").strip(),
+        "secret_folders": config.take_list("config.providers.file.param.allowed.paths"),
+        "client": _take_client(config),
+    }
+    config.refuse_the_rest()
+    return {name: value for name, value in settings.items() if value}
+
+
+def _take_client(config: KafkaConnectConfig) -> dict[str, object]:
+    client: dict[str, object] = {}
+    for prefix, settings in _CLIENTS.items():
+        for name, setting in settings.items():
+            key = name.replace("_", ".")
+            if prefix + key in _FIXED:
+                config.take_choice(prefix + key, *_FIXED[prefix + key])
+                continue
+            text = _take_shared(config, key) if name in SECURITY else config.take(prefix + key)
+            # An empty text counts as not set, except where Java gives it a meaning.
+            if text is not None and (text or "" in setting.choices):
+                client.setdefault(name, _value(text.strip(), setting))
+    return client
+
+
+def _take_shared(config: KafkaConnectConfig, name: str) -> str | None:
+    """Take a setting that must have the same value under all prefixes that have it."""
+    keys = [prefix + name for prefix in _CLIENTS if config.take(prefix + name) is not None]
+    for key in keys[1:]:
+        if config.values[key].split() != config.values[keys[0]].split():
+            raise ConfigError(
+                f"{key} differs from {keys[0]}, but all clients of a worker share one cluster and "
+                "one login: remove one of the two"
+            )
+    return config.values[keys[0]].strip() if keys else None
+
+
+def _value(text: str, setting: Setting) -> object:
+    if setting.kind == "bool":
+        return {"true": True, "false": False}.get(text.lower(), text)
+    return int(text) if setting.kind in ("int", "ms") and text.isdecimal() else text
