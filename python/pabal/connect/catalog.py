@@ -30,6 +30,7 @@ BUILT_IN = {
 JAVA = {
     "io.aiven.connect.jdbc.JdbcSinkConnector": "postgres-sink",
     "io.confluent.connect.jdbc.JdbcSinkConnector": "postgres-sink",
+    "io.debezium.connector.jdbc.JdbcSinkConnector": "postgres-sink",
     "io.debezium.connector.mariadb.MariaDbConnector": "mysql-source",
     "io.debezium.connector.mysql.MySqlConnector": "mysql-source",
     "io.debezium.connector.postgresql.PostgresConnector": "postgres-source",

@@ -19,6 +19,7 @@ from pabal.connect.transforms import ConnectRecord
 KAFKA = "org.apache.kafka.connect"
 TOPIC = "db.inventory.orders"
 JDBC = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "topics": TOPIC}
+DEBEZIUM_JDBC = {"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector"}
 UNWRAP = {"type": "io.debezium.transforms.ExtractNewRecordState"}
 UPSERT = {"insert.mode": "upsert", "pk.mode": "record_key", "auto.create": "true"}
 
@@ -76,6 +77,20 @@ def test_debezium_is_mirrored(target: SqlTarget, run: Run) -> None:
     rest = {"delete.enabled": True, "pk.fields": "id", "tasks.max": 1, "max.retries": "10"}
     run(jdbc(target) | UPSERT | chain | rest | {"table.name.format": "copy_${topic}"}, *CHANGES)
     assert target.rows("copy_orders") == [{"id": 1, "cups": 5}]
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_debeziums_own_sink_has_other_names_and_defaults(target: SqlTarget, run: Run) -> None:
+    settings = {
+        "connection.username": "postgres",
+        "collection.name.format": "Copy_${topic}",
+        "schema.evolution": "basic",
+        "primary.key.mode": "record_key",
+        "insert.mode": "upsert",
+        "delete.enabled": True,
+    }
+    run(jdbc(target) | DEBEZIUM_JDBC | settings, *CHANGES)
+    assert target.rows("copy_db_inventory_orders") == [{"id": 1, "cups": 5}]
 
 
 @pytest.mark.parametrize("kind", ["sqlite"])
@@ -156,6 +171,8 @@ def test_urls_are_translated(url: str, dsn: str) -> None:
         ({"connection.url": "jdbc:oracle:thin:x"}, "must start with jdbc:postgresql://"),
         ({"connection.url": "jdbc:mysql://127.0.0.1/a?socksProxyPort=1"}, "url: socksProxyPort"),
         ({"delete.enabled": "true"}, "needs pk.mode=record_key"),
+        (DEBEZIUM_JDBC | {"delete.enabled": "true"}, "needs primary.key.mode=record_key"),
+        (DEBEZIUM_JDBC | {"table.name.format": "${source.table}"}, "the only placeholder"),
         ({"db.timezone": "Asia/Seoul"}, "db.timezone=Asia/Seoul is not supported"),
         (transforms(mask=kafkas("MaskField$Value")), r"MaskField\$Value is not supported"),
         (transforms(unwrap=UNWRAP | {"predicate": "some"}), "transforms.unwrap.predicate"),

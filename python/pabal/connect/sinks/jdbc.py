@@ -1,8 +1,10 @@
-"""Translates the configuration of Confluent's JDBC sink into the settings of a table sink."""
+"""Translates configurations of Confluent's and Debezium's JDBC sinks for the table sinks."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
+from dataclasses import dataclass
 from urllib.parse import parse_qsl, quote, urlencode
 
 from pabal.connect.api import ConfigError
@@ -21,48 +23,107 @@ _IGNORED_PARAMETERS = {
 }
 
 
+@dataclass(frozen=True)
+class _Flavor:
+    """The settings that the two Java sinks name or interpret differently."""
+
+    user: str
+    key_prefix: str  # Of the settings "mode" and "fields".
+    table: str
+    topic_dot: str  # What a dot of a topic becomes in the name of its table.
+    quotes_names: bool
+    creates_tables: bool
+    alters_tables: bool
+    columns: Sequence[str]
+
+
+def _take_confluent(config: KafkaConnectConfig) -> _Flavor:
+    config.ignore("dialect.name", "table.types", "trim.sensitive.log", "mssql.*")
+    return _Flavor(
+        user=config.take("connection.user", ""),
+        key_prefix="pk",
+        table=config.take("table.name.format", "${topic}"),
+        topic_dot=".",
+        quotes_names=config.take_choice("quote.sql.identifiers", "always", "never") == "always",
+        creates_tables=config.take_flag("auto.create", False),
+        alters_tables=config.take_flag("auto.evolve", False),
+        columns=config.take_list("fields.whitelist"),
+    )
+
+
+def _take_debezium(config: KafkaConnectConfig) -> _Flavor:
+    config.ignore("connection.pool.*", "connection.restart.on.errors", "flush.*")
+    config.ignore("hibernate.dialect", "use.reduction.buffer")
+    config.take_choice("truncate.enabled", "false")
+    evolves = config.take_choice("schema.evolution", "none", "basic") == "basic"
+    columns = config.take_list("field.include.list")
+    if any(":" in column for column in columns):
+        raise ConfigError("field.include.list cannot name topics: use a connector for each topic")
+    return _Flavor(
+        user=config.take("connection.username", ""),
+        key_prefix="primary.key",
+        table=config.take("collection.name.format", config.take("table.name.format", "${topic}")),
+        topic_dot="_",
+        quotes_names=config.take_flag("quote.identifiers", False),
+        creates_tables=evolves,
+        alters_tables=evolves,
+        columns=columns,
+    )
+
+
 def translate(config: KafkaConnectConfig) -> dict[str, object]:
     """Return the class and the settings of the sink that does what ``config`` asks for."""
     # The worker retries without a limit, and the URL says which database it is.
     config.ignore("max.retries", "retry.backoff.ms", "connection.attempts", "connection.backoff.ms")
-    config.ignore("dialect.name", "table.types", "trim.sensitive.log", "mssql.*")
     config.ignore("auto.offset.reset", "consumer.override.max.poll.records")
-    config.take_choice("db.timezone", "UTC", "Etc/UTC", "GMT")
-    connection = _connection(config)
-    is_unquoted = config.take_choice("quote.sql.identifiers", "always", "never") == "never"
-    lower_case = is_unquoted and connection["class"] == "postgres"
+    for name in ("db.timezone", "database.time_zone", "use.time.zone"):
+        config.take_choice(name, "UTC", "Etc/UTC", "GMT")
+    flavor = _take_debezium(config) if "debezium" in config.class_name else _take_confluent(config)
+    connection = _connection(config, flavor.user)
+    lower_case = not flavor.quotes_names and connection["class"] == "postgres"
 
-    def names(setting: str) -> list[str]:
-        return [name.lower() if lower_case else name for name in config.take_list(setting)]
+    def names(given: Sequence[str]) -> list[str]:
+        return [name.lower() if lower_case else name for name in given]
 
     mode = config.take_choice("insert.mode", "insert", "upsert", "update")
-    key_from = _KEY_SOURCES[config.take_choice("pk.mode", *_KEY_SOURCES)]
+    key = names(config.take_list(f"{flavor.key_prefix}.fields"))
+    key_mode = f"{flavor.key_prefix}.mode"
+    key_from = _KEY_SOURCES[config.take_choice(key_mode, *_KEY_SOURCES)]
     deletes = config.take_flag("delete.enabled", False)
     if deletes and key_from != "key":
-        raise ConfigError("delete.enabled=true needs pk.mode=record_key")
+        raise ConfigError(f"delete.enabled=true needs {key_mode}=record_key")
     if mode != "insert" and key_from == "none":
-        raise ConfigError(f"insert.mode={mode} needs a pk.mode other than none")
+        raise ConfigError(f"insert.mode={mode} needs a {key_mode} other than none")
     transforms = KafkaTransforms(config)
-    template = config.take("table.name.format", "${topic}").strip()
+    if "${" in flavor.table.replace("${topic}", ""):
+        raise ConfigError(
+            f"table name {flavor.table} is not supported: ${{topic}} is the only placeholder, "
+            "and a RegexRouter can shorten it"
+        )
+
+    def table(topic: str) -> str:
+        routed = transforms.routed(topic).replace(".", flavor.topic_dot)
+        return flavor.table.strip().replace("${topic}", routed)
+
     return {
         **connection,
-        "table": lambda topic: template.replace("${topic}", transforms.routed(topic)),
-        "key": names("pk.fields") or (_KAFKA_KEY if key_from == "offset" else []),
+        "table": table,
+        "key": key or (_KAFKA_KEY if key_from == "offset" else []),
         "key_from": key_from,
         "mode": mode,
         "deletes": deletes and transforms.keeps_deletes,
-        "create_tables": config.take_flag("auto.create", False),
-        "alter_tables": config.take_flag("auto.evolve", False),
-        "columns": names("fields.whitelist"),
+        "create_tables": flavor.creates_tables,
+        "alter_tables": flavor.alters_tables,
+        "columns": names(flavor.columns),
         "lower_case": lower_case,
         "batch_records": config.take("batch.size", "3000"),
         "transforms": [transforms] if transforms.steps else [],
     }
 
 
-def _connection(config: KafkaConnectConfig) -> dict[str, str]:
+def _connection(config: KafkaConnectConfig, user: str) -> dict[str, str]:
     url = config.require("connection.url").strip()
-    user, password = config.take("connection.user", ""), config.take("connection.password", "")
+    password = config.take("connection.password", "")
     if url.startswith("jdbc:sqlite:"):
         return {"class": "sqlite", "path": url.removeprefix("jdbc:sqlite:")}
     if not (match := _URL.fullmatch(url)):

@@ -190,7 +190,7 @@ class SqlSink(Sink, ABC):
         if table is None and not self.create_tables:
             raise ConfigError(
                 f"table {'.'.join(name)} does not exist: create it, or set create_tables "
-                "(auto.create in Kafka Connect's format)"
+                "(auto.create or schema.evolution in Kafka Connect's format)"
             )
         return table
 
@@ -228,7 +228,7 @@ class SqlSink(Sink, ABC):
             if missing:
                 raise ValueError(
                     f"table {table} has no column {', '.join(missing)}: add it, or set "
-                    "alter_tables (auto.evolve in Kafka Connect's format)"
+                    "alter_tables (auto.evolve or schema.evolution in Kafka Connect's format)"
                 )
             return table
         for column, kind in missing.items():
