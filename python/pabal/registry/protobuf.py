@@ -53,9 +53,13 @@ class ProtobufSchema:
         self.messages = {name: one for file in files.values() for name, one in _messages(file)}
         self.canonical = base64.b64encode(self._file.SerializeToString()).decode()
 
-    @cached_property
+    @property
     def text(self) -> str:
         """The text of the file, or the descriptor if printing would lose a part of it."""
+        return self._text
+
+    @cached_property  # For pyright, this does not implement the property of a protocol.
+    def _text(self) -> str:
         if not _BASE64.fullmatch(self._source):
             return self._source
         with suppress(ImportError, TypeError, ValueError):
