@@ -19,7 +19,8 @@ from pabal.connect import ConfigError, configured
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 STRING = "org.apache.kafka.connect.storage.StringConverter"
-WITH_SCHEMAS = {"key.converter": JSON, "value.converter": JSON}
+SCHEMA_FLAGS = ("key.converter.schemas.enable", "value.converter.schemas.enable")
+WITH_SCHEMAS = {"key.converter": JSON, "value.converter": JSON} | dict.fromkeys(SCHEMA_FLAGS, True)
 UNWRAP = {"transforms": "u", "transforms.u.type": "io.debezium.transforms.ExtractNewRecordState"}
 OTHER_MODES = {
     "decimal.handling.mode": "double",
@@ -64,7 +65,8 @@ def database(postgres: Postgres) -> Iterator[Any]:
 @pytest.fixture
 def config(postgres: Postgres, database: Any) -> dict[str, Any]:
     name = database.info.dbname
-    return kafka_connect.debezium_config(postgres.dsn(name), name) | {"topic.prefix": "shop"}
+    settings = {"topic.prefix": "shop"} | dict.fromkeys(SCHEMA_FLAGS, False)
+    return kafka_connect.debezium_config(postgres.dsn(name), name) | settings
 
 
 def captured(database: Any, config: dict[str, Any], statements: str = CHANGES) -> list[Sent]:
@@ -115,6 +117,19 @@ REWRITTEN = {"id": 1, "item": "", "__deleted": "true"}
 def test_unwrapped_deletes(database: Any, config: Any, settings: Any, values: list[Any]) -> None:
     config |= UNWRAP | {f"transforms.u.{name}": value for name, value in settings.items()}
     assert [record.value for record in captured(database, config)[3:]] == values
+
+
+def test_without_a_converter_a_sink_gets_the_types(
+    database: Any, config: Any, worker: pabal.connect.Worker, postgres: Postgres
+) -> None:
+    database.execute("alter table orders add price numeric(8, 2) default 12.5")
+    worker.create("shop", {name: one for name, one in config.items() if "converter" not in name})
+    copy = postgres.create_database()
+    sink = pabal.connect.PostgresSink(postgres.dsn(copy), table="orders")
+    worker.create("copy", sink, topics=["shop.public.orders"])
+    worker.wait_until_caught_up()
+    with postgres.connect(copy) as target:
+        assert target.execute("select price from orders").fetchall() == [(12.5,)]
 
 
 def test_a_worker_sends_schemas_and_follows_the_transforms(
@@ -205,6 +220,7 @@ def test_a_configuration_of_debezium_1_for_mysql(mariadb: Mariadb) -> None:
         "database.history.kafka.topic": "history",
         "snapshot.mode": "schema_only",
         "key.converter": STRING,
+        "value.converter.schemas.enable": False,
     }
     with mariadb.connect(name) as connection, connection.cursor() as cursor:
         cursor.execute("create table t (id serial primary key, at datetime, span time)")

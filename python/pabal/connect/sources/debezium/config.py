@@ -101,9 +101,11 @@ def _settings(
 def _format(config: KafkaConnectConfig, defaults: dict[str, str]) -> dict[str, object]:
     """Return the setting ``debezium``, which `Options` checks, and the worker's transforms."""
     settings = defaults | {name: value for name in _FORMAT if (value := config.take(name))}
-    with_schema = {side for side in ("key", "value") if _has_schema(config, side)}
+    prefix = config.take_transform("EventRouter")
+    # Rows have schemas by default, as in Kafka's worker files: decimals cannot be read without.
+    with_schema = {side for side in ("key", "value") if _has_schema(config, side, not prefix)}
     aliases = config.take_list("transforms")
-    if prefix := config.take_transform("EventRouter"):
+    if prefix:
         if len(aliases) > 1:
             raise ConfigError("transforms: EventRouter cannot be combined with other transforms")
         return {"debezium": settings, "transforms": [EventRouter(config, prefix, with_schema)]}
@@ -118,11 +120,11 @@ def _format(config: KafkaConnectConfig, defaults: dict[str, str]) -> dict[str, o
     return {"debezium": settings}
 
 
-def _has_schema(config: KafkaConnectConfig, side: str) -> bool:
+def _has_schema(config: KafkaConnectConfig, side: str, default: bool) -> bool:
     converter = config.take(f"{side}.converter", "").strip()
     if converter and not converter.endswith("JsonConverter"):
         return converter.endswith("AvroConverter")
-    return config.take_flag(f"{side}.converter.schemas.enable", bool(converter))
+    return config.take_flag(f"{side}.converter.schemas.enable", default or bool(converter))
 
 
 def _filter(config: KafkaConnectConfig, subject: str, end: str) -> str:
