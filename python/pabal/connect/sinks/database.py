@@ -16,6 +16,7 @@ Name = tuple[str, ...]  # The name of a table, after that of its schema if there
 Rows = Sequence[Sequence[Any]]
 # Returns the SQL for a column's value in the row at hand. Call it in the order of the statement.
 Value = Callable[[str], str]
+Statement = Callable[[Value, str], str]  # See `Database.run`.
 
 OFFSETS = "_pabal_offsets"
 STAGED = "_pabal_rows"
@@ -144,13 +145,7 @@ class Database(ABC):
 
     # Rows
 
-    def run(
-        self,
-        statement: Callable[[Value, str], str],
-        table: Table,
-        columns: Sequence[str],
-        rows: Rows,
-    ) -> None:
+    def run(self, statement: Statement, table: Table, columns: Sequence[str], rows: Rows) -> None:
         """Apply a statement to all rows.
 
         A database that can load rows in bulk overrides this. It passes the name of their temporary

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
 from pabal.connect.api import require
-from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Table, Value
+from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Statement, Table
 from pabal.connect.sinks.sql import SqlSink
 
 _COMMENT_OF_TABLE = """
@@ -101,13 +101,7 @@ class _Duckdb(Database):
             self.execute(f"CREATE SCHEMA IF NOT EXISTS {self.quote(*name[:-1])}")
         super().create(name, types, key)
 
-    def run(
-        self,
-        statement: Callable[[Value, str], str],
-        table: Table,
-        columns: Sequence[str],
-        rows: Rows,
-    ) -> None:
+    def run(self, statement: Statement, table: Table, columns: Sequence[str], rows: Rows) -> None:
         def value(column: str) -> str:
             return _cast(f"{STAGED}.c{columns.index(column)}", table, column)
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar
 
 from pabal.connect.api import ConfigError, require
-from pabal.connect.sinks.database import COMMENT, Database, Name, Rows, Table, Value
+from pabal.connect.sinks.database import COMMENT, Database, Name, Rows, Statement, Table
 from pabal.connect.sinks.sql import SqlSink
 
 _TIMEOUT = 600  # Seconds after which a silent server counts as gone.
-_ACCESS_DENIED = (1044, 1045)
 # Errors that a row causes, besides those that PyMySQL knows as such: an invalid column name, a
 # wrong value, no default, a trigger's signal, invalid JSON, and a check in MySQL and in MariaDB.
 _REFUSALS = (1166, 1300, 1292, 1364, 1644, 3140, 3819, 4025)
@@ -74,17 +73,10 @@ class _Mysql(Database):
     HAS_ARRAYS = False
 
     def __init__(self, dsn: str) -> None:
-        pymysql = self._pymysql = require("pymysql", "PyMySQL[rsa]")
-        from pabal.connect.sources.mysql.connection import parse_dsn
+        self._pymysql = require("pymysql", "PyMySQL[rsa]")
+        from pabal.connect.sources.mysql.connection import connect, parse_dsn
 
-        try:
-            super().__init__(
-                pymysql.connect(**parse_dsn(dsn), autocommit=True, read_timeout=_TIMEOUT)
-            )
-        except pymysql.OperationalError as error:
-            if error.args[0] in _ACCESS_DENIED:
-                raise ConfigError(f"{error.args[1]}; check the user and password in dsn") from None
-            raise
+        super().__init__(connect(**parse_dsn(dsn), read_timeout=_TIMEOUT))
         self.execute("SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ANSI_QUOTES'")
         self.execute("SET time_zone = '+00:00'")
 
@@ -137,13 +129,7 @@ class _Mysql(Database):
         definition = f"{self.quote(column)} {self.sql_type(kind, column in table.key)}"
         self.execute(f"ALTER TABLE {self.quote(*table.name)} MODIFY {definition}")
 
-    def run(
-        self,
-        statement: Callable[[Value, str], str],
-        table: Table,
-        columns: Sequence[str],
-        rows: Rows,
-    ) -> None:
+    def run(self, statement: Statement, table: Table, columns: Sequence[str], rows: Rows) -> None:
         super().run(statement, table, columns, _without_zones(table, columns, rows))
 
     def on_conflict(self, columns: Sequence[str], key: Sequence[str]) -> str:

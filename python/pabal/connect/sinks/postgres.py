@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import compress
 from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError, require
-from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Table, Value
+from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Statement, Table
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sources.rows import quoted
 
@@ -127,13 +127,7 @@ class _Postgres(Database):
             self.execute(f"CREATE SCHEMA {self.quote(name[-2])}")
         super().create(name, types, key)
 
-    def run(
-        self,
-        statement: Callable[[Value, str], str],
-        table: Table,
-        columns: Sequence[str],
-        rows: Rows,
-    ) -> None:
+    def run(self, statement: Statement, table: Table, columns: Sequence[str], rows: Rows) -> None:
         if len(rows) < _MIN_ROWS_TO_COPY:
             super().run(statement, table, columns, rows)
             return

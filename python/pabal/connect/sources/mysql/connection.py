@@ -37,25 +37,25 @@ _SESSION = """
 """
 
 
+def connect(**settings: Any) -> Any:
+    """Return a connection of PyMySQL that commits each statement."""
+    try:
+        return pymysql.connect(**settings, charset="utf8mb4", autocommit=True)
+    except pymysql.OperationalError as error:
+        if error.args[0] in _DENIED:
+            raise ConfigError(f"the database refused the login: {error.args[1]}") from None
+        raise
+
+
 class Connection:
     """A connection whose queries return text, bytes and None."""
 
     def __init__(self, dsn: str) -> None:
         settings = parse_dsn(dsn)
         self.database: str = settings["database"] or ""
-        try:
-            self._driver: Any = pymysql.connect(
-                **settings,
-                charset="utf8mb4",
-                conv={},
-                autocommit=True,
-                read_timeout=_SILENCE_LIMIT,
-                init_command=_SESSION,
-            )
-        except pymysql.OperationalError as error:
-            if error.args[0] in _DENIED:
-                raise ConfigError(f"the database refused the login: {error.args[1]}") from None
-            raise
+        self._driver = connect(
+            **settings, conv={}, read_timeout=_SILENCE_LIMIT, init_command=_SESSION
+        )
         self.is_mariadb = "MariaDB" in self._driver.get_server_info()
 
     def close(self) -> None:
