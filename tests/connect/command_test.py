@@ -8,12 +8,13 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from urllib.request import Request, urlopen
 
 import pytest
 
 from connect.samples import Values, values_of
 from pabal import Cluster
-from pabal.connect import Worker
+from pabal.connect import Connectors, Worker
 
 Run = Callable[..., str]
 
@@ -59,6 +60,26 @@ def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: 
     assert json.loads(values_of(cluster, "lines")[0])["payload"] == "tea"
 
 
+def test_the_converters_of_a_worker_file_apply_to_rest(cluster: Cluster, tmp_path: Path) -> None:
+    (file := tmp_path / "worker.properties").write_text(
+        f"bootstrap.servers={cluster.bootstrap_servers}\n"
+        "value.converter=org.apache.kafka.connect.json.JsonConverter"
+    )
+    (lines := tmp_path / "in.txt").write_text("tea\n")
+    body = json.dumps({"connector.class": "FileStreamSource", "file": str(lines), "topic": "lines"})
+    command = [sys.executable, "-m", "pabal", "connect", "run", file, "--rest", "0"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            url = process.stderr.readline().split()[-1] + "/connectors/in/config"
+            headers = {"Content-Type": "application/json"}
+            urlopen(Request(url, body.encode(), headers, method="PUT"), timeout=60).close()
+            with Connectors(cluster.bootstrap_servers) as connectors:
+                connectors.wait_until_caught_up()
+        finally:
+            process.terminate()
+    assert json.loads(values_of(cluster, "lines")[0])["payload"] == "tea"
+
+
 def test_a_lasting_error_ends_a_single_run(run: Run, tmp_path: Path) -> None:
     (folder := tmp_path / "etc").mkdir()
     (folder / "shop.toml").write_text('[connectors.in]\nclass = "shop:Down"')
@@ -70,6 +91,13 @@ def test_a_lasting_error_ends_a_single_run(run: Run, tmp_path: Path) -> None:
     )
     assert "connector in: ConnectionError: shop is down" in run("check etc/shop.toml", 1)
     assert "connector in failed: ConnectionError" in run("run etc/shop.toml --once --retries 1", 1)
+
+
+def test_check_finds_a_wrong_client_setting(run: Run, tmp_path: Path) -> None:
+    (tmp_path / "shop.toml").write_text(
+        'client.compresion = "zstd"\nconnectors.out = {class = "lines", path = "a", topics = "a"}'
+    )
+    assert "did you mean compression?" in run("check shop.toml", 1)
 
 
 def test_commands_reach_a_worker_through_topics(cluster: Cluster, worker: Worker, run: Run) -> None:

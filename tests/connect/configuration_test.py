@@ -133,6 +133,17 @@ def test_passwords_are_recognized_and_references_are_kept(setting: dict) -> None
         assert Secrets().conceal(with_secret(reference)) == with_secret(reference)
 
 
+def test_a_password_with_spaces_is_hidden_although_it_lacks_its_quotes() -> None:
+    shown = Secrets().conceal({"dsn": "password=my s3cr3t words user = ann"})
+    assert shown == {"dsn": "password=[hidden] user = ann"}
+
+
+def test_a_table_sink_takes_the_limits_of_its_batches() -> None:
+    limits = {"batch_bytes": 1000, "batch_seconds": 5}
+    sink = configured({"class": "sqlite-sink", "path": "copy.db", **limits})
+    assert fields.given_settings(sink).items() > limits.items()
+
+
 def test_files_are_read_only_in_allowed_folders(tmp_path: Path) -> None:
     (allowed := tmp_path / "allowed").mkdir()
     (allowed / "db").write_text("user=ann\n")
@@ -189,7 +200,7 @@ def test_the_files_of_kafka_connect_are_read_together(tmp_path: Path) -> None:
     texts = {
         "worker.properties": "bootstrap.servers=a:1\ngroup.id=shop\nplugin.path=/opt\n"
         "value.converter=Json\nproducer.linger.ms=7\noffset.storage.topic=offsets",
-        "a.properties": "name=first\nconnector.class=A",
+        "a.properties": "name=first \nconnector.class=A",
         "b.json": '{"name": "second", "config": {"connector.class": "B", "value.converter": "C"}}',
     }
     for name, text in texts.items():
@@ -208,6 +219,8 @@ def test_the_files_of_kafka_connect_are_read_together(tmp_path: Path) -> None:
         ("a.toml", "[connector.shop]", "did you mean connectors"),
         ("a.toml", "[connectors]\nclass = 'x'", "a table of its own"),
         ("a.toml", "[connectors.shop]", "also in another file"),
+        ("a.toml", 'client = "password=s3cr3t"', "client must be a table"),
+        ("A.TOML", r'path = "C:\Users"', "line 1.*single quotes"),
         ("a.json", "[]", "expected"),
         ("a.yaml", "", "expected .toml"),
         ("a.properties", "bootstrap.server=a", "did you mean bootstrap.servers"),

@@ -18,6 +18,7 @@ from pabal.command.parser import CommandParser, port, whole
 from pabal.command.terminal import print_descriptions, print_error, print_json, print_table
 from pabal.connect import catalog
 from pabal.connect.api import ConfigError
+from pabal.connect.clients import check_settings
 from pabal.connect.control import Connectors
 from pabal.connect.definition import Definition, define
 from pabal.connect.files import Setup, read_files
@@ -91,7 +92,8 @@ def add_options(parser: CommandParser) -> None:
     delete.add_argument(
         "--release",
         action="store_true",
-        help="also remove its offsets, and a source's replication slot or triggers",
+        help="also remove its offsets, and a source's replication slot or triggers; "
+        "needs --file if the source's password is written there",
     )
 
     offsets = _add_control(parser, "offsets", "print or change a connector's offsets", _offsets)
@@ -187,7 +189,9 @@ def _run(options: Namespace, setup: Setup) -> int:
         _connect(Worker, options, setup) as worker,
     ):
         if options.rest:
-            url = worker.serve(*options.rest, allowed_hosts=options.allow_host)
+            url = worker.serve(
+                *options.rest, allowed_hosts=options.allow_host, converters=setup.converters
+            )
             print(f"REST interface at {url}", file=sys.stderr, flush=True)
         for definition in definitions:
             _start(worker, definition, from_beginning=definition.name in options.resnapshot)
@@ -216,6 +220,8 @@ def _start(worker: Worker, definition: Definition, *, from_beginning: bool) -> N
 def _check(options: Namespace, setup: Setup) -> int:
     if not setup.connectors:
         raise PabalError("the files have no connectors")
+    with user_errors():
+        check_settings(Secrets(setup.secret_folders).resolve(setup.client))
     results: list[dict[str, Any]] = []
     for name in setup.connectors:
         try:

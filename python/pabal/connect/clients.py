@@ -27,26 +27,35 @@ MAX_RECORD_BYTES = 16 << 20
 _CLOSE_SECONDS = 2.0
 
 
+def check_settings(settings: Mapping[str, Any]) -> None:
+    """Raise an error unless a worker can have these client settings. Nothing connects."""
+    kinds = (AdminSettings, ConsumerSettings, ProducerSettings)
+    known = {name for kind in kinds for name in kind.__annotations__}
+    for name in settings:
+        if name in _RESERVED:
+            raise ConfigError(f"the client setting {name} cannot be changed for connectors")
+        if name not in known:
+            raise ConfigError(f"unknown client setting {name}{suggestion(name, known)}")
+    resolve("Producer", PRODUCER, _known_to(ProducerSettings, settings))
+    resolve("Consumer", CONSUMER, _known_to(ConsumerSettings, settings))
+
+
+def _known_to(kind: type, settings: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in settings.items() if name in kind.__annotations__}
+
+
 class Clients:
     """Makes producers and consumers, each with those of the settings that it knows."""
 
     def __init__(self, servers: str | Sequence[str], settings: Mapping[str, Any]) -> None:
-        kinds = (AdminSettings, ConsumerSettings, ProducerSettings)
-        known = {name for kind in kinds for name in kind.__annotations__}
-        for name in settings:
-            if name in _RESERVED:
-                raise ConfigError(f"the client setting {name} cannot be changed for connectors")
-            if name not in known:
-                raise ConfigError(f"unknown client setting {name}{suggestion(name, known)}")
+        check_settings(settings)
         self.servers = servers
         self.settings = settings
-        resolve("Producer", PRODUCER, self._settings_of(ProducerSettings))
-        resolve("Consumer", CONSUMER, self._settings_of(ConsumerSettings))
         self.admin = Admin(servers, **self._settings_of(AdminSettings))
         self.created_topics: set[str] = set()
 
     def _settings_of(self, kind: type, **defaults: Any) -> dict[str, Any]:
-        given = {key: value for key, value in self.settings.items() if key in kind.__annotations__}
+        given = _known_to(kind, self.settings)
         # A duration may be given without its _ms.
         kept = {key: defaults[key] for key in defaults if key.removesuffix("_ms") not in given}
         return {**kept, **given}

@@ -11,7 +11,7 @@ from typing import Any
 
 from pabal.connect import fields
 from pabal.connect.api import ConfigError, require
-from pabal.connect.worker_properties import worker_settings
+from pabal.connect.worker_properties import with_converters, worker_settings
 from pabal.properties import read_properties, read_text
 
 
@@ -25,13 +25,15 @@ class Setup:
     secret_folders: list[str] = field(default_factory=list)
     client: dict[str, Any] = field(default_factory=dict, repr=False)
     connectors: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)
+    # The defaults in the file of a Kafka Connect worker.
+    converters: dict[str, str] = field(default_factory=dict, init=False, repr=False)
 
 
 def read_files(paths: Iterable[str | Path]) -> Setup:
     """Return what the files say together. No two may name one connector, or contradict."""
     merged: dict[str, Any] = {}
     connectors: dict[str, dict[str, Any]] = {}
-    converters: dict[str, str] = {}  # The defaults in the file of a Kafka Connect worker.
+    converters: dict[str, str] = {}
     for path in map(Path, paths):
         try:
             document = _read(path, converters)
@@ -44,11 +46,10 @@ def read_files(paths: Iterable[str | Path]) -> Setup:
                     raise ConfigError(f"{name} differs from that of another file")
         except (ValueError, RecursionError) as error:
             raise ConfigError(f"{path}: {error}") from None
-    for config in connectors.values():
-        for prefix in ("key.converter", "value.converter"):
-            if "connector.class" in config and prefix not in config:
-                config |= {key: converters[key] for key in converters if key.startswith(prefix)}
-    return fields.build(Setup, {**merged, "connectors": connectors})
+    setup = fields.build(Setup, merged)
+    setup.connectors = {name: with_converters(one, converters) for name, one in connectors.items()}
+    setup.converters = converters
+    return setup
 
 
 def _tables(connectors: Any) -> dict[str, dict[str, Any]]:
@@ -58,18 +59,31 @@ def _tables(connectors: Any) -> dict[str, dict[str, Any]]:
 
 
 def _read(path: Path, converters: dict[str, str]) -> dict[str, Any]:
-    if path.suffix == ".toml":
-        toml = require("tomllib" if sys.version_info >= (3, 11) else "tomli", "tomli")
-        return dict(toml.loads(read_text(path)))
-    if path.suffix == ".json":
+    suffix = path.suffix.lower()
+    if suffix == ".toml":
+        return _toml(read_text(path))
+    if suffix == ".json":
         return _connector(json.loads(read_text(path)), path)
-    if path.suffix != ".properties":
+    if suffix != ".properties":
         raise ConfigError("unknown kind of file: expected .toml, .json or .properties")
-    properties = read_properties(path)
+    properties = {name: value.strip() for name, value in read_properties(path).items()}
     if "connector.class" in properties or "name" in properties:
         return _connector(properties, path)
     converters |= {key: value for key, value in properties.items() if ".converter" in key}
     return worker_settings(properties)
+
+
+def _toml(text: str) -> dict[str, Any]:
+    toml = require("tomllib" if sys.version_info >= (3, 11) else "tomli", "tomli")
+    try:
+        document = dict(toml.loads(text))
+    except toml.TOMLDecodeError as error:
+        if str(error).startswith(("Unescaped", "Invalid hex")):
+            raise ConfigError(f"{error}; put a text with backslashes in single quotes") from None
+        raise
+    if not isinstance(document.get("client", {}), dict):  # Its value may hold a password.
+        raise ConfigError("client must be a table: write its settings under [client]")
+    return document
 
 
 def _connector(document: Any, path: Path) -> dict[str, Any]:

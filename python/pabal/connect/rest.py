@@ -13,6 +13,7 @@ from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Sink
 from pabal.connect.options import Options
 from pabal.connect.status import ConnectorExists, ConnectorStatus, TaskStatus, UnknownConnector
+from pabal.connect.worker_properties import with_converters
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.http_server import HttpError, Request, Response, Route
 from pabal.real_time import since_1970
@@ -37,7 +38,8 @@ _STATUS_OF_ERROR: dict[type[Exception], int] = {
 class RestInterface:
     """The handlers of one worker."""
 
-    def __init__(self, worker: Worker) -> None:
+    def __init__(self, worker: Worker, converters: Mapping[str, str]) -> None:
+        self._converters = converters
         self._worker = worker
         self._logger_changes: dict[str, int] = {}  # In milliseconds since 1970.
 
@@ -125,6 +127,7 @@ class RestInterface:
     def _store(self, name: str, config: Mapping[str, Any], **how: Any) -> object:
         if config.get("name", name) != name:
             raise HttpError(400, f"the configuration has the name {config['name']}, not {name}")
+        config = with_converters(config, self._converters)
         self._worker._store(self._worker._checked(name, config, {}), **how)
         return self._info(self._worker.status(name))
 
@@ -197,7 +200,7 @@ class RestInterface:
         return listed
 
     def _validate(self, request: Request, plugin: str) -> object:
-        config = {"connector.class": plugin, **request.json()}
+        config = with_converters({"connector.class": plugin, **request.json()}, self._converters)
         definitions = {name: _definition(name) for name in config}
         definitions |= {one["name"]: one for one in _definitions(plugin)}
         problems, shown = {}, {}

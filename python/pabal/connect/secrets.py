@@ -25,13 +25,15 @@ _SECRET_WORD = (
     r"|jaas.config|(?:api|access|account|private|secret).?key)"
 )
 _SECRET_NAME = re.compile(rf"{_SECRET_WORD}$", re.IGNORECASE)
+# Up to the next "name=", in case a password with spaces lacks its quotes.
+_UNQUOTED = r"(?:\\.|\S)+(?: +[^\s=]+(?!\S| *=))*"
 # Passwords within a text: in a URL's query, before its host, in a connection string, in a header.
 _PASSWORDS = [
     re.compile(pattern, re.IGNORECASE)
     for pattern in (
         rf"([?&][\w.-]*{_SECRET_WORD}=)([^&\s]+)",
         r"(://(?:\$\{[^{}]*\}|(?!\$\{)[^\s:/])*:)(.+)(?=@)",
-        rf"((?<![?&\w.-])[\w.-]*{_SECRET_WORD}\s*=\s*)('(?:\\.|[^'\\])*'|(?:\\.|\S)+)",
+        rf"((?<![?&\w.-])[\w.-]*{_SECRET_WORD}\s*=\s*)('(?:\\.|[^'\\])*'|{_UNQUOTED})",
         r"((?:authorization|api.?key)\s*:\s*)([^|,\n]+)",
     )
 ]

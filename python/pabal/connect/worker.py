@@ -129,11 +129,18 @@ class Worker(Connectors):
             return pool.submit(self._checked(name, connector, options).check).result()
 
     def serve(
-        self, host: str = "127.0.0.1", port: int = 0, *, allowed_hosts: Iterable[str] = ()
+        self,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        *,
+        allowed_hosts: Iterable[str] = (),
+        converters: Mapping[str, str] | None = None,
     ) -> str:
         """Serve Kafka Connect's REST interface and ``/metrics``, and return the URL.
 
         There is no password. Clients may use ``allowed_hosts`` as names of this machine.
+        ``converters`` are the settings ``key.converter*`` and ``value.converter*`` of a Kafka
+        Connect worker, for connectors that name no converter.
 
         Examples
         --------
@@ -145,7 +152,7 @@ class Worker(Connectors):
         from pabal.http_server import HttpServer
 
         self._check_open()
-        routes = RestInterface(self).routes()
+        routes = RestInterface(self, converters or {}).routes()
         self._servers.append(HttpServer(routes, host=host, port=port, allowed_hosts=allowed_hosts))
         return self._servers[-1].url
 

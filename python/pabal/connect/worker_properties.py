@@ -66,6 +66,14 @@ def worker_settings(properties: Mapping[str, str]) -> dict[str, Any]:
     return {name: value for name, value in settings.items() if value}
 
 
+def with_converters(config: Mapping[str, Any], converters: Mapping[str, str]) -> dict[str, Any]:
+    """Return a configuration in Kafka's format with the worker's converters where it names none."""
+    if "connector.class" not in config:
+        return dict(config)
+    missing = tuple(name for name in ("key.converter", "value.converter") if name not in config)
+    return {**config, **{key: one for key, one in converters.items() if key.startswith(missing)}}
+
+
 def _take_client(config: KafkaConnectConfig) -> dict[str, object]:
     client: dict[str, object] = {}
     for prefix, settings in _CLIENTS.items():

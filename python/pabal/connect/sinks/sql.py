@@ -57,8 +57,8 @@ class SqlSink(Sink, ABC):
         The types of columns that the sink creates, e.g. ``{"price": "decimal(8,2)"}``.
     lower_case : bool
         Whether the names of tables and fields are turned into lower case.
-    batch_records : int
-        The most records in one transaction.
+    batch_records, batch_bytes, batch_seconds
+        The limits of one transaction; see `Sink`.
     """
 
     table: str | Callable[[str], str] = "{topic}"
@@ -72,6 +72,8 @@ class SqlSink(Sink, ABC):
     types: Mapping[str, str] = field(default_factory=dict)
     lower_case: bool = False
     batch_records: int = 10_000
+    batch_bytes: int = 64 << 20
+    batch_seconds: float = 0.0
 
     def __post_init__(self) -> None:
         check_types(self.types)
