@@ -224,6 +224,9 @@ def test_a_dropped_or_recreated_slot_is_noticed(database: Any, reader: Reader) -
     )
     with pytest.raises(ConfigError, match=r"is at \w+/\w+, after the offset \w+/\w+"):
         reader.read()
+    reader.offset = None
+    with pytest.raises(ConfigError, match="was not created by this connector"):
+        reader.read()
 
 
 def test_the_slot_of_another_database_is_left_alone(postgres: Postgres, reader: Reader) -> None:
@@ -291,3 +294,42 @@ def test_the_slot_follows_a_fail_over(database: Any) -> None:
             new.execute("select pg_promote()")
             new.execute("delete from orders where id = 1")
             assert summary(reader.read()) == [("insert", 3, "soup"), ("delete", 1)]
+
+
+def test_the_slot_of_another_program_is_left_alone(database: Any, reader: Reader) -> None:
+    reader.source = dataclasses.replace(reader.source, slot=reader.name)
+    database.execute("select pg_create_logical_replication_slot(current_database(), 'pgoutput')")
+    with pytest.raises(ConfigError, match="was not created by this connector") as raised:
+        reader.read()
+    reader.instance().release()
+    assert leftovers(database) == [(reader.name,)]
+    database.execute(str(raised.value).partition(" run ")[2])
+    assert summary(reader.read()) == [("snapshot", 1, "tea")]
+
+
+def test_a_crash_before_the_first_offset_keeps_the_slot_usable(reader: Reader) -> None:
+    reader.read(1, acknowledge=False)
+    reader.offset = None
+    assert summary(reader.read()) == [("snapshot", 1, "tea")]
+
+
+def test_only_the_connector_that_created_a_slot_replaces_it(
+    database: Any, reader: Reader, cluster: pabal.Cluster
+) -> None:
+    source = dataclasses.replace(reader.source, slot=reader.name)
+    with cluster.worker() as worker:
+        worker.create("shop", source)
+        worker.wait_until_caught_up()
+    with cluster.worker() as worker:
+        worker.create("other", source)
+        cluster.wait_until(lambda: "was not created" in (worker.status("other").error or ""))
+        worker.delete("other", release=True)
+        worker.create("shop", source)
+        worker.wait_until_caught_up()
+        worker.stop("shop")
+        worker.reset_offsets("shop")
+        worker.resume("shop")
+        worker.wait_until_caught_up()
+        assert worker.status("shop").records == 1
+        worker.delete("shop", release=True)
+    assert leftovers(database) == []

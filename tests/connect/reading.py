@@ -41,11 +41,12 @@ class Reader:
         self.source = source
         self.name = name
         self.offset: Any = None
+        self.claims: set[str] = set()
         self.status: Any = {}
 
     def instance(self) -> Any:
         source: Any = dataclasses.replace(self.source)
-        source.context = Context(self.name, part=source.partitions()[0])
+        source.context = Context(self.name, part=source.partitions()[0], claims=self.claims)
         return source
 
     def read(self, limit: int | None = None, *, acknowledge: bool = True) -> list[Sent]:

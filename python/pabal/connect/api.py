@@ -12,7 +12,15 @@ import importlib
 import logging
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterator,
+    Mapping,
+    MutableSet,
+    Sequence,
+)
 from dataclasses import KW_ONLY, dataclass, field
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias, TypeVar
@@ -132,6 +140,9 @@ class Context:
     reject : callable
         ``reject(record, reason)`` sends a record to the dead letter topic and returns, so that
         `Sink.write` can go on with its batch. It raises an error if there is no such topic.
+    claims : set of str
+        Names for what a source has created in the other system, and may therefore remove. A change
+        is durable at once, and survives a reset of the offsets. The set is empty in `check`.
     """
 
     name: str = "connector"
@@ -140,6 +151,7 @@ class Context:
     stopping: threading.Event = field(default_factory=threading.Event)
     log: logging.Logger = field(default_factory=lambda: logging.getLogger("pabal.connect"))
     reject: Callable[[RecordOrPlace, str], None] = _raise_rejected
+    claims: MutableSet[str] = field(default_factory=set)
 
 
 class Connector:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from pabal import errors
 from pabal.arguments import Connected, offset, topic_partition
 from pabal.connect.api import ConfigError, Part
+from pabal.connect.claims import Claims
 from pabal.connect.clients import Clients
 from pabal.connect.definition import Definition, checked_name, define
 from pabal.connect.kafka_config import suggestion
@@ -152,7 +153,7 @@ class Connectors(Connected):
             else:
                 definition = self._define(name, entry)
             self.stop(name)
-            definition.release()
+            definition.release(claims=Claims(self._storage, name))
             self.reset_offsets(name)
         elif release:
             self.stop(name)

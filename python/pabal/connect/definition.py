@@ -58,10 +58,10 @@ class Definition:
         with _explained(self.name, self.secrets), Caller() as call:
             return [self.secrets.scrub(line) for line in call(self.instance().check())]
 
-    def release(self) -> None:
+    def release(self, **context: Any) -> None:
         """Let a source remove what it keeps in the other system."""
         with _explained(self.name, self.secrets), Caller() as call:
-            call(self.instance().release())
+            call(self.instance(**context).release())
 
     def check_shareable(self) -> None:
         """Raise a `ConfigError` unless other workers can run the connector from `properties`."""

@@ -11,6 +11,7 @@ from typing import Any
 from pabal import errors
 from pabal.connect.api import ConfigError, Offset, Rejected, Source, SourceBatch, SourceRecord
 from pabal.connect.calls import Caller
+from pabal.connect.claims import Claims
 from pabal.connect.options import MAX_TASKS
 from pabal.connect.storage import Entry, OwnedPart, plan
 from pabal.connect.task import Task
@@ -59,7 +60,7 @@ class SourceTask(Task):
         part = self.planned.part or {}
         with (
             self.storage.own(self.name, part) as owned,
-            self.opened(call, part=part) as source,
+            self.opened(call, part=part, claims=Claims(self.storage, self.name)) as source,
             _Sender(self, source, owned).running() as sender,
         ):
             reader = _Reader(self, call, source, sender)

@@ -6,6 +6,9 @@ An offset has these fields besides those of `LogSource`:
 - ``commit`` and ``time``: the last transaction that was read, which ``row`` counts in. The LSNs of
   rows cannot serve, because they repeat.
 - ``lsn``: every transaction that commits before it is sent. The slot is acknowledged up to here.
+
+PostgreSQL does not record who owns a slot. So the connector claims the name before it creates the
+slot, or when it takes one over, and drops only a slot that it has claimed.
 """
 
 from __future__ import annotations
@@ -124,6 +127,7 @@ class PostgresSource(LogSource):
             )
         self._system = self._catalog.value("system_identifier::text from pg_control_system()")
         self._slot = self.slot or _default_name(self.context.name)
+        self._claim = f"slot {self._slot} of system {self._system}"
         self._publication = self.publication or _default_name(self.context.name)
 
     def close(self) -> None:
@@ -135,10 +139,12 @@ class PostgresSource(LogSource):
         with closing(self):
             self.open()
             Stream(self.dsn).close()
-            slot, publication = self._own_slot(), self._has_publication()
+            slot, publication = self._find_slot(), self._has_publication()
             return [
                 *self._plan(),
-                f"{'uses' if slot else 'creates'} replication slot {self._slot}",
+                f"uses replication slot {self._slot}, if it is this connector's"
+                if slot
+                else f"creates replication slot {self._slot}",
                 f"{'uses' if publication else 'creates'} publication {self._publication}",
                 *(f"warning: {warning}" for warning in self._disk_warnings()),
             ]
@@ -167,7 +173,11 @@ class PostgresSource(LogSource):
         """Drop the slot, which holds the log, and the publication unless the settings name it."""
         with closing(self):
             self.open()
+            if self._is_slot_foreign():
+                self._warn(f"slot {self._slot} is kept: it was not created by this connector")
+                return
             self._drop_slot()
+            self.context.claims.discard(self._claim)
             if self.publication is None and self.alter_publication:
                 name = quoted(self._publication)
                 self._catalog.connection.execute(f"drop publication if exists {name}".encode())
@@ -261,7 +271,7 @@ class PostgresSource(LogSource):
 
     # The slot and the offset.
 
-    def _own_slot(self) -> Slot | None:
+    def _find_slot(self) -> Slot | None:
         slot = self._catalog.slot(self._slot)
         if slot and not slot.is_suitable:
             raise ConfigError(
@@ -273,16 +283,33 @@ class PostgresSource(LogSource):
     def _await_release(self) -> None:
         real_time.is_true_by(
             real_time.monotonic() + _RELEASE_TIMEOUT,
-            lambda: not ((slot := self._own_slot()) and slot.is_active),
+            lambda: not ((slot := self._find_slot()) and slot.is_active),
         )
 
+    def _is_slot_foreign(self) -> bool:
+        return self._find_slot() is not None and self._claim not in self.context.claims
+
     def _drop_slot(self) -> None:
+        if self._is_slot_foreign():
+            raise ConfigError(
+                f"replication slot {self._slot} was not created by this connector, or another "
+                "program has used it since: choose another name for the slot or, if its changes "
+                f"are not needed any more, run SELECT pg_drop_replication_slot('{self._slot}')"
+            )
         self._await_release()
-        if self._own_slot():
+        if self._find_slot():
             self._catalog.value("pg_drop_replication_slot(%s)", self._slot)
 
+    def _create_slot(self, exporter: Stream) -> Generator[None, None, tuple[int, str]]:
+        self.context.claims.add(self._claim)
+        try:
+            return (yield from exporter.create_slot(self._slot))
+        except psycopg.errors.DuplicateObject:  # Another program was faster.
+            self.context.claims.discard(self._claim)
+            raise
+
     def _intact_slot(self) -> Slot:
-        slot = self._own_slot()
+        slot = self._find_slot()
         if slot is None:
             raise ConfigError(
                 f"replication slot {self._slot} does not exist any more, so changes may be lost: "
@@ -334,14 +361,15 @@ class PostgresSource(LogSource):
     ) -> Generator[None, None, Snapshot]:
         is_first = not self._offset
         # Without a snapshot, a slot that an administrator has prepared says where to start.
-        prepared = is_first and not self.snapshot and self._has_publication() and self._own_slot()
+        prepared = is_first and not self.snapshot and self._has_publication() and self._find_slot()
         if prepared and not prepared.is_lost:
             self._offset, is_first = self._offset_at(prepared.confirmed), False
         with closing(Stream(self.dsn)) as exporter:
             if is_first:
                 self._drop_slot()
             self._publish(tables)
-            lsn, name = yield from exporter.create_slot(self._slot if is_first else None)
+            creation = self._create_slot(exporter) if is_first else exporter.create_slot(None)
+            lsn, name = yield from creation
             snapshot = PostgresSnapshot(self.dsn, lsn, stack)
             yield from snapshot.attach(name, self._publication, tables, self.snapshot_connections)
         if is_first:
@@ -359,11 +387,13 @@ class PostgresSource(LogSource):
             # PostgreSQL starts at the slot's position if that is later, and does not say so.
             confirmed = self._intact_slot().confirmed
             if confirmed > offset["lsn"]:
+                self.context.claims.discard(self._claim)
                 raise ConfigError(
                     f"replication slot {self._slot} is at {format_lsn(confirmed)}, after the "
                     f"offset {format_lsn(offset['lsn'])}, so changes are lost: it was created "
                     f"anew, or another program has read it; {RESNAPSHOT}"
                 )
+            self.context.claims.add(self._claim)
             offset["lsn"] = max(offset["commit"], confirmed)
             yield from self._decode(self._stream, parse_lsn(until) if until else 1 << 64)
 
