@@ -23,6 +23,31 @@ using client::RecordParts;
 
 constexpr std::int64_t nullable_flag = 2;
 
+// Bytes that grow by small pieces. Unlike a vector's `insert`, `append` is inlined.
+class ColumnBuffer {
+public:
+    void reserve(std::size_t capacity) {
+        if (capacity <= capacity_) return;
+        std::unique_ptr<std::uint8_t[]> larger(new std::uint8_t[capacity]);
+        std::copy_n(bytes_.get(), size_, larger.get());
+        bytes_ = std::move(larger);
+        capacity_ = capacity;
+    }
+    [[gnu::always_inline]] void append(const void* from, std::size_t size) {
+        if (size > capacity_ - size_) reserve(std::max(size_ + size, 2 * capacity_));
+        std::memcpy(bytes_.get() + size_, from, size);
+        size_ += size;
+    }
+    const std::uint8_t* data() const { return bytes_.get(); }
+    std::size_t size() const { return size_; }
+    bool empty() const { return size_ == 0; }
+
+private:
+    std::unique_ptr<std::uint8_t[]> bytes_;
+    std::size_t size_ = 0;
+    std::size_t capacity_ = 0;
+};
+
 // One column with its buffers.
 struct Column {
     std::string name;
@@ -31,22 +56,20 @@ struct Column {
     std::int64_t length = 0;
     std::int64_t null_count = 0;
     std::vector<std::uint8_t> valid;  // A bitmap; empty if there are no nulls.
-    std::vector<std::uint8_t> fixed;  // Numbers, or offsets into `data`.
-    std::vector<std::uint8_t> data;
+    ColumnBuffer fixed;               // Numbers, or offsets into `data`.
+    ColumnBuffer data;
     int buffer_count = 2;  // 1: validity only; 2: also numbers; 3: also data.
     std::vector<std::shared_ptr<Column>> children;
     std::shared_ptr<Column> dictionary;
 };
 
 template <class T>
-void push(std::vector<std::uint8_t>& bytes, T value) {
-    const std::size_t at = bytes.size();
-    bytes.resize(at + sizeof value);
-    std::memcpy(bytes.data() + at, &value, sizeof value);
+inline void push(ColumnBuffer& bytes, T value) {
+    bytes.append(&value, sizeof value);
 }
 
 // Counts one more row of a nullable column.
-void add_row(Column& column, bool is_null) {
+inline void add_row(Column& column, bool is_null) {
     const auto bit = static_cast<std::size_t>(column.length++);
     if (!is_null && column.valid.empty()) return;
     column.valid.resize(bit / 8 + 1, 0xFF);
@@ -68,8 +91,14 @@ struct VariableWriter {
     void add(const std::uint8_t* data, std::int32_t size) {
         Column& to = *column;
         add_row(to, size < 0);
-        if (size > 0) to.data.insert(to.data.end(), data, data + size);
+        if (size > 0) to.data.append(data, static_cast<std::size_t>(size));
         push<std::int64_t>(to.fixed, static_cast<std::int64_t>(to.data.size()));
+    }
+    // Reserves `factor` times what is written, but at most `max_bytes` in each buffer.
+    void extrapolate(std::size_t factor, std::size_t max_bytes) {
+        for (ColumnBuffer* buffer : {&column->fixed, &column->data}) {
+            buffer->reserve(std::min(buffer->size() * factor, max_bytes));
+        }
     }
     std::shared_ptr<Column> column;
 };
@@ -137,6 +166,10 @@ std::shared_ptr<const Column> columns_of(const std::vector<FetchedSlice>& slices
                                 });
             }
             push(headers->fixed, header_total);
+            if (value.column->length == 1) {  // The other records probably have similar headers.
+                header_key.extrapolate(count + count / 8, bytes);
+                header_value.extrapolate(count + count / 8, bytes);
+            }
         }
     }
     const auto length = static_cast<std::int64_t>(count);
