@@ -28,7 +28,7 @@ from connect.databases import Postgres
 from ecosystem import kafka_connect
 
 SNAPSHOT_ROWS = 10_000_000
-LOADS = {1000: 300_000, 1: 100_000}  # Rows in a transaction, and in all.
+LOADS = {1000: 200_000, 1: 100_000}  # Rows in a transaction, and in all.
 LATENCY_SAMPLES = 100
 TIMEOUT = 600
 TABLE = """
@@ -128,7 +128,10 @@ def snapshot(report: Report, cluster: pabal.Cluster, server: Postgres) -> None:
     """Measures a first snapshot, including the worker's start. The floor is COPY to a file."""
     name, speed = server.create_database(), "snapshot: rows/s"
     with server.connect(name) as database:
-        database.execute(f"{TABLE}; {INSERT.format(rows=SNAPSHOT_ROWS)}")
+        # The table fills faster without its index.
+        database.execute(f"{TABLE}; alter table orders drop constraint orders_pkey")
+        database.execute(INSERT.format(rows=SNAPSHOT_ROWS))
+        database.execute("alter table orders add primary key (id)")
         database.execute("vacuum orders")
         began = time.perf_counter()
         database.execute(f"copy orders to '{server.directory}/orders.tsv'")
