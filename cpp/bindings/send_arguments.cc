@@ -81,6 +81,8 @@ std::span<const record::RecordHeader> HeadersArgument::convert(py::handle from) 
             ? PyDict_Items(from.ptr())
             : PySequence_Fast(from.ptr(), "headers must be a dict or pairs of a name and a value"));
     if (!header_pairs_) throw py::error_already_set();
+    headers_.reserve(static_cast<std::size_t>(PySequence_Fast_GET_SIZE(header_pairs_.ptr())));
+    header_values_.reserve(headers_.capacity());
     for (Py_ssize_t index = 0; index < PySequence_Fast_GET_SIZE(header_pairs_.ptr()); ++index) {
         PyObject* pair = PySequence_Fast_GET_ITEM(header_pairs_.ptr(), index);
         if (!PyTuple_Check(pair) || PyTuple_GET_SIZE(pair) != 2 ||

@@ -333,3 +333,24 @@ def test_only_the_connector_that_created_a_slot_replaces_it(
         assert worker.status("shop").records == 1
         worker.delete("shop", release=True)
     assert leftovers(database) == []
+
+
+@pytest.mark.parametrize("calls_libpq", [True, False])
+def test_a_copy_that_is_cut_short_fails_and_is_repeated(
+    database: Any, reader: Reader, monkeypatch: pytest.MonkeyPatch, calls_libpq: bool
+) -> None:
+    if not calls_libpq:
+        monkeypatch.setattr(
+            "pabal.connect.sources.postgres.connection._libpq_functions", lambda: None
+        )
+    # More than the buffers of a socket hold.
+    database.execute("insert into orders select generate_series(2, 300), repeat('x', 200000)")
+    items = reader.items()
+    assert next(items)
+    database.execute(
+        "select pg_terminate_backend(pid) from pg_stat_activity "
+        "where datname = current_database() and query like 'copy%'"
+    )
+    with pytest.raises(database.OperationalError):
+        list(items)
+    assert len(reader.read()) == 300

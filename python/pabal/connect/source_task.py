@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from pabal import errors
+from pabal._core import total_bytes
 from pabal.connect.api import ConfigError, Offset, Rejected, Source, SourceBatch, SourceRecord
 from pabal.connect.calls import Caller
 from pabal.connect.claims import Claims
@@ -22,7 +23,6 @@ from pabal.real_time import monotonic, since_1970
 _COMMIT_SECONDS = 0.1
 # A source has recovered after this time, not at a commit: it may start over and fail again.
 _STABLE_SECONDS = 10.0
-_BYTES = {bytes, type(None)}
 
 
 class PlanningTask(Task):
@@ -264,7 +264,7 @@ class _Sender:
 
     def _add_batch(self, batch: SourceBatch[Any]) -> None:
         topic, headers, values = batch.topic, header_list(batch.headers), _all_encoded(batch.values)
-        keys = [None] * len(values) if batch.keys is None else _all_encoded(batch.keys)
+        keys = _all_encoded([None] * len(values) if batch.keys is None else batch.keys)
         if len(keys) != len(values):
             raise ConfigError(f"a SourceBatch has {len(values)} values, but {len(keys)} keys")
         if self._transforms:
@@ -275,7 +275,7 @@ class _Sender:
         if values:
             self._producer.send_many(topic, values, keys=keys, headers=headers)
         self._records += len(values)
-        self._bytes += sum(map(len, filter(None, values))) + sum(map(len, filter(None, keys)))
+        self._bytes += total_bytes(values) + total_bytes(keys)
 
     def _use(self, topic: str) -> None:
         self._topics.add(topic)
@@ -296,6 +296,7 @@ class _Sender:
         self._existing_topics.add(topic)
 
 
-def _all_encoded(items: Sequence[Any]) -> Sequence[bytes | None]:
-    kinds = set(map(type, items))
-    return items if kinds <= _BYTES else list(map(str.encode if kinds == {str} else encoded, items))
+def _all_encoded(items: Sequence[Any]) -> list[bytes | None]:
+    if isinstance(items, list) and total_bytes(items) >= 0:
+        return items
+    return list(map(str.encode if set(map(type, items)) == {str} else encoded, items))

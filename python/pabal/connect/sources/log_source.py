@@ -29,6 +29,7 @@ from pabal.connect.sources import changes
 from pabal.connect.sources.debezium.encoder import DebeziumEncoder
 from pabal.connect.sources.debezium.options import Options
 from pabal.connect.sources.rows import (
+    Batch,
     Encoder,
     Message,
     Row,
@@ -56,8 +57,8 @@ class Snapshot(Protocol):
     transaction: Transaction
     tables: Mapping[TableId, Table]
 
-    def read(self, table: TableId) -> Iterator[Sequence[Row] | None]:
-        """Yield batches of rows, column by column, or None while the database is silent."""
+    def read(self, table: TableId) -> Iterator[Batch | None]:
+        """Yield batches of rows, or None while the database is silent."""
         ...
 
 
@@ -201,11 +202,11 @@ class LogSource(Source[LogOffset]):
     def _copy_table(
         snapshot: Snapshot, table: TableId, encoder: Encoder, offset: LogOffset
     ) -> Items:
-        for columns in snapshot.read(table):
-            if columns is None:
+        for batch in snapshot.read(table):
+            if batch is None:
                 yield None
             else:
-                keys, values, headers = encoder.snapshot(columns, snapshot.transaction)
+                keys, values, headers = encoder.snapshot(batch, snapshot.transaction)
                 yield SourceBatch(encoder.topic, values, keys, offset=offset, headers=headers)
 
     def _records(
@@ -215,8 +216,11 @@ class LogSource(Source[LogOffset]):
         offset = self._offset
         if row < offset["row"]:
             return []
-        records = []
         skipped, offset["row"], offset["record"] = offset["record"], row + 1, 0
+        if len(messages) == 1 and not skipped:  # The usual case, which is worth a shortcut.
+            key, value, headers = messages[0]
+            return [SourceRecord(topic, value, key, offset=offset.copy(), headers=headers)]
+        records = []
         for count, (key, value, headers) in enumerate(messages, 1):
             if count > skipped:
                 after = offset.copy()

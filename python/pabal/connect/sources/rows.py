@@ -13,16 +13,17 @@ import zlib
 from binascii import b2a_base64
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from json.encoder import encode_basestring as json_string
-from typing import Protocol, cast
+from typing import Protocol
 
+from pabal._core import JsonForm, JsonWriter, copy_to_json
 from pabal.connect.sources import changes
 
 Row = list[str | None]
-ToJson = Callable[[str], str]
+ToJson = Callable[[str], str]  # A `JsonForm` is applied without a call into Python.
 HeaderList = list[tuple[str, bytes | str | None]]
 Message = tuple[str | None, str | bytes | None, HeaderList | None]  # Key, value and headers.
-Messages = tuple[list[str] | None, list[str], HeaderList | None]  # Keys, values and shared headers.
+# Keys, values and shared headers.
+Messages = tuple[Sequence[str | bytes] | None, Sequence[str | bytes], HeaderList | None]
 
 
 @dataclass(frozen=True)
@@ -58,13 +59,23 @@ class Transaction:
     details: Mapping[str, object]  # Further facts, by the names that Debezium gives them.
 
 
+@dataclass(frozen=True)
+class CopyLines:
+    """Rows in the text format of PostgreSQL's COPY."""
+
+    lines: tuple[bytes, ...]
+
+
+Batch = CopyLines | Sequence[Row]  # A sequence has a list for each column.
+
+
 class Encoder(Protocol):
     """The translation of one table's rows into records."""
 
     topic: str
 
-    def snapshot(self, columns: Sequence[Row], transaction: Transaction) -> Messages:
-        """Return the records for many rows, which are given column by column."""
+    def snapshot(self, batch: Batch, transaction: Transaction) -> Messages:
+        """Return the records for many rows."""
         ...
 
     def change(
@@ -93,29 +104,19 @@ class JsonObject:
 
     def __init__(self, fields: Sequence[tuple[int, str, ToJson]]) -> None:
         self.fields = fields
-        self._converters = [(index, convert) for index, _, convert in fields]
-        names = (json_string(name).replace("%", "%%") for _, name, _ in fields)
-        self._template = "{" + ",".join(f"{name}:%s" for name in names) + "}"
+        self.writer = JsonWriter(fields)
+        self.of_row = self.writer.of_row
 
-    def of_row(self, row: Row) -> str:
-        """Return the object for one row."""
-        values = []
-        for index, convert in self._converters:
-            text = row[index]
-            values.append("null" if text is None else convert(text))
-        return self._template % tuple(values)
 
-    def of_columns(self, columns: Sequence[Row]) -> list[str]:
-        """Return the objects for many rows, which are given column by column."""
-        converted: list[Iterable[str | None]] = []
-        for index, convert in self._converters:
-            texts = columns[index]
-            if all(texts):  # Without nulls, no loop has to run in Python.
-                converted.append(texts if convert is str else map(convert, cast(list[str], texts)))
-            else:
-                converted.append(["null" if text is None else convert(text) for text in texts])
-        template = self._template
-        return [template % values for values in zip(*converted)] or ["{}"] * len(columns[0])
+def keys_and_values(
+    batch: Batch, key: JsonObject | None, value: JsonObject
+) -> tuple[list[bytes] | None, list[bytes]]:
+    """Return the JSON objects for many rows."""
+    if isinstance(batch, CopyLines):
+        return copy_to_json(batch.lines, key.writer if key else None, value.writer)
+    rows = list(zip(*batch, strict=True))
+    keys = [key.of_row(row).encode() for row in rows] if key else None
+    return keys, [value.of_row(row).encode() for row in rows]
 
 
 class RowEncoder:
@@ -131,9 +132,9 @@ class RowEncoder:
         self._table_header = (changes.TABLE, str(table).encode())
         self._columns_header = (changes.COLUMNS, changes.encode_columns(types))
 
-    def snapshot(self, columns: Sequence[Row], transaction: Transaction) -> Messages:
-        keys = self._key.of_columns(columns) if self._key else None
-        return keys, self._value.of_columns(columns), self._headers(changes.SNAPSHOT, transaction)
+    def snapshot(self, batch: Batch, transaction: Transaction) -> Messages:
+        keys, values = keys_and_values(batch, self._key, self._value)
+        return keys, values, self._headers(changes.SNAPSHOT, transaction)
 
     def change(
         self,
@@ -168,7 +169,7 @@ class RowEncoder:
             self._table_header,
             self._columns_header,
             (changes.POSITION, transaction.position),
-            (changes.TIME, str(transaction.time // 1000)),
+            (changes.TIME, b"%d" % (transaction.time // 1000)),
         ]
 
 
@@ -205,20 +206,12 @@ def base64_json(data: bytes) -> str:
     return f'"{b2a_base64(data, newline=False).decode()}"'
 
 
-def _float(text: str) -> str:
-    return text if text[-1].isdigit() else f'"{text}"'
-
-
 _TO_JSON: dict[str, ToJson] = {
-    "boolean": {"t": "true", "f": "false"}.__getitem__,
-    "int16": str,
-    "int32": str,
-    "int64": str,
-    "float32": _float,
-    "float64": _float,
+    "boolean": JsonForm.BOOLEAN,
+    **dict.fromkeys(("int16", "int32", "int64", "float32", "float64"), JsonForm.NUMBER),
     "bytes": lambda text: base64_json(bytes.fromhex(text[2:])),
-    "timestamp": lambda text: f'"{text.replace(" ", "T", 1)}"',
-    "timestamptz": lambda text: f'"{text.replace(" ", "T", 1).replace("+00", "Z")}"',
+    "timestamp": JsonForm.TIMESTAMP,
+    "timestamptz": JsonForm.TIMESTAMP,
 }
 _ARRAY_TOKEN = re.compile(r'"((?:[^"\\]|\\.)*)"|[{}]|[^{},]+', re.DOTALL)
 _ARRAY_WORDS = {"{": "[", "}": "]", "NULL": "null"}
@@ -234,7 +227,7 @@ def to_json(column_type: str) -> ToJson:
     """
     if column_type.endswith("[]"):
         return array_of(to_json(column_type[:-2]))
-    return _TO_JSON.get(column_type, json_string)
+    return _TO_JSON.get(column_type, JsonForm.STRING)
 
 
 def array_of(element: ToJson) -> ToJson:

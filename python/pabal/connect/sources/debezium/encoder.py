@@ -15,6 +15,7 @@ from pabal.connect.sources.debezium.options import (
 )
 from pabal.connect.sources.debezium.values import Schema, representation
 from pabal.connect.sources.rows import (
+    Batch,
     Column,
     HeaderList,
     JsonObject,
@@ -24,6 +25,7 @@ from pabal.connect.sources.rows import (
     Table,
     Transaction,
     base64_json,
+    keys_and_values,
     legal_topic,
 )
 
@@ -81,12 +83,11 @@ class DebeziumEncoder:
         self._frames: dict[str, tuple[str, HeaderList | None]] = {}
         self._transaction: Transaction | None = None
 
-    def snapshot(self, columns: Sequence[Row], transaction: Transaction) -> Messages:
+    def snapshot(self, batch: Batch, transaction: Transaction) -> Messages:
         tail, headers = self._frame("r", transaction)
-        values = [self._wrap("null", row, tail) for row in self._value.of_columns(columns)]
-        if not self._key.fields:
-            return None, values, headers
-        return [self._finish_key(key) for key in self._key.of_columns(columns)], values, headers
+        keys, rows = keys_and_values(batch, self._key if self._key.fields else None, self._value)
+        values = [self._wrap("null", row.decode(), tail) for row in rows]
+        return keys and [self._finish_key(key.decode()) for key in keys], values, headers
 
     def change(
         self,

@@ -5,17 +5,21 @@ psycopg has no interface for replication, so the commands use its binding of lib
 
 from __future__ import annotations
 
+import ctypes
+import functools
+import inspect
 import re
 from collections.abc import Generator
 from typing import Any
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
-from psycopg.pq import ExecStatus
+from psycopg.pq import ExecStatus, PGconn
 
 from pabal import real_time
+from pabal._core import take_copy_data
 from pabal.connect.api import ConfigError
-from pabal.connect.sources.log_source import WAIT
+from pabal.connect.sources.log_source import BATCH_BYTES, WAIT
 
 Connection = psycopg.Connection[Any]
 
@@ -73,6 +77,50 @@ def receive(connection: Connection) -> bool:
         return False
     connection.pgconn.consume_input()
     return True
+
+
+def copy_data(connection: Connection) -> tuple[list[bytes], bool]:
+    """Return a batch of the messages that have arrived, and whether the COPY has ended."""
+    messages: list[bytes] = []
+    total, has_ended = _take(connection.pgconn, messages)
+    while not has_ended and total < BATCH_BYTES:
+        connection.pgconn.consume_input()
+        size, has_ended = _take(connection.pgconn, messages)
+        if size == 0:
+            break
+        total += size
+    return messages, has_ended
+
+
+def _take(pgconn: Any, messages: list[bytes]) -> tuple[int, bool]:
+    """Append the messages in libpq's buffer; return their size, and whether the COPY has ended."""
+    if functions := _libpq_functions():
+        total, result = take_copy_data(*functions, pgconn.pgconn_ptr or 0, messages)
+        if result < -1:
+            raise psycopg.OperationalError(pgconn.error_message.decode(errors="replace"))
+        return total, result < 0
+    total = 0
+    while True:
+        size, message = pgconn.get_copy_data(1)
+        if size <= 0:
+            return total, size < 0
+        messages.append(bytes(message))
+        total += size
+
+
+@functools.cache
+def _libpq_functions() -> tuple[int, int] | None:
+    """Return the addresses for `take_copy_data`; None if psycopg's extension does not offer them.
+
+    psycopg's own method takes longer to return a row than it takes to write the row as JSON.
+    """
+    try:
+        library = ctypes.CDLL(inspect.getfile(PGconn))
+        functions = library.PQgetCopyData, library.PQfreemem
+    except (OSError, AttributeError, TypeError):
+        return None
+    get, free = (ctypes.cast(function, ctypes.c_void_p).value for function in functions)
+    return (get, free) if get and free else None
 
 
 def run(connection: Connection, command: str) -> Generator[None, None, list[str]]:

@@ -9,6 +9,7 @@ from struct import Struct
 from typing import NamedTuple
 
 from pabal import real_time
+from pabal._core import pgoutput_row
 from pabal.connect.sources.rows import Row
 
 KEEPALIVE = ord("k")  # The first byte of a message that is not the plugin's.
@@ -16,7 +17,7 @@ KIND = 25  # The index of the byte that tells the plugin's messages apart.
 BEGIN, COMMIT, RELATION, INSERT, UPDATE, DELETE, TRUNCATE, MESSAGE = b"BCRIUDTM"
 
 _BODY = KIND + 1
-_TEXT, _UNCHANGED, _NEW, _FULL = b"tuNf"
+_NEW, _FULL = b"Nf"
 _EPOCH = 946_684_800_000_000  # PostgreSQL counts microseconds from the year 2000.
 _uint32 = Struct("!I").unpack_from
 _begin = Struct("!QqI").unpack_from
@@ -50,7 +51,7 @@ def parse_lsn(text: str) -> int:
 
 def format_lsn(lsn: int) -> str:
     """Return a position in the log as PostgreSQL prints it."""
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
+    return "%X/%X" % (lsn >> 32, lsn & 0xFFFFFFFF)  # noqa: UP031 - faster than an f-string
 
 
 def status_update(lsn: int, wants_reply: bool) -> bytes:
@@ -104,10 +105,10 @@ def change(message: bytes) -> tuple[Row | None, Row | None, list[int]]:
     at = _BODY + 4
     before: Row | None = None if message[KIND] == INSERT else []
     if message[at] != _NEW:
-        before, _, at = _row(message, at + 1)
+        before, _, at = pgoutput_row(message, at + 1)
         if at == len(message):
             return before, None, []
-    after, unchanged, _ = _row(message, at + 1)
+    after, unchanged, _ = pgoutput_row(message, at + 1)
     if before and unchanged:
         for index in unchanged:
             after[index] = before[index]
@@ -129,21 +130,3 @@ def logical_message(message: bytes) -> tuple[str, bytes]:
 def _string(message: bytes, at: int) -> tuple[str, int]:
     end = message.index(0, at)
     return message[at:end].decode(), end + 1
-
-
-def _row(message: bytes, at: int) -> tuple[Row, list[int], int]:
-    row: Row = []
-    unchanged = []
-    count = message[at] << 8 | message[at + 1]
-    at += 2
-    for index in range(count):
-        if message[at] == _TEXT:
-            start = at + 5
-            at = start + _uint32(message, at + 1)[0]
-            row.append(message[start:at].decode())
-        else:
-            if message[at] == _UNCHANGED:
-                unchanged.append(index)
-            row.append(None)
-            at += 1
-    return row, unchanged, at

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import re
 from collections import deque
-from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
+from collections.abc import Collection, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing
-from typing import cast
 
 from pabal import real_time
-from pabal.connect.sources.log_source import BATCH_BYTES, TableId
+from pabal.connect.sources.log_source import TableId
 from pabal.connect.sources.postgres.catalog import Catalog, Listing
 from pabal.connect.sources.postgres.connection import (
     Connection,
     connect,
+    copy_data,
     finish,
     receive,
     run,
 )
 from pabal.connect.sources.postgres.pgoutput import format_lsn
-from pabal.connect.sources.rows import Row, Table, Transaction, quoted
+from pabal.connect.sources.rows import CopyLines, Table, Transaction, quoted
 
 PAGES_PER_CONNECTION = 1 << 17  # A further connection is used for each GiB of a table.
 _PAGES = "pg_relation_size(%s::oid) / current_setting('block_size')::int"
@@ -27,8 +26,6 @@ _REWRITTEN = """
     min(relname::text) from pg_class
     where oid = any(%s::oid[]) and relkind = 'r' and relfilenode <> pg_relation_filenode(oid)
 """
-_ESCAPE = re.compile(r"\\(.)")
-_ESCAPED = dict(zip("bfnrtv\\", "\b\f\n\r\t\v\\", strict=True))
 
 
 class PostgresSnapshot:
@@ -60,19 +57,19 @@ class PostgresSnapshot:
         for _ in range(min(further, max_connections - 1)):
             yield from self._lock(self._join(name))
 
-    def read(self, table: TableId) -> Iterator[Sequence[Row] | None]:
+    def read(self, table: TableId) -> Iterator[CopyLines | None]:
         listing, pages = self._listings[table], self._pages[table]
         names = [quoted(column.name) for column in self.tables[table].columns]
         query = f"select {', '.join(names)} from {_from(listing)}"
         connections = self._connections[: pages // PAGES_PER_CONNECTION + 1]
         share = pages // len(connections) + 1
-        readers: deque[Iterator[Sequence[Row] | None]] = deque()
+        readers: deque[Iterator[CopyLines | None]] = deque()
         for number, connection in enumerate(connections):
             where = f"({listing.row_filter or 'true'})"
             if len(connections) > 1:
                 first = number * share
                 where += f" and ctid >= '({first},0)' and ctid < '({first + share},0)'"
-            readers.append(_copy(connection, f"{query} where {where}", len(names)))
+            readers.append(_copy(connection, f"{query} where {where}"))
         while readers:
             try:
                 yield next(readers[0])
@@ -98,36 +95,13 @@ def _from(listing: Listing) -> str:
     return ("" if listing.is_partitioned else "only ") + quoted(listing.schema, listing.name)
 
 
-def _copy(connection: Connection, query: str, width: int) -> Iterator[Sequence[Row] | None]:
+def _copy(connection: Connection, query: str) -> Iterator[CopyLines | None]:
     yield from run(connection, f"copy ({query}) to stdout")
-    next_line = connection.pgconn.get_copy_data
-    lines = bytearray()
-    while True:
-        size, line = next_line(1)
-        if size > 0:
-            lines += line
-            if len(lines) >= BATCH_BYTES:
-                yield _columns(lines.decode(), width)
-                lines.clear()
-        elif size < 0:
-            break
-        elif not receive(connection):
+    has_ended = False
+    while not has_ended:
+        lines, has_ended = copy_data(connection)
+        if lines:
+            yield CopyLines(tuple(lines))
+        elif not has_ended and not receive(connection):
             yield None
     yield from finish(connection)
-    if lines:
-        yield _columns(lines.decode(), width)
-
-
-def _columns(lines: str, width: int) -> list[Row]:
-    values = lines[:-1].replace("\n", "\t").split("\t")
-    return [_unescaped(values[index::width]) for index in range(width)]
-
-
-def _unescaped(column: list[str]) -> Row:
-    if "\\" not in "".join(column):
-        return cast(Row, column)
-    return [None if text == "\\N" else _unescape(text) if "\\" in text else text for text in column]
-
-
-def _unescape(text: str) -> str:
-    return _ESCAPE.sub(lambda match: _ESCAPED[match[1]], text)

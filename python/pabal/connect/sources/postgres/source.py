@@ -334,7 +334,10 @@ class PostgresSource(LogSource):
 
     def _resume(self, offset: LogOffset) -> LogOffset:
         if not isinstance(offset, dict) or not isinstance(offset.get("lsn"), int):
-            raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"lsn": 24023128}}')
+            raise ConfigError(
+                f'invalid offset {offset!r}: expected e.g. {{"lsn": 24023128}}; if another '
+                f"connector of this name has left it, {RESNAPSHOT}"
+            )
         if offset.get("system", self._system) != self._system:
             raise ConfigError(
                 f"the offset belongs to database system {offset['system']}, but this is "
@@ -429,7 +432,8 @@ class PostgresSource(LogSource):
                 elif lsn >= until:
                     break
                 else:
-                    offset.update(lsn=lsn, commit=lsn, time=time, row=0, record=0)
+                    offset["lsn"] = offset["commit"] = lsn
+                    offset["time"], offset["row"], offset["record"] = time, 0, 0
                 transaction, row = Transaction(format_lsn(lsn), time, {"txId": xid, "lsn": lsn}), 0
             elif kind == pgoutput.COMMIT:
                 offset["lsn"], offset["row"], transaction = pgoutput.commit(message), row, None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Generator, Iterator
 
 from pabal.connect.sources.postgres import pgoutput
-from pabal.connect.sources.postgres.connection import connect, finish, receive, run
+from pabal.connect.sources.postgres.connection import connect, copy_data, finish, receive, run
 from pabal.connect.sources.rows import quoted
 
 
@@ -51,19 +51,14 @@ class Stream:
 
     def messages(self) -> Iterator[bytes | None]:
         """Yield the server's messages, and None before each wait."""
-        pgconn = self._connection.pgconn
-        next_message = pgconn.get_copy_data
         while True:
-            size, message = next_message(1)
-            if size == 0:
-                pgconn.consume_input()
-                size, message = next_message(1)
-            if size > 0:
-                yield message.tobytes()
-            elif size < 0:
+            messages, has_ended = copy_data(self._connection)
+            self._is_started = not has_ended
+            yield from messages
+            if has_ended:
                 yield from finish(self._connection)
                 raise ConnectionError("PostgreSQL ended the replication stream")
-            else:
+            if not messages:
                 yield None
                 if not receive(self._connection):
                     self.acknowledge(wants_reply=True)
