@@ -84,6 +84,7 @@ std::string Login::objection(const Context& context, const RequestContext& reque
     }
     if (state_ == State::choosing && (api == api_versions || api == sasl_handshake)) return "";
     if (state_ == State::exchanging && api == sasl_authenticate) return "";
+    if (!token_refusal_.empty()) return "the client's token was refused: " + token_refusal_;
     return std::string(wire::find_api(api)->name) +
            " arrived before the login; the listener uses SASL, so check the client's "
            "security.protocol";
@@ -128,6 +129,7 @@ io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes mes
     } else {
         co_await context->partitions.ports().compute(work);
     }
+    if (mechanism_name_ == "OAUTHBEARER") token_refusal_ = result.reply;
     if (result.needs_new_keys) context->security->want_new_keys();
     if (is_repeated_ && result.principal && result.principal->text != peer_->principal.text)
         result = security::SaslStep::refused(": a connection cannot change its user",

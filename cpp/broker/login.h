@@ -45,6 +45,7 @@ private:
     std::string mechanism_name_;
     ListenerSecurity::Mechanism mechanism_;
     bool is_bare_ = false;
+    std::string token_refusal_;  // Sent to the client, which should acknowledge it.
     bool is_repeated_ = false;
     Instant expires_ = Instant::never();
     // The SCRAM credential that was used, and the offset of the metadata that had it.

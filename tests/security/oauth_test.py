@@ -104,6 +104,14 @@ def test_a_bad_token_is_refused_with_the_reason(
     assert text not in server.log
 
 
+def test_the_log_has_the_reason_if_a_client_ignores_the_refusal(server: Server) -> None:
+    with Wire(server.port) as wire:  # As kafkajs does.
+        wire.ask("sasl_handshake", 1, mechanism="OAUTHBEARER")
+        wire.ask("sasl_authenticate", 2, auth_bytes=b"n,,\1auth=Bearer x\1\1")
+        wire.post("metadata", 12, topics=[])
+        server.await_log("the client's token was refused")
+
+
 def test_garbage_is_no_token(server: Server) -> None:
     nested = base64.b64encode(b"[" * 40_000).decode()
     for text in ("", "..", "a.b.c.d", f"{nested}.e30."):
