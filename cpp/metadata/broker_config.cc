@@ -200,7 +200,8 @@ Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string
         }
         const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
         if (!row) {
-            if (warnings)
+            // ssl.protocol only chooses a Java class; a warning would suggest that TLS is missing.
+            if (warnings && name != "ssl.protocol")
                 warnings->push_back(wire::unknown_config(ConfigScope::broker, name).message);
             continue;
         }
