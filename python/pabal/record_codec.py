@@ -226,7 +226,8 @@ def _encoded(
         value = message.get(field.name, field.default)
         if field.array:
             yield _length(-1 if value is None else len(value), ">i", flexible)
-        for item in (value or ()) if field.array else (value,):
+        items: Any = (value or ()) if field.array else (value,)
+        for item in items:
             if field.type == "struct":
                 yield from _encoded(field.fields, version, flexible, item)
             else:
