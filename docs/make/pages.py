@@ -128,12 +128,7 @@ class Site:
             lambda found: f'<h{found[1]} id="{slug(found[2])}">{found[2]}</h{found[1]}>',
             content,
         )
-        folder = path.parent.relative_to(ROOT)
-        content = re.sub(
-            r'(href|src)="([^":#]+)(#[^"]*)?"',
-            lambda found: f'{found[1]}="{page_of(folder, found[2], name)}{found[3] or ""}"',
-            content,
-        )
+        content = with_site_links(content, path, name)
         self.pages[name] = (title[1] if title else name, content)
 
     def add_notebook(self, path: Path) -> None:
@@ -148,7 +143,8 @@ class Site:
                 continue
             parts.append(f"<pre><code>{html.escape(source)}</code></pre>")
             parts += [output_of(output) for output in cell["outputs"]]
-        self.pages[f"notebooks/{path.stem}"] = (title, "\n".join(parts))
+        name = f"notebooks/{path.stem}"
+        self.pages[name] = (title, with_site_links("\n".join(parts), path, name))
 
     def add_module(self, module: ModuleType) -> None:
         """The reference of one module."""
@@ -242,6 +238,16 @@ class Site:
             for group, links in groups.items()
             if links
         )
+
+
+def with_site_links(content: str, source: Path, page: str) -> str:
+    """The HTML of a document or notebook, with links that lead to the site's pages."""
+    folder = source.parent.relative_to(ROOT)
+    return re.sub(
+        r'(href|src)="([^":#]+)(#[^"]*)?"',
+        lambda found: f'{found[1]}="{page_of(folder, found[2], page)}{found[3] or ""}"',
+        content,
+    )
 
 
 def page_of(folder: Path, target: str, page: str) -> str:
