@@ -271,6 +271,7 @@ async def test_a_worker_for_asyncio(cluster: Cluster) -> None:
 def test_the_fixture_leaves_nothing_to_the_next_test(
     pabal_cluster: Cluster, pabal_worker: Worker, value: bytes
 ) -> None:
+    assert values_of(pabal_cluster, "connect-standalone-status") == []
     pabal_worker.create("in", Values([value], "of-the-fixture"))
     pabal_worker.create("out", sink := Collect(), topics=["of-the-fixture"])
     pabal_worker.wait_until_caught_up()

@@ -245,7 +245,9 @@ class Worker(Connectors):
             for name in self._definitions:
                 with contextlib.suppress(errors.GroupIdNotFoundError):
                     admin.delete_group(sink_group(name))
-            for topic in self._clients.created_topics - set(connectors._storage.topics):
+            # Other workers without a group keep their connectors in the same topics.
+            in_use = connectors._storage.topics if connectors._storage.entries() else ()
+            for topic in self._clients.created_topics.difference(in_use):
                 with contextlib.suppress(errors.UnknownTopicOrPartitionError):
                     admin.delete_topic(topic)
 
