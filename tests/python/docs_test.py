@@ -109,7 +109,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
     # Callers never see pybind11's metaclass, nor constructors that only raise errors.
     allowed = tmp_path / "allowed"
     allowed.write_text(
-        "pabal._core.(Admin|Broker|Credentials|TopicDescription|World)\n"
+        "pabal._core.(Admin|Broker|Credentials|JsonForm|JsonWriter|TopicDescription|World)\n"
         "pabal._core.(ArrowBatch|BulkDelivery|Consumer|DeliveryLog|Producer|RecordMetadata)\n"
         "pabal._core.(ArrowBatch|BulkDelivery|TopicDescription).__init__\n"
         "pabal._core.RecordMetadata\\..*\n"
