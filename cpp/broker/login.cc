@@ -3,6 +3,7 @@
 #include "base/big_endian.h"
 #include "broker/security.h"
 #include "runtime/partitions/partitions.h"
+#include "security/sasl_scram.h"
 #include "wire/api_table.h"
 
 namespace pabal::broker {
@@ -122,9 +123,7 @@ io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes mes
     std::function<void()> work = [&] {
         result = mechanism_.server(message.text(), AccountsInImage(*image), now);
     };
-    // SCRAM hashes a password only for delegation tokens and for a controller's own login.
-    if (security::scram_mechanism(mechanism_name_) && peer_->role == ListenerRole::broker &&
-        message.text().find("tokenauth") == std::string_view::npos) {
+    if (security::is_quick_scram_step(mechanism_.server, message.text())) {
         work();
     } else {
         co_await context->partitions.ports().compute(work);

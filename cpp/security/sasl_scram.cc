@@ -9,7 +9,7 @@
 
 #include <charconv>
 
-#include "security/sasl.h"
+#include "security/sasl_scram.h"
 #include "security/text.h"
 
 namespace pabal::security {
@@ -44,9 +44,17 @@ std::string unescaped_name(std::string_view text) {
     return name;
 }
 
+constexpr std::string_view token_extension = "tokenauth=true";
+
 struct ScramServer {
     SaslStep operator()(std::string_view message, const Accounts& accounts, WallTime now) {
         return nonce.empty() ? challenge(message, accounts) : verify(message, accounts, now);
+    }
+
+    // Only the challenge hashes a password: that of a delegation token, or a controller's own.
+    bool is_quick(std::string_view message) const {
+        return !nonce.empty() ||
+               (own_password.empty() && message.find(token_extension) == message.npos);
     }
 
     SaslStep challenge(std::string_view message, const Accounts& accounts) {
@@ -59,7 +67,7 @@ struct ScramServer {
                 ": the first SCRAM message is malformed; expected n,,n=USER,r=NONCE");
         if (!parts[1].empty() && parts[1] != "a=" + escaped_name(user))
             return SaslStep::refused(": the authorization id differs from the username", user);
-        is_token = std::find(parts.begin() + 4, parts.end(), "tokenauth=true") != parts.end();
+        is_token = std::find(parts.begin() + 4, parts.end(), token_extension) != parts.end();
         header = message.substr(0, parts[0].size() + parts[1].size() + 2);
         client_nonce = parts[3];
         nonce = client_nonce + to_base64_url(secret_random(18));
@@ -189,6 +197,11 @@ SaslServer scram_server(ScramMechanism mechanism, const Settings& settings, cons
         server.own_password = jaas.text("password");
     }
     return server;
+}
+
+bool is_quick_scram_step(const SaslServer& server, std::string_view message) {
+    const auto* scram = server.target<ScramServer>();
+    return scram && scram->is_quick(message);
 }
 
 SaslClient scram_client(ScramMechanism mechanism, std::string_view user, bool is_token,
