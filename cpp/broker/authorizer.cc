@@ -10,8 +10,6 @@ namespace pabal::broker {
 namespace {
 
 constexpr std::size_t most_refusal_series = 100;
-constexpr int refusal_lines_per_period = 10;
-constexpr Duration refusal_period = Duration::seconds(60);
 
 }  // namespace
 
@@ -43,15 +41,7 @@ void Authorizer::refused(const RequestContext& request, const metadata::Action& 
                          std::string rule) {
     Series& series = series_of({std::string(action.principal), std::string(action.host), rule});
     series.counter->add();
-    if (const Instant now = context_->clock.now(); now >= series.period_end) {
-        series.period_end = now + refusal_period;
-        series.logged_count = 0;
-    }
-    if (series.logged_count == refusal_lines_per_period) {
-        ++series.unlogged_count;
-        return;
-    }
-    ++series.logged_count;
+    if (!series.lines.admit(context_->clock.now())) return;
     context_->log.warning("authorization failed",
                           {{"principal", action.principal},
                            {"address", action.host},
@@ -60,7 +50,7 @@ void Authorizer::refused(const RequestContext& request, const metadata::Action& 
                            {"resource", name_of(action.resource_type)},
                            {"name", action.resource_name},
                            {"rule", rule},
-                           {"not_logged", std::exchange(series.unlogged_count, 0)}});
+                           {"not_logged", series.lines.take_dropped_count()}});
 }
 
 }  // namespace pabal::broker

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "broker/context.h"
+#include "broker/log_limit.h"
 #include "broker/request.h"
 #include "io/task.h"
 #include "metadata/access_policy.h"
@@ -31,9 +32,7 @@ private:
     // log, so that a client in a loop does not hide the others.
     struct Series {
         Counter* counter = nullptr;
-        Instant period_end;
-        int logged_count = 0;              // In this period.
-        std::uint64_t unlogged_count = 0;  // Since the last line.
+        LogLimit lines{10, Duration::seconds(60)};
     };
     using SeriesKey = std::array<std::string, 3>;
     Series& series_of(SeriesKey key);

@@ -9,11 +9,7 @@ std::shared_ptr<const metadata::ClusterImage> Context::image() const {
 }
 
 void Context::warn_of_client(std::string_view event, Logger::Fields fields) {
-    constexpr double lines_per_second = 10;
-    security::TokenBucket after = warnings;
-    if (after.take(1, lines_per_second, Duration::seconds(10), clock.now()) > Duration()) return;
-    warnings = after;
-    log.warning(event, fields);
+    if (warnings.admit(clock.now())) log.warning(event, fields);
 }
 
 }  // namespace pabal::broker

@@ -11,9 +11,9 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/prng.h"
+#include "broker/log_limit.h"
 #include "io/clock.h"
 #include "io/siblings.h"
-#include "security/token_bucket.h"
 
 namespace pabal::metadata {
 class BrokerConfig;
@@ -67,7 +67,7 @@ struct Context {
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
     io::Siblings<Context> siblings{this};
-    security::TokenBucket warnings{};
+    LogLimit warnings{100, Duration::seconds(10)};
 
     // Returns the cluster's metadata: all committed records that this broker has applied. Never
     // null.
