@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <optional>
+
 #include "io/gate.h"
 
 namespace pabal::broker {
@@ -18,9 +20,8 @@ std::string response(std::string_view status, std::string_view type, std::string
         status, type, body.size(), with_body ? body : std::string_view());
 }
 
-}  // namespace
-
-std::string answer_http(std::string_view head, std::string_view metrics) {
+// Returns the response to a request for anything but the metrics. `head` ends with an empty line.
+std::optional<std::string> refusal_of(std::string_view head) {
     constexpr std::string_view plain = "text/plain; charset=utf-8";
     std::string_view line = head.substr(0, head.find("\r\n"));
     std::size_t first = line.find(' ');
@@ -34,8 +35,10 @@ std::string answer_http(std::string_view head, std::string_view metrics) {
         return response("405 Method Not Allowed", plain, "method not allowed: use GET or HEAD\n");
     if (target != "/metrics")
         return response("404 Not Found", plain, "not found: the metrics are at /metrics\n");
-    return response("200 OK", "text/plain; version=0.0.4; charset=utf-8", metrics, method == "GET");
+    return std::nullopt;
 }
+
+}  // namespace
 
 MetricsEndpoint::MetricsEndpoint(io::Clock* clock, const Logger* log,
                                  std::function<io::Task<std::string>()> render)
@@ -89,9 +92,13 @@ io::Task<void> MetricsEndpoint::answer(std::shared_ptr<io::Stream> stream) {
         if (read->end_of_stream) break;
     }
     if (!head.empty() && !stopping_) {
-        const std::string metrics = co_await render_();
-        const std::string text = answer_http(complete ? head : "", metrics);
-        Rope rope(Bytes::copy_of(text));
+        std::optional<std::string> text = refusal_of(complete ? head : "");
+        if (!text) {
+            const std::string metrics = co_await render_();
+            text = response("200 OK", "text/plain; version=0.0.4; charset=utf-8", metrics,
+                            head.starts_with("GET"));
+        }
+        Rope rope(Bytes::copy_of(*text));
         auto written = co_await stream->write(std::move(rope), deadline);
         static_cast<void>(written);  // If the client has disconnected, nothing is lost.
     }

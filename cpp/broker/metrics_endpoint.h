@@ -42,7 +42,4 @@ private:
     bool stopping_ = false;
 };
 
-// Returns the complete response to a request. `head` ends with the request's empty line.
-std::string answer_http(std::string_view head, std::string_view metrics);
-
 }  // namespace pabal::broker

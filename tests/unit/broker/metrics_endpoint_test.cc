@@ -18,29 +18,6 @@ using testing::EndsWith;
 using testing::HasSubstr;
 using testing::StartsWith;
 
-std::string rendered() {
-    return "pabal_connections 3\n";
-}
-
-TEST(MetricsEndpoint, the_response_depends_on_method_and_path) {
-    const std::string head = " HTTP/1.1\r\nHost: here\r\n\r\n";
-    const auto found = answer_http("GET /metrics" + head, rendered());
-    EXPECT_THAT(found, StartsWith("HTTP/1.1 200 OK\r\n"));
-    EXPECT_THAT(found, HasSubstr("Content-Type: text/plain; version=0.0.4"));
-    EXPECT_THAT(found, HasSubstr("Content-Length: 20\r\n"));
-    EXPECT_THAT(found, EndsWith("\r\n\r\npabal_connections 3\n"));
-    EXPECT_THAT(answer_http("GET /metrics?name=x" + head, rendered()), HasSubstr("200 OK"));
-    EXPECT_THAT(answer_http("HEAD /metrics" + head, rendered()), EndsWith("\r\n\r\n"));
-    EXPECT_THAT(answer_http("GET /" + head, rendered()), HasSubstr("404 Not Found"));
-    EXPECT_THAT(answer_http("POST /metrics" + head, rendered()), HasSubstr("405 Method"));
-    for (const auto* wrong : {"", " ", "GET", "GET /metrics", "GET /metrics SPDY/3", "\r\n\r\n"})
-        EXPECT_THAT(answer_http(wrong, rendered()), HasSubstr("400 Bad Request")) << wrong;
-}
-
-io::Task<std::string> render() {
-    co_return rendered();
-}
-
 class EndpointWorld {
 public:
     EndpointWorld()
@@ -50,7 +27,7 @@ public:
           client_machine(scheduler, network, "client", 1 << 20, sim::Skew()),
           server(server_machine.boot()),
           client(client_machine.boot()),
-          endpoint(&server->clock(), &log, render) {
+          endpoint(&server->clock(), &log, [this] { return render(); }) {
         auto listener = server->ports().network.listen({"", 9090});
         EXPECT_TRUE(listener.ok());
         endpoint.serve(std::move(*listener));
@@ -67,7 +44,14 @@ public:
     void say(std::string text, std::optional<std::string>* answer) {
         io::detach(exchange(&client->ports().network, std::move(text), answer));
     }
+    std::string ask(std::string text) {
+        std::optional<std::string> answer;
+        say(std::move(text), &answer);
+        EXPECT_TRUE(soon([&] { return answer.has_value(); }));
+        return answer.value_or("");
+    }
 
+    int render_count = 0;
     sim::Scheduler scheduler;
     sim::Network network;
     sim::Machine server_machine;
@@ -79,6 +63,10 @@ public:
     MetricsEndpoint endpoint;
 
 private:
+    io::Task<std::string> render() {
+        ++render_count;
+        co_return "pabal_connections 3\n";
+    }
     static io::Task<void> stop(MetricsEndpoint* endpoint, bool* stopped) {
         co_await endpoint->stop();
         *stopped = true;
@@ -105,6 +93,23 @@ private:
         answer->emplace(std::move(received));
     }
 };
+
+TEST(MetricsEndpoint, the_response_depends_on_method_and_path) {
+    EndpointWorld world;
+    const std::string head = " HTTP/1.1\r\nHost: here\r\n\r\n";
+    const auto found = world.ask("GET /metrics" + head);
+    EXPECT_THAT(found, StartsWith("HTTP/1.1 200 OK\r\n"));
+    EXPECT_THAT(found, HasSubstr("Content-Type: text/plain; version=0.0.4"));
+    EXPECT_THAT(found, HasSubstr("Content-Length: 20\r\n"));
+    EXPECT_THAT(found, EndsWith("\r\n\r\npabal_connections 3\n"));
+    EXPECT_THAT(world.ask("GET /metrics?name=x" + head), HasSubstr("200 OK"));
+    EXPECT_THAT(world.ask("HEAD /metrics" + head), EndsWith("\r\n\r\n"));
+    EXPECT_THAT(world.ask("GET /" + head), HasSubstr("404 Not Found"));
+    EXPECT_THAT(world.ask("POST /metrics" + head), HasSubstr("405 Method"));
+    for (const std::string wrong : {"", " ", "GET", "GET /metrics", "GET /metrics SPDY/3"})
+        EXPECT_THAT(world.ask(wrong + "\r\n\r\n"), HasSubstr("400 Bad Request")) << wrong;
+    EXPECT_EQ(world.render_count, 3) << "refused requests collect no metrics";
+}
 
 TEST(MetricsEndpoint, silent_clients_are_disconnected) {
     EndpointWorld world;
