@@ -154,7 +154,7 @@ IoStatus MetadataPublisher::follow(ImageLoader* loader, Offset* next, Offset end
         PABAL_TRY(quorum_->read_snapshot(visit));
         *next = quorum_->latest_snapshot()->end_offset;
         static_cast<void>(loader->take_delta());
-        *delta = ClusterDelta::between(before, loader->image());
+        if (!state_->first_image) *delta = ClusterDelta::between(before, loader->image());
     }
     if (*next < end) {
         PABAL_TRY(quorum_->read(*next, end, visit));
