@@ -10,9 +10,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from clients_world import eventually
 from conformance.messages import API_NAMES, layouts
 from conformance.wire import Closed, Plain, Wire, build, encoded
-from security.guarded import OPERATIONS, Guarded, errors, eventually
+from security.guarded import OPERATIONS, Guarded, errors
 from security.rights import CASES, JOIN, ORDERS, UNRESTRICTED, Case
 
 FAILED = "_authorization_failed"

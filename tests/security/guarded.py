@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
+from clients_world import eventually
 from conformance.kafka import free_ports
 from conformance.logins import log_in_plain
 from conformance.wire import Plain, Wire
 from pabal.cluster.process import ServerProcess
-from pabal.real_time import is_true_by, monotonic
 from security.rights import JOIN, NUMBERED, ORDERS_ID, USUAL_FIELDS
 
 OPERATIONS = {
@@ -51,10 +51,6 @@ SETTINGS = {
     "group.consumer.max.session.timeout.ms": "900000",
     "pabal.shards": "2",
 }
-
-
-def eventually(condition: Callable[[], bool]) -> None:
-    assert is_true_by(monotonic() + 60, condition)
 
 
 def acl(text: str) -> Plain:
