@@ -6,7 +6,6 @@ import contextlib
 import json
 import shutil
 import subprocess
-import time
 from collections.abc import Callable, Mapping, Sequence
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
@@ -16,6 +15,7 @@ from typing_extensions import Self
 
 from conformance.kafka import QUICK_START, KafkaMissing, _java_version, install_jars
 from pabal import watchdog
+from pabal.real_time import is_true_by, monotonic
 
 TIMEOUT = 200  # Seconds.
 
@@ -68,13 +68,17 @@ class Service:
 
     def wait_until(self, condition: Callable[[], object]) -> None:
         """Waits for a condition. Fails with the log if the process ends or time runs out."""
-        deadline = time.monotonic() + TIMEOUT
-        while self.process.poll() is None and time.monotonic() < deadline:
+
+        def holds() -> bool:
+            assert self.process.poll() is None, f"the process ended; {self._log_end()}"
             with contextlib.suppress(ConnectionError, HTTPException):
-                if condition():
-                    return
-            time.sleep(0.1)
-        raise AssertionError(f"gave up waiting; the log ends with:\n{self.log.read_text()[-5000:]}")
+                return bool(condition())
+            return False
+
+        assert is_true_by(monotonic() + TIMEOUT, holds), f"gave up waiting; {self._log_end()}"
+
+    def _log_end(self) -> str:
+        return f"the log ends with:\n{self.log.read_text()[-5000:]}"
 
     def kill(self) -> None:
         """Ends the process with SIGKILL."""

@@ -12,7 +12,6 @@ import resource
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -30,10 +29,7 @@ PARTITIONS = 2
 
 
 def wait_for(condition: Callable[[], bool], explain: Callable[[], object]) -> None:
-    deadline = real_time.monotonic() + 120
-    while not condition():
-        assert real_time.monotonic() < deadline, explain()
-        time.sleep(0.05)  # Each check is a request, which takes processor time from the worker.
+    assert real_time.is_true_by(real_time.monotonic() + 120, condition), explain()
 
 
 class Orders:
