@@ -29,7 +29,7 @@ def run(cluster: Cluster, tmp_path: Path) -> Run:
             [sys.executable, "-m", *words],
             cwd=tmp_path,
             capture_output=True,
-            text=True,
+            encoding="utf-8",
             check=False,
             timeout=120,
         )
@@ -98,6 +98,17 @@ def test_check_finds_a_wrong_client_setting(run: Run, tmp_path: Path) -> None:
         'client.compresion = "zstd"\nconnectors.out = {class = "lines", path = "a", topics = "a"}'
     )
     assert "did you mean compression?" in run("check shop.toml", 1)
+
+
+def test_check_prints_any_path_in_an_ascii_locale(
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LC_ALL", "C")
+    monkeypatch.setenv("PYTHONUTF8", "0")
+    (tmp_path / "shop.toml").write_text(
+        'connectors.out = {class = "lines", path = "Zoë", topics = "a"}', encoding="utf-8"
+    )
+    assert "Zoë" in run("check shop.toml")
 
 
 def test_commands_reach_a_worker_through_topics(cluster: Cluster, worker: Worker, run: Run) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import sys
 import warnings
@@ -43,6 +44,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     pabal ...
     0
     """
+    # Names and paths from UTF-8 files must be printable in an ASCII locale too.
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.encoding == "ascii":
+        sys.stdout.reconfigure(encoding="utf-8", errors="surrogateescape")
     with warnings.catch_warnings():
         warnings.simplefilter("default", RuntimeWarning)
         warnings.showwarning = _print_warning
