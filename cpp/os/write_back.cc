@@ -26,19 +26,24 @@ int sync_data(int descriptor) {
 
 }  // namespace
 
-// Starts to write a long appended stretch. A single sync would keep its core, and a lock that
-// appends need, for milliseconds.
+// Writes a long appended stretch back, with at most two steps in the disk's queue. ext4 locks out a
+// file's appends while it allocates blocks. For that it may have to read a bitmap from the disk,
+// and the read waits for the queue. A single sync would also keep its core for milliseconds.
 void WriteBack::start_in_steps([[maybe_unused]] int descriptor) {
 #ifdef __linux__
-    constexpr std::uint64_t step = 1 << 20;
-    const std::uint64_t end = written_end_;
-    const std::uint64_t first = std::exchange(synced_end_, end);
+    constexpr off_t step = 1 << 20;
+    const auto end = static_cast<off_t>(written_end_.load());
+    const auto first = static_cast<off_t>(std::exchange(synced_end_, end)) / step * step;
     if (end < first + 16 * step) return;
-    for (std::uint64_t at = first / step * step; at + step <= end; at += step) {
-        // The sync that follows reports errors.
-        if (sync_file_range(descriptor, static_cast<off_t>(at), step, SYNC_FILE_RANGE_WRITE) != 0)
-            return;
+    for (off_t at = first; at + step <= end; at += step) {
+        // The sync that follows reports what fails here, and works where this call is missing.
+        if (sync_file_range(descriptor, at, step, SYNC_FILE_RANGE_WRITE) != 0) return;
         give_way();
+        if (at == first) continue;
+        if (sync_file_range(descriptor, at - step, step, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) {
+            error_ = errno;  // The kernel does not report it again to the sync.
+            return;
+        }
     }
 #endif
 }

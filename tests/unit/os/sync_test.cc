@@ -1,9 +1,12 @@
 // Failed syncs. /dev/null stands in for a bad disk: it accepts writes and fails every sync.
+#include <dlfcn.h>
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/personality.h>
 
 #include <filesystem>
 #include <fstream>
+#include <utility>
 
 #include "io/disk_error.h"
 #include "os/disk.h"
@@ -12,16 +15,32 @@
 #include "os/system_error.h"
 #include "tests/unit/os/os_world.h"
 
+namespace {
+
+// The errors of the next call that starts a write-back, and of the next that waits for one.
+thread_local int next_start_error = 0;
+thread_local int next_wait_error = 0;
+
+}  // namespace
+
+// Replaces the C library's function in this program. Like the kernel, it reports an error once.
+extern "C" int sync_file_range(int descriptor, off64_t at, off64_t count, unsigned flags) {
+    errno = std::exchange(flags == SYNC_FILE_RANGE_WRITE ? next_start_error : next_wait_error, 0);
+    if (errno != 0) return -1;
+    const auto real = reinterpret_cast<decltype(&sync_file_range)>(dlsym(RTLD_NEXT, __func__));
+    return real(descriptor, at, count, flags);
+}
+
 namespace pabal::os {
 namespace {
 
 class SyncTest : public testing::Test {
 protected:
     std::string path(const std::string& name) const { return directory_.path() + "/" + name; }
-    std::shared_ptr<io::File> written(const std::string& name) {
+    std::shared_ptr<io::File> written(const std::string& name, std::uint64_t position = 0) {
         auto file = disk_.open(path(name), io::OpenMode::create).value();
         const ByteView pieces[] = {as_bytes(name)};
-        EXPECT_TRUE(file->write(0, pieces).ok());
+        EXPECT_TRUE(file->write(position, pieces).ok());
         return file;
     }
     std::shared_ptr<io::File> written_to_bad_disk(const std::string& name) {
@@ -84,6 +103,21 @@ TEST_F(SyncTest, no_sync_succeeds_after_one_has_failed) {
     ASSERT_FALSE(file->sync().ok());
     close_all_descriptors();
     EXPECT_FALSE(file->sync().ok());
+}
+
+TEST_F(SyncTest, a_long_stretch_is_synced_with_or_without_steps) {
+    EXPECT_TRUE(written("with", 32 << 20)->sync().ok());
+    next_start_error = ENOSYS;
+    EXPECT_TRUE(written("without", 32 << 20)->sync().ok());
+    EXPECT_EQ(std::exchange(next_start_error, 0), 0);
+}
+
+TEST_F(SyncTest, an_error_in_one_step_of_a_long_stretch_fails_this_sync_and_the_next) {
+    const auto file = written("log", 32 << 20);
+    next_wait_error = EIO;
+    EXPECT_FALSE(file->sync().ok());
+    EXPECT_FALSE(file->sync().ok());
+    EXPECT_EQ(std::exchange(next_wait_error, 0), 0);
 }
 
 TEST_F(SyncTest, a_failed_sync_is_a_disk_failure_whatever_its_cause) {
