@@ -32,6 +32,14 @@ std::size_t validated_in_a_turn(const Bytes& records, const record::ValidationRu
     return codec == record::Compression::gzip ? turn_bytes / 4 : turn_bytes;
 }
 
+// Returns how long a write took for each of the shortest turns in it. Even a fast directory may
+// need a millisecond for a megabyte.
+Duration time_per_turn(Duration taken, std::size_t written_bytes, const TurnLength& turn) {
+    const auto turn_count =
+        static_cast<std::int64_t>(1 + (written_bytes - 1) / turn.shortest_bytes());
+    return Duration::nanoseconds(taken.to_nanoseconds() / turn_count);
+}
+
 // Validates on the shard if that takes one turn, otherwise on another thread.
 io::Task<Validated> validate_anywhere(PartitionContext* context, Bytes records,
                                       record::ValidationRules rules) {
@@ -79,7 +87,8 @@ AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zs
     const bool timed = directory_->pace.takes_sample();
     const Instant began = timed ? clock.now() : Instant();
     AppendOutcome outcome = append_validated(*validated, log::AppendOrigin::client, now);
-    if (timed) directory_->pace.record(clock.now() - began);
+    if (timed)
+        directory_->pace.record(time_per_turn(clock.now() - began, records.size(), context_->turn));
     return outcome;
 }
 
@@ -158,7 +167,7 @@ io::Task<IoStatus> Partition::write_in_turns(const log::PlannedAppend* plan) {
             if (done > 0) co_await turn;
             write_slice();
         }
-        directory_->pace.record(taken);
+        directory_->pace.record(time_per_turn(taken, slice_bytes, context_->turn));
     }
     if (--context_->open_write_count == 0) context_->writes_ended.notify_all();
     co_return status;
