@@ -40,6 +40,9 @@ NEIGHBOUR = replace(LARGE, codec="zstd", producers=1, partitions=1, in_flight=5)
 ONE, TWO, UNMOVED = "1 shard", "2 shards", "2 shards, connections stay"
 RAW_ONE, RAW_TWO, BASELINE = "raw, 1 thread", "raw, 2 threads", "baseline"
 SPARE = ", load on a spare core"
+# The least ratios of two servers' throughput, and the most for p99 beside the neighbour.
+AIMS = {(TWO, ONE): 1.7, (ONE, BASELINE): 1.0}
+P99_AIM_MS = 1
 RATIOS = {
     "2 / 1 shards (aim ≥ 1.7)": (TWO, ONE),
     "if connections stay": (UNMOVED, ONE),
@@ -140,6 +143,25 @@ def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
         yield from describe_neighbour(results["neighbour"], folder)
 
 
+def falls_short(rate: dict[str, float], pair: tuple[str, str]) -> bool:
+    """Whether the ratio of two servers was measured, and misses its aim."""
+    new, old = pair
+    return old in rate and rate[new] / rate[old] < AIMS.get(pair, 0)
+
+
+def reason(workload: Workload, servers: dict[str, list[Figures]], pair: tuple[str, str]) -> str:
+    """What the runs show about a ratio that misses its aim."""
+    new, old = ([run["requests"] for run in servers[name]] for name in pair)
+    if max(new) / min(old) >= AIMS[pair] and (workload.sticky or BASELINE in pair):
+        return (
+            "the aim is within the spread of the runs, which allows "
+            f"{ratio(min(new), max(old))} to {ratio(max(new), min(old))}"
+        )
+    used = " against ".join(number(medians(servers[name])["server_cores"]) for name in pair)
+    waits = "requests wait for the other shard, to keep their order; "
+    return f"{waits if TWO in pair and not workload.sticky else ''}cores used: {used}"
+
+
 def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path) -> Iterator[str]:
     """Yields the section on throughput."""
     rates = {
@@ -155,20 +177,28 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
         "fewer than four cores, the load threads run on the shards' cores, so the ratio compares "
         "one core with two. *With a spare core*, the single shard has its core to itself, while "
         "two shards still share theirs with the load. *Connections stay* means "
-        "`pabal.shards.move.connections=false`."
+        "`pabal.shards.move.connections=false`. The *baseline* is the server that was given with "
+        "`--baseline`. ▼ marks a missed aim."
     )
     shown = {
         title: pair
         for title, pair in RATIOS.items()
         if any(pair[1] in rate for rate in rates.values())
     }
-    yield table(
-        ["batches", *shown],
-        (
-            [workload, *(ratio(rate.get(new), rate.get(old)) for new, old in shown.values())]
-            for workload, rate in rates.items()
-        ),
-    )
+    rows, missed = [], []
+    for workload, rate in rates.items():
+        row = [workload]
+        for title, pair in shown.items():
+            text = ratio(*map(rate.get, pair))
+            if falls_short(rate, pair):
+                text = f"**{text}** ▼"
+                why = reason(WORKLOADS[workload], results[workload], pair)
+                missed.append([workload, title, why])
+            row.append(text)
+        rows.append(row)
+    yield table(["batches", *shown], rows)
+    if missed:
+        yield table(["▼ batches", "ratio", "what the measurements show"], missed)
     speedups = {
         workload: {name: rate[name] / rate[ONE] for name in (TWO, UNMOVED)}
         | ({RAW_TWO: rate[RAW_TWO] / rate[RAW_ONE]} if RAW_ONE in rate else {})
@@ -197,10 +227,19 @@ def describe_neighbour(results: dict[str, list[Figures]], folder: Path) -> Itera
         "warm-up here. Latencies are in ms."
     )
     keys = ("alone", "p50", "p99", "p99.9", "produced_mb")
+    missed = [name for name in (ONE, TWO) if figures.get(name, {}).get("p99", 0) > P99_AIM_MS]
     yield table(
         ["server", "p99 alone", "p50", "p99 (aim ≤ 1)", "p99.9", "neighbour's MB/s"],
-        ([name, *(number(each[key]) for key in keys)] for name, each in figures.items()),
+        (
+            [f"**{name}** ▼" if name in missed else name, *(number(each[key]) for key in keys)]
+            for name, each in figures.items()
+        ),
     )
+    if missed and all(each["alone"] > P99_AIM_MS for each in figures.values()):
+        yield (
+            "▼ Every server misses the aim even without the neighbour, so the machine was too "
+            "busy to show whether pabal meets it."
+        )
     p99 = {
         name: {"alone": each["alone"], "beside the neighbour": each["p99"]}
         for name, each in figures.items()
