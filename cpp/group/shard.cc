@@ -154,7 +154,7 @@ Duration Shard::consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& re
         effects->replies.push_back({caller.call, std::move(response)});
         return Duration();
     };
-    const bool joins = request.member_epoch == ConsumerGroup::join_epoch;
+    const bool joins = request.member_epoch == join_epoch;
     if (!group && !joins) return refuse("Group " + id + " not found.");
     if (!group || !group->consumer) {
         if (group && !joins) return refuse("Group " + id + " is not a consumer group.");
@@ -164,8 +164,7 @@ Duration Shard::consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& re
         return begin_consumer(std::make_unique<ConsumerGroup>(id, settings_), request, caller,
                               moment, effects);
     }
-    if (request.member_epoch == ConsumerGroup::leave_epoch &&
-        group->consumer->check_leave(request).ok() &&
+    if (request.member_epoch == leave_epoch && group->consumer->check_leave(request).ok() &&
         group->consumer->becomes_classic_without({request.member_id})) {
         wire::ConsumerGroupHeartbeatResponse response;
         response.member_id = request.member_id;

@@ -18,8 +18,6 @@
 namespace pabal::broker {
 namespace {
 
-using group::ConsumerGroup;
-
 Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, const Access& access,
               const group::Settings& settings) {
     if (message.subscribed_topic_names) {
@@ -29,16 +27,11 @@ Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, c
     const auto invalid = [](std::string why) {
         return Error{ErrorCode::invalid_request, std::move(why)};
     };
-    if (message.group_id.empty()) return invalid("GroupId can't be empty.");
-    const bool joins = message.member_epoch == ConsumerGroup::join_epoch;
+    PABAL_TRY(group::check_heartbeat_fields(message));
+    const bool joins = message.member_epoch == group::join_epoch;
     if (message.member_id.empty() && (version > 0 || !joins))
         return invalid("MemberId can't be empty.");
-    if (message.instance_id && message.instance_id->empty())
-        return invalid("InstanceId can't be empty.");
-    if (message.rack_id && message.rack_id->empty()) return invalid("RackId can't be empty.");
     if (joins) {
-        if (message.rebalance_timeout_ms == -1)
-            return invalid("RebalanceTimeoutMs must be provided in first request.");
         if (!message.topic_partitions || !message.topic_partitions->empty())
             return invalid("TopicPartitions must be empty when (re-)joining.");
         if (!message.subscribed_topic_names && !message.subscribed_topic_regex)
@@ -46,10 +39,6 @@ Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, c
                 "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when "
                 "(re-)joining.");
     }
-    if (message.member_epoch == ConsumerGroup::leave_static_epoch && !message.instance_id)
-        return invalid("InstanceId can't be null.");
-    if (message.member_epoch < ConsumerGroup::leave_static_epoch)
-        return invalid("MemberEpoch is invalid.");
     const auto& assignors = settings.consumer_assignors;
     if (message.server_assignor && std::find(assignors.begin(), assignors.end(),
                                              *message.server_assignor) == assignors.end()) {

@@ -1,7 +1,6 @@
 #include "group/consumer/group.h"
 
 #include <algorithm>
-#include <charconv>
 #include <tuple>
 
 #include "base/probe.h"
@@ -59,25 +58,13 @@ bool ConsumerGroup::subscribes(const std::string& topic) const {
 
 // --- heartbeats
 
-// Reads the config of the group, limited to the range that this broker allows.
 void ConsumerGroup::read_config(const metadata::ClusterImage& image) {
-    const auto& set = image.config(metadata::ResourceType::group, id_);
-    const auto value = [&](std::string_view name, std::int32_t otherwise, std::int32_t least,
-                           std::int32_t most) {
-        const auto found = set.find(name);
-        if (found == set.end()) return otherwise;
-        std::int32_t number = 0;
-        const char* end = found->second.data() + found->second.size();
-        const auto [rest, error] = std::from_chars(found->second.data(), end, number);
-        if (error != std::errc() || rest != end) return otherwise;
-        return std::max(least, std::min(most, number));
-    };
-    heartbeat_interval_ms_ =
-        value("consumer.heartbeat.interval.ms", settings_->consumer_heartbeat_interval_ms,
-              settings_->consumer_min_heartbeat_interval_ms,
-              settings_->consumer_max_heartbeat_interval_ms);
-    session_timeout_ms_ = value(
-        "consumer.session.timeout.ms", settings_->consumer_session_timeout_ms,
+    heartbeat_interval_ms_ = group_setting(image, id_, "consumer.heartbeat.interval.ms",
+                                           settings_->consumer_heartbeat_interval_ms,
+                                           settings_->consumer_min_heartbeat_interval_ms,
+                                           settings_->consumer_max_heartbeat_interval_ms);
+    session_timeout_ms_ = group_setting(
+        image, id_, "consumer.session.timeout.ms", settings_->consumer_session_timeout_ms,
         settings_->consumer_min_session_timeout_ms, settings_->consumer_max_session_timeout_ms);
 }
 
@@ -192,40 +179,22 @@ Result<ConsumerGroup::Member*> ConsumerGroup::find_or_join(const Request& reques
     if (request.instance_id) {
         const auto holder = static_members_.find(*request.instance_id);
         const bool instance_exists = holder != static_members_.end();
-        if (!joins && !instance_exists) {
-            return Error{ErrorCode::unknown_member_id,
-                         "Instance id " + *request.instance_id + " is unknown."};
-        }
+        if (!joins && !instance_exists) return unknown_instance(*request.instance_id);
         if (instance_exists && holder->second != request.member_id) {
-            if (!joins) {
-                return Error{ErrorCode::fenced_instance_id,
-                             "Static member " + request.member_id + " with instance id " +
-                                 *request.instance_id + " was fenced by member " + holder->second +
-                                 "."};
-            }
+            if (!joins)
+                return fenced_instance(request.member_id, *request.instance_id, holder->second);
             // Classic members do not announce a restart with leave_static_epoch.
             const Member& held = *members_.at(holder->second);
-            if (held.epoch != leave_static_epoch && !held.classic) {
-                return Error{ErrorCode::unreleased_instance_id,
-                             "Static member " + request.member_id + " with instance id " +
-                                 *request.instance_id +
-                                 " cannot join the group because the instance id is owned by " +
-                                 holder->second + " member."};
-            }
+            if (held.epoch != leave_static_epoch && !held.classic)
+                return unreleased_instance(request.member_id, *request.instance_id, holder->second);
             const std::string old_id = holder->second;
             return replace_static_member(old_id, request.member_id, effects);
         }
     }
     if (found == members_.end()) {
-        if (!joins) {
-            return Error{ErrorCode::unknown_member_id,
-                         "Member " + request.member_id + " is not a member of group " + id_ + "."};
-        }
-        if (members_.size() >= settings_->consumer_max_size) {
-            return Error{ErrorCode::group_max_size_reached,
-                         "The consumer group has reached its maximum capacity of " +
-                             std::to_string(settings_->consumer_max_size) + " members."};
-        }
+        if (!joins) return unknown_member(request.member_id, id_);
+        if (members_.size() >= settings_->consumer_max_size)
+            return group_is_full("consumer", settings_->consumer_max_size);
         return add_member(request.member_id);
     }
     Member* member = found->second.get();
@@ -237,12 +206,8 @@ Result<ConsumerGroup::Member*> ConsumerGroup::find_or_join(const Request& reques
         member->revoke_by = Instant::never();
         return member;
     }
-    if (check_heartbeat_epoch(*member, request) != ErrorCode::none) {
-        return Error{ErrorCode::fenced_member_epoch,
-                     "The heartbeat has member epoch " + std::to_string(request.member_epoch) +
-                         ", but the group coordinator expects " + std::to_string(member->epoch) +
-                         ". The member must abandon all its partitions and rejoin."};
-    }
+    if (check_heartbeat_epoch(*member, request) != ErrorCode::none)
+        return fenced_epoch(request.member_epoch, member->epoch);
     return member;
 }
 
@@ -397,13 +362,11 @@ Status ConsumerGroup::check_leave(const Request& request) const {
     const ErrorCode error = find_member(request.member_id, request.instance_id, &member);
     if (error == ErrorCode::none) return Status();
     if (error == ErrorCode::fenced_instance_id) {
-        return Error{error, "Static member " + request.member_id + " with instance id " +
-                                *request.instance_id + " was fenced by member " +
-                                static_members_.at(*request.instance_id) + "."};
+        return fenced_instance(request.member_id, *request.instance_id,
+                               static_members_.at(*request.instance_id));
     }
-    if (request.instance_id)
-        return Error{error, "Instance id " + *request.instance_id + " is unknown."};
-    return Error{error, "Member " + request.member_id + " is not a member of group " + id_ + "."};
+    if (request.instance_id) return unknown_instance(*request.instance_id);
+    return unknown_member(request.member_id, id_);
 }
 
 ErrorCode ConsumerGroup::check_epoch(const Member& member, std::int32_t epoch) {

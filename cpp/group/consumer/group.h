@@ -31,6 +31,7 @@
 #include "group/consumer/assignment.h"
 #include "group/consumer/last_heartbeat.h"
 #include "group/effects.h"
+#include "group/heartbeat.h"
 #include "group/settings.h"
 #include "wire/consumer_group_describe.h"
 #include "wire/consumer_group_heartbeat.h"
@@ -53,22 +54,8 @@ struct ConsumerPattern;
 struct Joiner;
 struct MigratingMember;
 
-// The client that sent a ConsumerGroupHeartbeat request.
-struct Caller {
-    CallId call = 0;
-    std::string client_id;
-    std::string client_host;
-    Instant received;  // Link time.
-    std::string principal{};
-};
-
 class ConsumerGroup {
 public:
-    // Special values of member_epoch in a request.
-    static constexpr std::int32_t join_epoch = 0;
-    static constexpr std::int32_t leave_epoch = -1;
-    static constexpr std::int32_t leave_static_epoch = -2;
-
     // `settings` must outlive the group.
     ConsumerGroup(std::string id, const Settings* settings);
     ~ConsumerGroup();

@@ -12,16 +12,10 @@
 #include "base/time.h"
 #include "group/consumer/assignment.h"
 #include "group/effects.h"
+#include "group/heartbeat.h"
 #include "wire/records/consumer_group_member_metadata_value.h"
 
 namespace pabal::group {
-
-// The numbers are those of the records.
-enum class MemberState : std::int8_t {
-    stable = 0,      // Has the target assignment of its member epoch.
-    unrevoked = 1,   // Has to revoke partitions, and has not confirmed it yet.
-    unreleased = 2,  // Waits for partitions that other members have to revoke.
-};
 
 struct ConsumerMember {
     std::string id;
