@@ -93,13 +93,16 @@ constexpr ApiRights rights_of(wire::ApiKey api) {
         case Api::join_group:
         case Api::sync_group:
         case Api::heartbeat:
-        case Api::leave_group: return needs({request, read, group});
+        case Api::leave_group:
+        case Api::streams_group_topology_description_update: return needs({request, read, group});
         case Api::consumer_group_heartbeat:
+        case Api::streams_group_heartbeat:  // Internal topics need the right of CreateTopics.
             return needs({request, read, group}, {each, describe, topic});
         case Api::offset_commit: return needs({request, read, group}, {each, read, topic});
         case Api::offset_delete: return needs({request, delete_, group}, {each, read, topic});
         case Api::offset_fetch:
         case Api::consumer_group_describe:
+        case Api::streams_group_describe:
             return needs({each, describe, group}, {each, describe, topic});
         case Api::describe_groups: return needs({each, describe, group});
         case Api::list_groups: return needs({each, describe, group}, {instead, describe, cluster});

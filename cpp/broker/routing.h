@@ -30,6 +30,7 @@ constexpr HandledOn handled_on(wire::ApiKey api) {
         case offset_fetch:
         case describe_groups:
         case consumer_group_describe:
+        case streams_group_describe:
         case delete_groups:
         case add_partitions_to_txn:
         case describe_transactions: return HandledOn::connection;
@@ -40,7 +41,9 @@ constexpr HandledOn handled_on(wire::ApiKey api) {
         case sync_group:
         case heartbeat:
         case leave_group:
-        case consumer_group_heartbeat: return HandledOn::group;
+        case consumer_group_heartbeat:
+        case streams_group_heartbeat:
+        case streams_group_topology_description_update: return HandledOn::group;
         case init_producer_id:
         case add_offsets_to_txn:
         case end_txn: return HandledOn::transaction;

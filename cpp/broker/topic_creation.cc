@@ -7,14 +7,13 @@
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "runtime/membership/controller_link.h"
-#include "wire/create_topics.h"
 
 namespace pabal::broker {
 
 struct TopicCreation::Creation {
-    std::vector<std::string> names;
+    wire::CreateTopicsRequest request;
     std::optional<runtime::ControllerLink::Client> client;
-    std::map<std::string, ErrorCode> refused;
+    std::map<std::string, Error> refused;
     io::Condition ended;
     bool done = false;
 };
@@ -27,27 +26,33 @@ TopicCreation::~TopicCreation() {
     ASSERT(running_.empty(), "all creations end before this object is destroyed");
 }
 
-io::Task<std::map<std::string, ErrorCode>> TopicCreation::create(std::vector<std::string> names,
-                                                                 const RequestContext* request,
-                                                                 Instant deadline) {
+io::Task<std::map<std::string, Error>> TopicCreation::create(std::vector<std::string> names,
+                                                             const RequestContext* request,
+                                                             Instant deadline) {
+    return create(request_for(names).topics, request, deadline);
+}
+
+io::Task<std::map<std::string, Error>> TopicCreation::create(std::vector<Topic> topics,
+                                                             const RequestContext* request,
+                                                             Instant deadline) {
     std::vector<std::shared_ptr<Creation>> awaited;
     auto started = std::make_shared<Creation>();
     if (request) started->client = client_of(*request);
-    for (std::string& name : names) {
-        auto found = running_.find(name);
+    for (Topic& topic : topics) {
+        auto found = running_.find(topic.name);
         if (found == running_.end()) {
-            running_.emplace(name, started);
-            started->names.push_back(name);
+            running_.emplace(topic.name, started);
+            started->request.topics.push_back(std::move(topic));
         } else if (found->second != started &&
                    std::find(awaited.begin(), awaited.end(), found->second) == awaited.end()) {
             awaited.push_back(found->second);
         }
     }
-    if (!started->names.empty()) {
+    if (!started->request.topics.empty()) {
         awaited.push_back(started);
         io::detach(carry_out(started));
     }
-    std::map<std::string, ErrorCode> refused;
+    std::map<std::string, Error> refused;
     for (std::shared_ptr<Creation> creation : awaited) {
         if (!creation->done) co_await creation->ended.wait(clock_, deadline);
         refused.insert(creation->refused.begin(), creation->refused.end());
@@ -96,7 +101,7 @@ wire::CreateTopicsRequest TopicCreation::request_for(const std::vector<std::stri
 }
 
 io::Task<void> TopicCreation::carry_out(std::shared_ptr<Creation> creation) {
-    wire::CreateTopicsRequest request = request_for(creation->names);
+    wire::CreateTopicsRequest request = creation->request;
     const Instant deadline = clock_->now() + Duration::seconds(30);
     // This version counts towards the client's quota, but is never refused for it (KIP-599).
     constexpr int version = 5;
@@ -117,14 +122,14 @@ io::Task<void> TopicCreation::carry_out(std::shared_ptr<Creation> creation) {
             log_->info("created a missing topic",
                        {{"topic", topic.name}, {"partitions", topic.num_partitions}});
         } else if (topic.error_code != ErrorCode::topic_already_exists) {
-            creation->refused[topic.name] = topic.error_code;
+            creation->refused[topic.name] = {topic.error_code, topic.error_message.value_or("")};
             log_->warning("could not create a missing topic",
                           {{"topic", topic.name},
                            {"error", error_name(topic.error_code)},
                            {"reason", topic.error_message.value_or("")}});
         }
     }
-    for (const std::string& name : creation->names) running_.erase(name);
+    for (const Topic& topic : creation->request.topics) running_.erase(topic.name);
     creation->done = true;
     creation->ended.notify_all();
     if (running_.empty()) idle_.notify_all();

@@ -1,6 +1,6 @@
-// Creates missing topics: those that clients request (auto.create.topics.enable), and the internal
-// topics of the coordinators, which have their own settings. Concurrent requests for a topic share
-// one creation. Lives on the first shard.
+// Creates missing topics: those that clients request (auto.create.topics.enable), those of streams
+// groups, and the internal topics of the coordinators, which have their own settings. Concurrent
+// requests for a topic share one creation. Lives on the first shard.
 #pragma once
 
 #include <map>
@@ -8,11 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "base/error_code.h"
 #include "base/log.h"
+#include "base/result.h"
 #include "base/time.h"
 #include "io/condition.h"
 #include "io/task.h"
+#include "wire/create_topics.h"
 
 namespace pabal::io {
 class Clock;
@@ -23,9 +24,6 @@ class BrokerConfig;
 namespace pabal::runtime {
 class ControllerLink;
 }
-namespace pabal::wire {
-struct CreateTopicsRequest;
-}
 
 namespace pabal::broker {
 
@@ -33,6 +31,8 @@ struct RequestContext;
 
 class TopicCreation {
 public:
+    using Topic = wire::CreateTopicsRequest::CreatableTopic;
+
     // All arguments must outlive this object.
     TopicCreation(io::Clock* clock, runtime::ControllerLink* link,
                   const metadata::BrokerConfig* config, const Logger* log);
@@ -42,9 +42,11 @@ public:
     // controller refused. Stops waiting at `deadline`; the creation then continues in the
     // background. They are created in the name of the client of `request`, or of this broker if
     // that is null.
-    io::Task<std::map<std::string, ErrorCode>> create(std::vector<std::string> names,
-                                                      const RequestContext* request,
-                                                      Instant deadline);
+    io::Task<std::map<std::string, Error>> create(std::vector<std::string> names,
+                                                  const RequestContext* request, Instant deadline);
+    // The same for topics with given partitions, replicas and settings.
+    io::Task<std::map<std::string, Error>> create(std::vector<Topic> topics,
+                                                  const RequestContext* request, Instant deadline);
     // Waits until no creation runs. The controller link must have been stopped.
     io::Task<void> idle();
 

@@ -129,25 +129,29 @@ Status check_group(const ConfigResource& resource, const Changes& changes,
         std::from_chars(text.data(), text.data() + text.size(), number);
         return number;
     };
-    const auto bounded = [&](const std::string& name, const std::string& bound) -> Status {
-        const std::string least = "group.consumer.min." + bound;
-        const std::string most = "group.consumer.max." + bound;
+    // `least` and `most` name broker settings; `least` may be empty.
+    const auto bounded = [&](const std::string& name, const std::string& least,
+                             const std::string& most) -> Status {
         if (!changes.contains(name) || !changes.at(name)) return {};
         const std::int64_t number = value(name);
-        if (number >= config.integer(least) && number <= config.integer(most)) return {};
-        const bool low = number < config.integer(least);
+        const bool low = !least.empty() && number < config.integer(least);
+        if (!low && number <= config.integer(most)) return {};
         const std::string& broken = low ? least : most;
         return Error{ErrorCode::invalid_config,
                      name + " must be " + (low ? "at least " : "at most ") + broken +
                          ", which is " + std::to_string(config.integer(broken))};
     };
-    PABAL_TRY(bounded("consumer.session.timeout.ms", "session.timeout.ms"));
-    PABAL_TRY(bounded("consumer.heartbeat.interval.ms", "heartbeat.interval.ms"));
-    if (value("consumer.session.timeout.ms") <= value("consumer.heartbeat.interval.ms"))
-        return Error{ErrorCode::invalid_config,
-                     "consumer.session.timeout.ms must be more than "
-                     "consumer.heartbeat.interval.ms"};
-    return {};
+    for (const std::string type : {"consumer", "streams"}) {
+        for (const std::string time : {"session.timeout.ms", "heartbeat.interval.ms"}) {
+            PABAL_TRY(bounded(type + "." + time, "group." + type + ".min." + time,
+                              "group." + type + ".max." + time));
+        }
+        if (value(type + ".session.timeout.ms") <= value(type + ".heartbeat.interval.ms"))
+            return Error{
+                ErrorCode::invalid_config,
+                type + ".session.timeout.ms must be more than " + type + ".heartbeat.interval.ms"};
+    }
+    return bounded("streams.num.standby.replicas", "", "group.streams.max.standby.replicas");
 }
 
 // Checks that the topic's settings with `changes` are consistent.

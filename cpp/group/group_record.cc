@@ -9,6 +9,12 @@
 #include "wire/records/consumer_group_target_assignment_metadata_key.h"
 #include "wire/records/group_metadata_key.h"
 #include "wire/records/offset_commit_key.h"
+#include "wire/records/streams_group_current_member_assignment_key.h"
+#include "wire/records/streams_group_member_metadata_key.h"
+#include "wire/records/streams_group_metadata_key.h"
+#include "wire/records/streams_group_target_assignment_member_key.h"
+#include "wire/records/streams_group_target_assignment_metadata_key.h"
+#include "wire/records/streams_group_topology_key.h"
 #include "wire/versioned.h"
 
 namespace pabal::group {
@@ -76,6 +82,32 @@ record::KeyValue to_record(const ConsumerCurrent& record) {
 
 record::KeyValue to_record(const ConsumerPattern& record) {
     return pair(wire::ConsumerGroupRegularExpressionKey{record.group, record.pattern},
+                record.value);
+}
+
+record::KeyValue to_record(const StreamsEpoch& record) {
+    return pair(wire::StreamsGroupMetadataKey{record.group}, record.value);
+}
+
+record::KeyValue to_record(const StreamsTopology& record) {
+    return pair(wire::StreamsGroupTopologyKey{record.group}, record.value);
+}
+
+record::KeyValue to_record(const StreamsMemberMetadata& record) {
+    return pair(wire::StreamsGroupMemberMetadataKey{record.group, record.member}, record.value);
+}
+
+record::KeyValue to_record(const StreamsTargetEpoch& record) {
+    return pair(wire::StreamsGroupTargetAssignmentMetadataKey{record.group}, record.value);
+}
+
+record::KeyValue to_record(const StreamsTarget& record) {
+    return pair(wire::StreamsGroupTargetAssignmentMemberKey{record.group, record.member},
+                record.value);
+}
+
+record::KeyValue to_record(const StreamsCurrent& record) {
+    return pair(wire::StreamsGroupCurrentMemberAssignmentKey{record.group, record.member},
                 record.value);
 }
 
@@ -149,6 +181,24 @@ Result<GroupRecord> parse_group_record(const Bytes& key, const std::optional<Byt
                                                std::move(parsed.regular_expression),
                                                std::move(matched)});
         }
+        case StreamsGroupMetadataKey::api_key:
+            return parse_of_group<StreamsEpoch, StreamsGroupMetadataKey, StreamsGroupMetadataValue>(
+                reader, value);
+        case StreamsGroupTopologyKey::api_key:
+            return parse_of_group<StreamsTopology, StreamsGroupTopologyKey,
+                                  StreamsGroupTopologyValue>(reader, value);
+        case StreamsGroupMemberMetadataKey::api_key:
+            return parse_of_member<StreamsMemberMetadata, StreamsGroupMemberMetadataKey,
+                                   StreamsGroupMemberMetadataValue>(reader, value);
+        case StreamsGroupTargetAssignmentMetadataKey::api_key:
+            return parse_of_group<StreamsTargetEpoch, StreamsGroupTargetAssignmentMetadataKey,
+                                  StreamsGroupTargetAssignmentMetadataValue>(reader, value);
+        case StreamsGroupTargetAssignmentMemberKey::api_key:
+            return parse_of_member<StreamsTarget, StreamsGroupTargetAssignmentMemberKey,
+                                   StreamsGroupTargetAssignmentMemberValue>(reader, value);
+        case StreamsGroupCurrentMemberAssignmentKey::api_key:
+            return parse_of_member<StreamsCurrent, StreamsGroupCurrentMemberAssignmentKey,
+                                   StreamsGroupCurrentMemberAssignmentValue>(reader, value);
         default: return GroupRecord(OtherRecord());
     }
 }

@@ -16,6 +16,12 @@
 #include "wire/records/consumer_group_target_assignment_metadata_value.h"
 #include "wire/records/group_metadata_value.h"
 #include "wire/records/offset_commit_value.h"
+#include "wire/records/streams_group_current_member_assignment_value.h"
+#include "wire/records/streams_group_member_metadata_value.h"
+#include "wire/records/streams_group_metadata_value.h"
+#include "wire/records/streams_group_target_assignment_member_value.h"
+#include "wire/records/streams_group_target_assignment_metadata_value.h"
+#include "wire/records/streams_group_topology_value.h"
 
 namespace pabal::group {
 
@@ -79,12 +85,49 @@ record::KeyValue to_record(const ConsumerPattern& record);
 // with the group.
 record::KeyValue partition_metadata_tombstone(const std::string& group);
 
+// The records of streams groups (KIP-1071). A record without a value is a tombstone.
+struct StreamsEpoch {
+    std::string group;
+    std::optional<wire::StreamsGroupMetadataValue> value;
+};
+struct StreamsTopology {
+    std::string group;
+    std::optional<wire::StreamsGroupTopologyValue> value;
+};
+struct StreamsMemberMetadata {
+    std::string group;
+    std::string member;
+    std::optional<wire::StreamsGroupMemberMetadataValue> value;
+};
+struct StreamsTargetEpoch {
+    std::string group;
+    std::optional<wire::StreamsGroupTargetAssignmentMetadataValue> value;
+};
+struct StreamsTarget {
+    std::string group;
+    std::string member;
+    std::optional<wire::StreamsGroupTargetAssignmentMemberValue> value;
+};
+struct StreamsCurrent {
+    std::string group;
+    std::string member;
+    std::optional<wire::StreamsGroupCurrentMemberAssignmentValue> value;
+};
+record::KeyValue to_record(const StreamsEpoch& record);
+record::KeyValue to_record(const StreamsTopology& record);
+record::KeyValue to_record(const StreamsMemberMetadata& record);
+record::KeyValue to_record(const StreamsTargetEpoch& record);
+record::KeyValue to_record(const StreamsTarget& record);
+record::KeyValue to_record(const StreamsCurrent& record);
+using StreamsRecord = std::variant<StreamsEpoch, StreamsTopology, StreamsMemberMetadata,
+                                   StreamsTargetEpoch, StreamsTarget, StreamsCurrent>;
+
 // A record of a type that this broker ignores.
 struct OtherRecord {};
 
-using GroupRecord =
-    std::variant<OtherRecord, OffsetCommit, GroupMetadata, ConsumerEpoch, ConsumerMemberMetadata,
-                 ConsumerTargetEpoch, ConsumerTarget, ConsumerCurrent, ConsumerPattern>;
+using GroupRecord = std::variant<OtherRecord, OffsetCommit, GroupMetadata, ConsumerEpoch,
+                                 ConsumerMemberMetadata, ConsumerTargetEpoch, ConsumerTarget,
+                                 ConsumerCurrent, ConsumerPattern, StreamsRecord>;
 
 // The message of an error names the malformed field.
 Result<GroupRecord> parse_group_record(const Bytes& key, const std::optional<Bytes>& value);

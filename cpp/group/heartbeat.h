@@ -22,6 +22,9 @@ inline constexpr std::int32_t join_epoch = 0;
 inline constexpr std::int32_t leave_epoch = -1;
 inline constexpr std::int32_t leave_static_epoch = -2;
 
+// OffsetCommit has the member epoch from this version on.
+inline constexpr int first_commit_version_with_epochs = 9;
+
 // The client that sent a heartbeat.
 struct Caller {
     CallId call = 0;

@@ -11,6 +11,21 @@
 
 namespace pabal::group {
 
+// Of streams groups (KIP-1071). A group may have values of its own within the limits.
+struct StreamsSettings {
+    std::int32_t heartbeat_interval_ms = 1'000;
+    std::int32_t min_heartbeat_interval_ms = 1;
+    std::int32_t max_heartbeat_interval_ms = 15'000;
+    std::int32_t session_timeout_ms = 45'000;
+    std::int32_t min_session_timeout_ms = 1;
+    std::int32_t max_session_timeout_ms = 60'000;
+    std::int32_t initial_rebalance_delay_ms = 0;
+    std::int32_t standby_count = 0;
+    std::int32_t max_standby_count = 2;
+    std::vector<std::string> rack_tags;  // The client tags in which the copies of a task differ.
+    std::size_t max_size = INT32_MAX;
+};
+
 struct Settings {
     std::int32_t min_session_timeout_ms = 6'000;
     std::int32_t max_session_timeout_ms = 1'800'000;
@@ -41,6 +56,7 @@ struct Settings {
     // (KIP-848).
     bool may_upgrade = true;
     bool may_downgrade = true;
+    StreamsSettings streams;
     // With an authorizer, regular expressions match only topics that their subscribers may see.
     std::optional<metadata::AccessPolicy> access;
 };

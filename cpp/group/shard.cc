@@ -43,6 +43,7 @@ void Shard::remove(const std::string& id) {
 void Shard::arm(const std::string& id, Group* group) {
     Instant deadline = group->classic.deadline();
     if (group->consumer) deadline = std::min(deadline, group->consumer->deadline());
+    if (group->streams) deadline = std::min(deadline, group->streams->deadline());
     if (deadline == group->armed) return;
     if (group->armed != Instant::never()) timers_.erase({group->armed, id});
     group->armed = deadline;
@@ -66,6 +67,8 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
     } else if (auto* metadata = std::get_if<GroupMetadata>(&parsed)) {
         if (metadata->value) {
             Group* group = find_or_create(metadata->group, moment);
+            group->streams
+                .reset();  // Releases without streams groups wrote no tombstones for them.
             group->classic = ClassicGroup(metadata->group, settings_, *metadata->value, moment);
             group->has_record = true;
             arm(metadata->group, group);
@@ -73,13 +76,15 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
         }
         Group* group = find(metadata->group);
         if (!group) return Status();
-        if (group->offsets.empty() && group->pending.empty() && !group->consumer) {
+        if (group->offsets.empty() && group->pending.empty() && group->is_classic()) {
             remove(metadata->group);
         } else {
             group->classic = ClassicGroup(metadata->group, settings_, moment);
             group->has_record = false;
             arm(metadata->group, group);
         }
+    } else if (const auto* of_streams = std::get_if<StreamsRecord>(&parsed)) {
+        replay_streams(*of_streams, moment);
     } else {
         replay_consumer(parsed, moment);
     }
@@ -88,6 +93,7 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
 
 Shard::Group* Shard::find_or_create_consumer(const std::string& id, Moment moment) {
     Group* group = find_or_create(id, moment);
+    group->streams.reset();  // As for a classic group.
     if (!group->consumer) group->consumer = std::make_unique<ConsumerGroup>(id, settings_);
     return group;
 }
@@ -134,10 +140,12 @@ void Shard::replay_consumer(const GroupRecord& record, Moment moment) {
 }
 
 bool Shard::is_empty(const Group& group) const {
+    if (group.streams) return group.streams->is_empty();
     return group.consumer ? group.consumer->is_empty() : group.classic.is_empty();
 }
 
 bool Shard::subscribes(const Group& group, const std::string& topic) const {
+    if (group.streams) return group.streams->subscribes(topic);
     return group.consumer ? group.consumer->subscribes(topic) : group.classic.subscribes(topic);
 }
 
@@ -157,7 +165,8 @@ Duration Shard::consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& re
     const bool joins = request.member_epoch == join_epoch;
     if (!group && !joins) return refuse("Group " + id + " not found.");
     if (!group || !group->consumer) {
-        if (group && !joins) return refuse("Group " + id + " is not a consumer group.");
+        if (group && (!joins || group->streams))
+            return refuse("Group " + id + " is not a consumer group.");
         if (group && !group->classic.is_empty())
             return upgrade(group, request, caller, moment, effects);
         // An empty classic group takes the protocol of the first member that joins.
@@ -272,6 +281,7 @@ void Shard::learn(std::shared_ptr<const metadata::ClusterImage> image, Moment mo
                   Effects* effects) {
     image_ = std::move(image);
     for (auto& [id, group] : groups_) {
+        if (group->streams) group->streams->metadata_changed();
         if (!group->consumer) continue;
         group->consumer->metadata_changed(*image_, moment, effects);
         arm(id, group.get());
@@ -289,12 +299,19 @@ void Shard::note_records(const std::string& id, std::size_t first, Effects* effe
 void Shard::join(const wire::JoinGroupRequest& request, const Joiner& joiner, Moment moment,
                  Effects* effects) {
     Group* group = find(request.group_id);
-    if (!group && !request.member_id.empty()) {
+    const auto refuse = [&](ErrorCode error) {
         wire::JoinGroupResponse response;
-        response.error_code = ErrorCode::unknown_member_id;
+        response.error_code = error;
         response.member_id = request.member_id;
         effects->replies.push_back({joiner.call, std::move(response)});
-        return;
+    };
+    if (!group && !request.member_id.empty()) return refuse(ErrorCode::unknown_member_id);
+    if (group && group->streams) {
+        if (!group->streams->is_empty()) return refuse(ErrorCode::inconsistent_group_protocol);
+        if (!request.member_id.empty()) return refuse(ErrorCode::unknown_member_id);
+        // An empty streams group becomes a classic one, and keeps its offsets.
+        group->streams->write_tombstones(effects);
+        group->streams.reset();
     }
     if (group && group->consumer) {
         if (!group->consumer->is_empty()) {
@@ -392,7 +409,7 @@ wire::LeaveGroupResponse Shard::leave(const wire::LeaveGroupRequest& request, Mo
 
 wire::DescribeGroupsResponse::DescribedGroup Shard::describe(const std::string& id) const {
     const Group* group = find(id);
-    if (group && !group->consumer) return group->classic.describe();
+    if (group && group->is_classic()) return group->classic.describe();
     wire::DescribeGroupsResponse::DescribedGroup described;
     described.group_id = id;
     described.error_code = ErrorCode::group_id_not_found;
@@ -409,6 +426,9 @@ wire::ListGroupsResponse::ListedGroup Shard::listing(const std::string& id, cons
         listed.protocol_type = wire::consumer_protocol_type;
         listed.group_state = group.consumer->state();
         listed.group_type = "consumer";
+    } else if (group.streams) {
+        listed.protocol_type = listed.group_type = "streams";
+        listed.group_state = group.streams->state();
     } else {
         listed.protocol_type = group.classic.protocol_type().value_or("");
         listed.group_state = state_name(group.classic.state());
@@ -443,6 +463,8 @@ void Shard::remove_group(const std::string& id, Effects* effects) {
     Group* group = find(id);
     if (group->consumer) {
         group->consumer->write_tombstones(effects);
+    } else if (group->streams) {
+        group->streams->write_tombstones(effects);
     } else {
         effects->records.push_back(group_tombstone(id));
     }
@@ -471,7 +493,9 @@ void Shard::elapsed(Moment moment, Effects* effects) {
         const std::string id = timers_.begin()->second;
         Group* group = find(id);
         const std::size_t first = effects->records.size();
-        if (!group->consumer) {
+        if (group->streams) {
+            group->streams->elapsed(moment, effects);
+        } else if (!group->consumer) {
             group->classic.elapsed(moment, effects);
             note_records(id, first, effects);
         } else if (const auto leaving = group->consumer->overdue(moment);

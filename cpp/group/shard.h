@@ -22,6 +22,7 @@
 #include "group/group_record.h"
 #include "group/offsets.h"
 #include "group/settings.h"
+#include "group/streams/group.h"
 #include "group/summary.h"
 #include "wire/delete_groups.h"
 #include "wire/list_groups.h"
@@ -67,6 +68,18 @@ public:
     // Error: GROUP_ID_NOT_FOUND if there is no such group or it uses the classic protocol.
     wire::ConsumerGroupDescribeResponse::DescribedGroup describe_consumer(
         const std::string& group) const;
+
+    // See StreamsGroup. Further error of these three: GROUP_ID_NOT_FOUND if there is no such group
+    // or it has another type.
+    Result<StreamsReply> streams_heartbeat(const wire::StreamsGroupHeartbeatRequest& request,
+                                           int version, const Caller& caller, Moment moment,
+                                           Effects* effects);
+    Status set_topology_description(
+        const wire::StreamsGroupTopologyDescriptionUpdateRequest& request);
+    Result<StreamsGroup::Described> describe_streams(const std::string& group,
+                                                     bool with_description) const;
+    // Adds the streams groups that have members to the counts.
+    void count_streams_groups(std::map<std::string_view, std::size_t>* by_state) const;
 
     // Updates the cluster metadata after a change that affects no topics. Settings of groups may
     // have changed.
@@ -140,15 +153,17 @@ public:
 private:
     struct Group {
         explicit Group(ClassicGroup made) : classic(std::move(made)) {}
-        ClassicGroup classic;                     // Has no members while `consumer` is set.
-        std::unique_ptr<ConsumerGroup> consumer;  // Null while the group is a classic one.
+        ClassicGroup classic;  // Has no members while one of the next two is set.
+        std::unique_ptr<ConsumerGroup> consumer;  // Null unless it is a consumer group.
+        std::unique_ptr<StreamsGroup> streams;    // Null unless it is a streams group.
         Offsets offsets;
         std::map<ProducerId, Offsets> pending;  // The offsets of open transactions.
         bool has_record = false;                // The log has a GroupMetadata record of the group.
         Instant armed = Instant::never();       // The group's deadline in timers_.
 
+        bool is_classic() const { return !consumer && !streams; }
         bool has_records() const {
-            return has_record || consumer || !offsets.empty() || !pending.empty();
+            return has_record || !is_classic() || !offsets.empty() || !pending.empty();
         }
     };
 
@@ -163,10 +178,10 @@ private:
                        PartitionIndex partition, Effects* effects);
     void remove_pending(Group* group, const std::string& topic, PartitionIndex partition);
     static bool has_pending(const Group& group, const std::string& topic, PartitionIndex partition);
-    // The error with which a member of a consumer group is refused, if it is.
+    // The error with which a member of a consumer or streams group is refused, if it is.
     template <class Topics>
-    ErrorCode check_member(const ConsumerGroup& group, const std::string& member,
-                           std::int32_t epoch, int version, const Topics& topics) const;
+    ErrorCode check_member(const Group& group, const std::string& member, std::int32_t epoch,
+                           int version, const Topics& topics) const;
     ErrorCode check_commit_in_transaction(const wire::TxnOffsetCommitRequest& request,
                                           Moment moment);
     template <class Response, class Request>
@@ -182,6 +197,8 @@ private:
     bool subscribes(const Group& group, const std::string& topic) const;
     Group* find_or_create_consumer(const std::string& id, Moment moment);
     void replay_consumer(const GroupRecord& record, Moment moment);
+    void replay_streams(const StreamsRecord& record, Moment moment);
+    Error no_streams_group(const std::string& id) const;
     // Handles the heartbeat with which the first member of the consumer protocol joins, and makes
     // the group a consumer group. Members that `consumer` already has are classic ones.
     Duration begin_consumer(std::unique_ptr<ConsumerGroup> consumer,

@@ -18,7 +18,7 @@ std::optional<std::size_t> Shard::idle_bytes(const std::string& id) const {
     if (!is_empty(*group) || !group->pending.empty() || group->armed != Instant::never())
         return std::nullopt;
     return sizeof(Group) + 2 * id.size() + (group->consumer ? sizeof(ConsumerGroup) : 0) +
-           group->offsets.memory_bytes();
+           (group->streams ? group->streams->memory_bytes() : 0) + group->offsets.memory_bytes();
 }
 
 bool Shard::evict(const std::string& id) {
@@ -65,6 +65,7 @@ void Shard::snapshot(const std::string& id,
     const Group* group = find(id);
     Effects effects;
     if (group->consumer) group->consumer->snapshot(&effects);
+    if (group->streams) group->streams->snapshot(&effects);
     if (group->has_record)
         effects.records.push_back(group_metadata_record(id, group->classic.metadata()));
     for (auto& record : effects.records) take(std::move(record), no_producer_id);

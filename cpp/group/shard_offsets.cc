@@ -27,17 +27,22 @@ bool is_too_long(const std::optional<std::string>& metadata, std::size_t limit) 
 // Checks the epoch of a commit. An epoch before the member's current one is accepted if the member
 // has held all partitions of the request since then (KIP-1251).
 template <class Topics>
-ErrorCode Shard::check_member(const ConsumerGroup& group, const std::string& member,
-                              std::int32_t epoch, int version, const Topics& topics) const {
+ErrorCode Shard::check_member(const Group& group, const std::string& member, std::int32_t epoch,
+                              int version, const Topics& topics) const {
     bool former = false;
-    const ErrorCode error = group.check_commit(member, epoch, version, &former);
+    const ErrorCode error = group.streams
+                                ? group.streams->check_commit(member, epoch, version, &former)
+                                : group.consumer->check_commit(member, epoch, version, &former);
     if (!former) return error;
     for (const auto& topic : topics) {
         for (const auto& partition : topic.partitions) {
             if (is_too_long(partition.committed_metadata, settings_->offset_metadata_max_bytes))
                 continue;
-            const ErrorCode refusal = group.check_partition_commit(
-                member, epoch, {topic.topic_id, partition.partition_index});
+            const PartitionIndex index = partition.partition_index;
+            const ErrorCode refusal = group.streams ? group.streams->check_partition_commit(
+                                                          member, epoch, topic.name, index)
+                                                    : group.consumer->check_partition_commit(
+                                                          member, epoch, {topic.topic_id, index});
             if (refusal != ErrorCode::none) return refusal;
         }
     }
@@ -100,8 +105,8 @@ wire::OffsetCommitResponse Shard::commit(const wire::OffsetCommitRequest& reques
     Group* group = find(request.group_id);
     const std::int32_t epoch = request.generation_id_or_member_epoch;
     ErrorCode error = ErrorCode::none;
-    if (group && group->consumer) {
-        error = check_member(*group->consumer, request.member_id, epoch, version, request.topics);
+    if (group && !group->is_classic()) {
+        error = check_member(*group, request.member_id, epoch, version, request.topics);
     } else if (group) {
         error = group->classic.commit(request.member_id, request.group_instance_id, epoch, moment);
     } else if (epoch >= 0) {
@@ -121,12 +126,11 @@ ErrorCode Shard::check_commit_in_transaction(const wire::TxnOffsetCommitRequest&
     const bool names_member =
         epoch >= 0 || !request.member_id.empty() || request.group_instance_id.has_value();
     if (!names_member) return ErrorCode::none;
-    if (!group->consumer) {
+    if (group->is_classic()) {
         return group->classic.commit(request.member_id, request.group_instance_id, epoch, moment,
                                      true);
     }
-    constexpr int version_with_epochs = 9;  // Of OffsetCommit.
-    return check_member(*group->consumer, request.member_id, epoch, version_with_epochs,
+    return check_member(*group, request.member_id, epoch, first_commit_version_with_epochs,
                         request.topics);
 }
 
@@ -184,6 +188,8 @@ wire::OffsetFetchResponse::OffsetFetchResponseGroup Shard::fetch(
     const Group* group = find(request.group_id);
     if (group && group->consumer)
         response.error_code = group->consumer->check_fetch(request.member_id, request.member_epoch);
+    if (group && group->streams)
+        response.error_code = group->streams->check_fetch(request.member_id, request.member_epoch);
     if (response.error_code != ErrorCode::none) return response;
     const auto answer = [&](const std::string& topic, PartitionIndex index,
                             const CommittedOffset* offset) {
@@ -290,7 +296,7 @@ void Shard::topic_deleted(const std::string& group_id, const std::string& topic,
 // leaves; otherwise with the commit.
 std::int64_t Shard::retained_since(const Group& group, const CommittedOffset& offset) {
     const ClassicGroup& classic = group.classic;
-    const bool was_left = !group.consumer && classic.protocol_type() && classic.is_empty() &&
+    const bool was_left = group.is_classic() && classic.protocol_type() && classic.is_empty() &&
                           classic.state_timestamp() >= 0;
     return was_left ? classic.state_timestamp() : offset.commit_timestamp;
 }
@@ -306,9 +312,9 @@ void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effect
     const std::int64_t now = moment.wall.milliseconds;
     const std::int64_t retention = settings_->offsets_retention.to_milliseconds();
     const ClassicGroup& classic = group->classic;
-    const bool simple = group->consumer || !classic.protocol_type().has_value();
-    const bool reads = group->consumer
-                           ? !group->consumer->is_empty()
+    const bool simple = !group->is_classic() || !classic.protocol_type().has_value();
+    const bool reads = !group->is_classic()
+                           ? !is_empty(*group)
                            : classic.state() == GroupState::stable && classic.is_consumer_group() &&
                                  classic.knows_subscriptions();
     if (!simple && !classic.is_empty() && !reads) return;

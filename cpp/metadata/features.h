@@ -19,6 +19,9 @@ struct SupportedFeature {
 
 // The consumer group protocol (KIP-848).
 inline constexpr std::int16_t group_version = 1;
+// Streams groups (KIP-1071).
+inline constexpr std::string_view streams_feature = "streams.version";
+inline constexpr std::int16_t streams_version = 1;
 // Transactions that increase the producer epoch each time they end, and learn about their
 // partitions from the partitions themselves (KIP-890).
 inline constexpr std::int16_t transaction_version = 2;
@@ -39,7 +42,7 @@ inline constexpr std::array<SupportedFeature, 7> supported_features() {
              {kraft_version_feature, {0, 1}},
              {"metadata.version", {lowest_metadata_version, highest_metadata_version}},
              {"share.version", {0, 0}},
-             {"streams.version", {0, 0}},
+             {streams_feature, {0, streams_version}},
              {"transaction.version", {0, transaction_version}}}};
 }
 

@@ -14,7 +14,7 @@ constexpr std::string_view store_directory = "/__cluster_metadata-0/pabal-store"
 // Returns a part of each shard.
 template <class Part>
 std::vector<Part*> of_all(const io::Siblings<BrokerShard>& shards,
-                          std::unique_ptr<Part> BrokerShard::* part) {
+                          std::unique_ptr<Part> BrokerShard::*part) {
     std::vector<Part*> parts;
     for (io::ShardId shard = 0; shard < shards.count(); ++shard)
         parts.push_back((shards[shard]->*part).get());
@@ -120,6 +120,10 @@ void BrokerShard::add_metrics(Metrics* sum) {
     gauge("pabal_request_memory_bytes", "Bytes of requests that are in memory.",
           connections->budget().reserved_bytes());
     gauge("pabal_groups", "Groups that this broker coordinates.", groups->group_count());
+    for (const auto& [state, count] : groups->streams_group_counts()) {
+        gauge("pabal_streams_groups", "Streams groups with members.", count,
+              {{"state", std::string(state)}});
+    }
     gauge("pabal_transactional_ids", "Transactional ids that this broker coordinates.",
           transactions->transactional_id_count());
     const runtime::Traffic& traffic = partitions->traffic();

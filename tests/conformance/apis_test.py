@@ -24,12 +24,13 @@ from conformance.scripts import (
     remove_topics,
     security,
     settings,
+    streams,
     topics,
 )
 from conformance.wire import Plain, Wire
 
 # Importing them registers their scripts.
-FAMILIES = (metadata, topics, settings, records, groups, security)
+FAMILIES = (metadata, topics, settings, records, groups, streams, security)
 
 
 def run(function: Script, port: int) -> dict[str, Plain]:

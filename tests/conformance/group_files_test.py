@@ -1,4 +1,4 @@
-"""Consumer groups written by Kafka and continued by pabal in the same log directory, and back."""
+"""Groups written by Kafka and continued by pabal in the same log directory, and back."""
 
 from __future__ import annotations
 
@@ -17,10 +17,19 @@ from confluent_kafka import (
 from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewTopic
 
 from conformance.kafka import KafkaReference
+from conformance.scripts import settled
+from conformance.streams_member import StreamsMember, counting
+from conformance.wire import Plain, Wire
 
 PARTITIONS = 4
 COUNT = 40
 PATIENCE = 30.0
+STREAMS_SETTINGS = {
+    "group.streams.initial.rebalance.delay.ms": "0",
+    "group.streams.assignment.interval.ms": "0",
+    "group.streams.session.timeout.ms": "900000",
+    "group.streams.max.session.timeout.ms": "900000",
+}
 COORDINATOR_COMES = {
     KafkaError.NOT_COORDINATOR,
     KafkaError.COORDINATOR_NOT_AVAILABLE,
@@ -73,10 +82,18 @@ def reader(servers: str, group: str, protocol: str, topic: str = "read") -> Cons
     return member
 
 
+def go_on_streaming(port: int, member: StreamsMember) -> Plain:
+    """Sends a heartbeat to a new coordinator, and describes the member's group."""
+    with Wire(port) as member.wire:
+        assert member.beat()["error_code"] == "none"
+        (group,) = settled(member.wire, "streams_group_describe", 1, group_ids=["sums"])["groups"]
+    return group["group_epoch"], group["group_state"], group["members"]
+
+
 def test_offsets_and_members_survive_a_migration_from_kafka_to_pabal(
     kafka: KafkaReference,
 ) -> None:
-    with kafka.broker({"offsets.topic.replication.factor": "1"}) as broker:
+    with kafka.broker(STREAMS_SETTINGS) as broker:
         servers = broker.bootstrap_servers
         admin = AdminClient({"bootstrap.servers": servers})
         admin.create_topics([NewTopic("read", PARTITIONS, 1)])["read"].result(PATIENCE)
@@ -86,8 +103,21 @@ def test_offsets_and_members_survive_a_migration_from_kafka_to_pabal(
         assert producer.flush(PATIENCE) == 0
         reader(servers, "classic", "classic").close()
         member = reader(servers, "consumer", "consumer")
+        with Wire(broker.port) as wire:
+            thread = StreamsMember(wire, "sums", "first")
+            thread.join(counting("sums", "read"))
+            thread.settle()
+        streaming = go_on_streaming(broker.port, thread)
 
-        with broker.replaced_by_pabal():
+        with broker.replaced_by_pabal(STREAMS_SETTINGS):
+            assert go_on_streaming(broker.port, thread) == streaming
+            # Another member takes over, so that pabal writes the group's records.
+            with Wire(broker.port) as thread.wire:
+                successor = StreamsMember(thread.wire, "sums", "second")
+                successor.join(counting("sums", "read"))
+                thread.leave()
+                successor.settle()
+            streaming = go_on_streaming(broker.port, successor)
             for group in ("classic", "consumer"):
                 other = Consumer({"bootstrap.servers": servers, "group.id": group})
                 places = [TopicPartition("read", index) for index in range(PARTITIONS)]
@@ -120,6 +150,7 @@ def test_offsets_and_members_survive_a_migration_from_kafka_to_pabal(
             epochs = group_epochs(kafka, broker.log_dir)
             assert {"consumer", "newcomers"} <= set(epochs)
             broker.start()
+            assert go_on_streaming(broker.port, successor) == streaming
             admin = AdminClient({"bootstrap.servers": servers})
             for group, held in (("consumer", member), ("newcomers", newcomer)):
                 described = describe(admin, group)

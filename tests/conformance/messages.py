@@ -13,12 +13,17 @@ from typing import Any
 from kio.index import load_entity_schema
 from kio.schema.index import api_key_map
 from kio.static.constants import EntityType
-from kio.static.primitive import i16, i32, i64
+from kio.static.primitive import i8, i16, i32, i64
 
-API_NAMES = {**api_key_map, 94: "unregister_controller"}
+API_NAMES = {
+    **api_key_map,
+    93: "streams_group_topology_description_update",
+    94: "unregister_controller",
+}
 
 # Name, type and further properties, as `dataclasses.make_dataclass` takes them.
 Field = tuple[str, Any, Any]
+_INHERITED = ("__type__", "__version__", "__flexible__", "__api_key__", "__header_schema__")
 
 
 def layouts(api: str, version: int) -> tuple[Any, Any]:
@@ -42,14 +47,7 @@ def _changed(struct: Any, *appended: Field, **replaced: Field) -> Any:
     fields = [
         replaced.get(each.name, (each.name, each.type, each)) for each in dataclasses.fields(struct)
     ]
-    inherited = ("__type__", "__version__", "__flexible__", "__api_key__", "__header_schema__")
-    return dataclasses.make_dataclass(
-        struct.__name__,
-        [*fields, *appended],
-        namespace={name: getattr(struct, name) for name in inherited},
-        frozen=True,
-        kw_only=True,
-    )
+    return _struct(struct, struct.__name__, *fields, *appended)
 
 
 def _items_changed(struct: Any, array: str, *appended: Field, **replaced: Field) -> Any:
@@ -87,6 +85,75 @@ def _unregister_controller_0() -> tuple[Any, Any]:
     return request, _changed(response, error_code=_field("error_code", i16, "int16"))
 
 
+def _struct(like: Any, name: str, *fields: Field) -> Any:
+    """A struct of the same API with these fields."""
+    inherited = {each: getattr(like, each) for each in _INHERITED}
+    return dataclasses.make_dataclass(name, fields, namespace=inherited, frozen=True, kw_only=True)
+
+
+def _nested(name: str, hint: Any) -> Field:
+    return name, hint, dataclasses.field()
+
+
+def _topology_description(like: Any) -> Any:
+    names = tuple[str, ...]
+    node = _struct(
+        like,
+        "Node",
+        _field("name", str, "string"),
+        _field("node_type", i8, "int8"),
+        _field("source_topics", names, "string"),
+        _field("sink_topic", str | None, "string"),
+        _field("stores", names, "string"),
+        _field("successors", names, "string"),
+    )
+    nodes = _nested("nodes", tuple[node, ...])
+    part = _struct(like, "Subtopology", _field("subtopology_id", str, "string"), nodes)
+    store = _struct(like, "GlobalStore", _nested("source", node), _nested("processor", node))
+    parts = _nested("subtopologies", tuple[part, ...]), _nested("global_stores", tuple[store, ...])
+    return _struct(like, "TopologyDescription", *parts)
+
+
+def _streams_group_heartbeat_1() -> tuple[Any, Any]:
+    request, response = _of_kio("streams_group_heartbeat", 0)
+    added = {
+        "task_offset_interval": _field("acceptable_recovery_lag", i64, "int64"),
+        "warmup_tasks": _field("topology_description_required", bool, "bool"),
+    }
+    fields = []
+    for each in dataclasses.fields(response):
+        if each.name != "acceptable_recovery_lag":
+            fields.append((each.name, each.type, each))
+        if each.name in added:
+            fields.append(added[each.name])
+    return request, _struct(response, response.__name__, *fields)
+
+
+def _streams_group_describe_1() -> tuple[Any, Any]:
+    request, response = _of_kio("streams_group_describe", 0)
+    return _changed(request, _field("include_topology_description", bool, "bool")), _items_changed(
+        response,
+        "groups",
+        _nested("topology_description", _topology_description(response) | None),
+        _field("topology_description_status", i8, "int8"),
+        _field("assignor_name", str | None, "string"),
+    )
+
+
+def _streams_group_topology_description_update_0() -> tuple[Any, Any]:
+    like, response = _of_kio("unregister_broker", 0)
+    request = _struct(
+        like,
+        "StreamsGroupTopologyDescriptionUpdateRequest",
+        _field("group_id", str, "string"),
+        _field("member_id", str, "string"),
+        _field("topology_epoch", i32, "int32"),
+        _nested("topology_description", _topology_description(like)),
+    )
+    request.__api_key__ = 93
+    return request, response
+
+
 def _with_plain_times(api: str, version: int) -> tuple[Any, Any]:
     """kio reads these times as dates, which fails for the -1 in Kafka's error responses."""
     request, response = _of_kio(api, version)
@@ -98,6 +165,9 @@ _NEWER = {
     ("api_versions", 5): _api_versions_5(),
     ("txn_offset_commit", 6): _txn_offset_commit_6(),
     ("delete_groups", 3): _delete_groups_3(),
+    ("streams_group_heartbeat", 1): _streams_group_heartbeat_1(),
+    ("streams_group_describe", 1): _streams_group_describe_1(),
+    (API_NAMES[93], 0): _streams_group_topology_description_update_0(),
     ("unregister_controller", 0): _unregister_controller_0(),
 } | {
     (f"{verb}_delegation_token", version): _with_plain_times(f"{verb}_delegation_token", version)

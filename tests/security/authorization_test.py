@@ -12,6 +12,7 @@ import pytest
 
 from clients_world import eventually
 from conformance.messages import API_NAMES, layouts
+from conformance.streams_member import StreamsMember, counting
 from conformance.wire import Closed, Plain, Wire, build, encoded
 from security.guarded import OPERATIONS, Guarded, errors
 from security.rights import CASES, JOIN, ORDERS, UNRESTRICTED, Case
@@ -93,6 +94,20 @@ def test_a_request_needs_the_same_rights_as_in_kafka(
         nodes.create("old")
         with nodes.log_in("ann", place) as wire:
             check_case(nodes, wire, case)
+
+
+def test_internal_topics_are_created_with_the_rights_of_the_member(
+    nodes: Guarded, ann: Wire
+) -> None:
+    nodes.add_acls("read group sums", "describe topic orders", "describe topic sums-...")
+    nodes.add_acls("create topic sums-keyed-repartition")
+    member = StreamsMember(ann, "sums", "adder")
+    (status,) = member.join(counting("sums", "orders"))["status"]
+    assert "CREATE" in status["status_detail"].partition("; ")[2]
+    assert "sums-" not in str(nodes.admin.ask("metadata", 12, topics=None))
+    nodes.add_acls("create topic sums-...")
+    eventually(lambda: not member.beat()["status"])
+    assert len(member.tasks["active_tasks"]) == 2
 
 
 def test_every_api_has_a_case(ann: Wire) -> None:

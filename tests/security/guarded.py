@@ -11,7 +11,7 @@ from conformance.kafka import free_ports
 from conformance.logins import log_in_plain
 from conformance.wire import Plain, Wire
 from pabal.cluster.process import ServerProcess
-from security.rights import JOIN, NUMBERED, ORDERS_ID, USUAL_FIELDS
+from security.rights import JOIN, NUMBERED, ORDERS_ID, STREAMS_JOIN, USUAL_FIELDS
 
 OPERATIONS = {
     "all": 2,
@@ -146,6 +146,7 @@ class Guarded:
         succeed("find_coordinator", 3, key_type=1, key="transfer")
         succeed("offset_commit", 8)
         succeed("consumer_group_heartbeat", 1, **JOIN)
+        succeed("streams_group_heartbeat", 1, **STREAMS_JOIN)
         succeed("init_producer_id", 4, transaction_timeout=900_000)
         producer = self.ask(self.admin, "init_producer_id", 4, transaction_timeout=900_000)
         transaction = producer | {"transactional_id": "transfer", "topics": NUMBERED}

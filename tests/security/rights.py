@@ -43,6 +43,15 @@ JOIN: Plain = {
     "subscribed_topic_names": ["orders"],
     "topic_partitions": [],
 }
+STREAMS_JOIN: Plain = {
+    "group_id": "totals",
+    "member_id": "adder",
+    "rebalance_timeout": 60_000,
+    "topology": {"subtopologies": [{"source_topics": ["orders"]}]},
+    "active_tasks": [],
+    "standby_tasks": [],
+    "warmup_tasks": [],
+}
 
 
 @dataclass
@@ -184,6 +193,14 @@ needs(
     "describe topic orders: groups",
     group_ids=["shipping"],
 )
+needs("streams_group_heartbeat", "read group totals: .", "describe topic orders: .", **STREAMS_JOIN)
+needs(
+    "streams_group_describe",
+    "describe group totals: groups",
+    "describe topic orders: groups",
+    group_ids=["totals"],
+)
+needs("streams_group_topology_description_update", "read group billing: .")
 
 # Transactions
 TRANSFERS = "write transactional_id transfer"

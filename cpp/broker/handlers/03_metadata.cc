@@ -180,7 +180,7 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
     const bool creates = !names.empty() && message.allow_auto_topic_creation &&
                          context->config.boolean("auto.create.topics.enable");
     std::vector<Topic> unauthorized = take_unauthorized(access, creates, &names);
-    std::map<std::string, ErrorCode> refused;
+    std::map<std::string, Error> refused;
     if (creates) {
         std::vector<std::string> missing;
         auto image = context->image();
@@ -236,8 +236,8 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         if (!controller::check_topic_name(name).ok()) {
             error = ErrorCode::invalid_topic_exception;
         } else if (refusal != refused.end() &&
-                   refusal->second == ErrorCode::invalid_topic_exception) {
-            error = refusal->second;  // The name collides with that of another topic.
+                   refusal->second.code == ErrorCode::invalid_topic_exception) {
+            error = refusal->second.code;  // The name collides with that of another topic.
         }
         response.topics.push_back(failed_topic(name, TopicId(), error));
         request->failed(error);

@@ -384,11 +384,10 @@ ErrorCode ConsumerGroup::check_fetch(const std::optional<std::string>& member,
 
 ErrorCode ConsumerGroup::check_commit(const std::string& member, std::int32_t epoch, int version,
                                       bool* older_epoch) const {
-    constexpr int first_version_with_epochs = 9;
     if (epoch < 0 && members_.empty()) return ErrorCode::none;
     const auto found = members_.find(member);
     if (found == members_.end()) return ErrorCode::unknown_member_id;
-    if (!found->second->classic && version < first_version_with_epochs)
+    if (!found->second->classic && version < first_commit_version_with_epochs)
         return ErrorCode::unsupported_version;
     *older_epoch = epoch >= 0 && epoch < found->second->epoch;
     return *older_epoch ? ErrorCode::none : check_epoch(*found->second, epoch);

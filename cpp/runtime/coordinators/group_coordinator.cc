@@ -11,6 +11,31 @@
 namespace pabal::runtime {
 namespace {
 
+group::StreamsSettings streams_settings_of(const metadata::BrokerConfig& config) {
+    const auto number = [&](const char* name) {
+        return static_cast<std::int32_t>(config.integer(name));
+    };
+    group::StreamsSettings settings;
+    settings.heartbeat_interval_ms = number("group.streams.heartbeat.interval.ms");
+    settings.min_heartbeat_interval_ms = number("group.streams.min.heartbeat.interval.ms");
+    settings.max_heartbeat_interval_ms = number("group.streams.max.heartbeat.interval.ms");
+    settings.session_timeout_ms = number("group.streams.session.timeout.ms");
+    settings.min_session_timeout_ms = number("group.streams.min.session.timeout.ms");
+    settings.max_session_timeout_ms = number("group.streams.max.session.timeout.ms");
+    settings.initial_rebalance_delay_ms = number("group.streams.initial.rebalance.delay.ms");
+    settings.standby_count = number("group.streams.num.standby.replicas");
+    settings.max_standby_count = number("group.streams.max.standby.replicas");
+    settings.rack_tags = config.list("group.streams.rack.aware.assignment.tags");
+    settings.max_size = static_cast<std::size_t>(config.integer("group.streams.max.size"));
+    return settings;
+}
+
+// The failure of a call whose result has no field for an error.
+template <class Outcome>
+constexpr auto fail_as = [](const auto&, ErrorCode error) -> Outcome {
+    return Error{error, "The group coordinator has moved or is not ready; try again."};
+};
+
 group::Settings settings_of(const metadata::BrokerConfig& config) {
     group::Settings settings;
     settings.access = metadata::AccessPolicy::of(config);
@@ -43,6 +68,7 @@ group::Settings settings_of(const metadata::BrokerConfig& config) {
     settings.consumer_max_size =
         static_cast<std::size_t>(config.integer("group.consumer.max.size"));
     settings.consumer_assignors = config.list("group.consumer.assignors");
+    settings.streams = streams_settings_of(config);
     settings.offset_metadata_max_bytes =
         static_cast<std::size_t>(config.integer("offset.metadata.max.bytes"));
     settings.offsets_retention =
@@ -394,6 +420,42 @@ io::Task<wire::ConsumerGroupDescribeResponse::DescribedGroup> GroupCoordinator::
         return described;
     };
     return ask(group, group, work, fail);
+}
+
+io::Task<Result<group::StreamsReply>> GroupCoordinator::streams_heartbeat(
+    wire::StreamsGroupHeartbeatRequest request, int version, group::Caller caller) {
+    const auto work = [version, caller](group::Shard& machine, const auto& asked,
+                                        group::Moment moment, group::Effects* effects) {
+        return machine.streams_heartbeat(asked, version, caller, moment, effects);
+    };
+    std::string group = request.group_id;
+    return ask(std::move(group), std::move(request), work, fail_as<Result<group::StreamsReply>>);
+}
+
+io::Task<Status> GroupCoordinator::set_topology_description(
+    wire::StreamsGroupTopologyDescriptionUpdateRequest request) {
+    const auto work = [](group::Shard& machine, const auto& asked, group::Moment, group::Effects*) {
+        return machine.set_topology_description(asked);
+    };
+    std::string group = request.group_id;
+    return ask(std::move(group), std::move(request), work, fail_as<Status>);
+}
+
+io::Task<Result<group::StreamsGroup::Described>> GroupCoordinator::describe_streams(
+    std::string group, bool with_description) {
+    const auto work = [with_description](group::Shard& machine, const std::string& id,
+                                         group::Moment, group::Effects*) {
+        return machine.describe_streams(id, with_description);
+    };
+    return ask(group, group, work, fail_as<Result<group::StreamsGroup::Described>>);
+}
+
+std::map<std::string_view, std::size_t> GroupCoordinator::streams_group_counts() const {
+    std::map<std::string_view, std::size_t> counts = {
+        {"NotReady", 0}, {"Assigning", 0}, {"Reconciling", 0}, {"Stable", 0}};
+    for (const CoordinatedTopic::Pointer& each : topic_.held())
+        static_cast<const Active&>(*each).machine.count_streams_groups(&counts);
+    return counts;
 }
 
 io::Task<wire::LeaveGroupResponse> GroupCoordinator::leave(wire::LeaveGroupRequest request) {

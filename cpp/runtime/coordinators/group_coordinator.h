@@ -1,4 +1,4 @@
-// The coordinator of consumer groups on this broker. Each partition of __consumer_offsets that it
+// The coordinator of groups on this broker. Each partition of __consumer_offsets that it
 // leads has a group::Shard (CoordinatedTopic), whose responses are sent once everything before them
 // is committed. Owned by the node; lives on the shard.
 //
@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -65,6 +66,13 @@ public:
     void connection_lost(const group::LastHeartbeat& last);
     io::Task<wire::ConsumerGroupDescribeResponse::DescribedGroup> describe_consumer(
         std::string group);
+    // The request was validated.
+    io::Task<Result<group::StreamsReply>> streams_heartbeat(
+        wire::StreamsGroupHeartbeatRequest request, int version, group::Caller caller);
+    io::Task<Status> set_topology_description(
+        wire::StreamsGroupTopologyDescriptionUpdateRequest request);
+    io::Task<Result<group::StreamsGroup::Described>> describe_streams(std::string group,
+                                                                      bool with_description);
     // The topics of the request exist and have names and ids.
     io::Task<wire::OffsetCommitResponse> commit(wire::OffsetCommitRequest request, int version);
     // The offsets of one group, by topic name.
@@ -96,6 +104,8 @@ public:
 
     const group::Settings& settings() const { return settings_; }
     std::size_t group_count() const { return topic_.id_count(); }
+    // Returns how many streams groups with members are in each state.
+    std::map<std::string_view, std::size_t> streams_group_counts() const;
     // The estimated memory of idle groups.
     std::size_t cached_bytes() const { return topic_.cached_bytes(); }
 

@@ -12,7 +12,7 @@ namespace {
 
 constexpr char key_format = 1;
 // Must change with the layout of values, and when a machine learns a new type of record.
-constexpr std::int8_t position_version = 1;
+constexpr std::int8_t position_version = 2;
 constexpr std::int8_t max_chunk_count = 32;
 constexpr int page_id_count = 2048;
 

@@ -433,7 +433,7 @@ private:
         request.group_id = command.value("group", "g");
         request.member_id = lengthened(command.words[0]);
         request.member_epoch = static_cast<std::int32_t>(command.number("epoch", 0));
-        if (request.member_epoch == ConsumerGroup::join_epoch) {
+        if (request.member_epoch == join_epoch) {
             request.rebalance_timeout_ms = 5'000;
             request.topic_partitions.emplace();
         }
