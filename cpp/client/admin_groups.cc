@@ -15,6 +15,7 @@
 #include "wire/list_groups.h"
 #include "wire/offset_commit.h"
 #include "wire/offset_delete.h"
+#include "wire/streams_group_describe.h"
 
 namespace pabal::client {
 namespace {
@@ -29,6 +30,56 @@ std::vector<NamedPartition> partitions_in(
     }
     std::sort(partitions.begin(), partitions.end());
     return partitions;
+}
+
+// Returns the partitions that the active tasks of a member of a streams group read.
+std::vector<NamedPartition> partitions_in(
+    const wire::StreamsGroupDescribeResponse::Assignment& assignment,
+    const std::optional<wire::StreamsGroupDescribeResponse::Topology>& topology) {
+    std::vector<NamedPartition> partitions;
+    if (!topology || !topology->subtopologies) return partitions;
+    for (const auto& subtopology : *topology->subtopologies) {
+        for (const auto& tasks : assignment.active_tasks) {
+            if (tasks.subtopology_id != subtopology.subtopology_id) continue;
+            for (const PartitionIndex partition : tasks.partitions) {
+                for (const auto& topic : subtopology.source_topics)
+                    partitions.push_back({topic, partition});
+                for (const auto& topic : subtopology.repartition_source_topics)
+                    partitions.push_back({topic.name, partition});
+            }
+        }
+    }
+    std::sort(partitions.begin(), partitions.end());
+    return partitions;
+}
+
+Result<GroupDescription> streams_group_in(Result<wire::StreamsGroupDescribeResponse> response,
+                                          const std::string& id, BrokerId coordinator) {
+    if (!response.ok()) return response.error();
+    if (response->groups.size() != 1) return missing_in_response(id);
+    auto& described = response->groups.front();
+    if (described.error_code == ErrorCode::topic_authorization_failed)
+        return Error{described.error_code, "not authorized for DESCRIBE on a topic of group " + id};
+    PABAL_TRY(status_of(described.error_code, described.error_message, "DESCRIBE", id));
+    GroupDescription out;
+    out.id = id;
+    out.type = out.protocol_type = "streams";
+    out.state = std::move(described.group_state);
+    out.assignor = described.assignor_name.value_or("");
+    out.epoch = described.group_epoch;
+    out.target_epoch = described.assignment_epoch;
+    out.coordinator = coordinator;
+    for (auto& member : described.members) {
+        auto& one = out.members.emplace_back();
+        one.id = std::move(member.member_id);
+        one.instance_id = std::move(member.instance_id);
+        one.client_id = std::move(member.client_id);
+        one.host = std::move(member.client_host);
+        one.assignment = partitions_in(member.assignment, described.topology);
+        one.target_assignment = partitions_in(member.target_assignment, described.topology);
+        one.epoch = member.member_epoch;
+    }
+    return out;
 }
 
 // Returns the brokers whose partitions of this topic have no leader.
@@ -139,6 +190,13 @@ io::Task<Result<GroupDescription>> Admin::describe_group(std::string id, Duratio
         if (code == ErrorCode::group_id_not_found) {
             group = id;
             auto consumer = co_await describe_consumer_group(std::move(group), broker, deadline);
+            if (!consumer.ok() && consumer.error().code == ErrorCode::group_id_not_found) {
+                wire::StreamsGroupDescribeRequest request;
+                request.group_ids.push_back(id);
+                auto response = co_await call_at<wire::StreamsGroupDescribeResponse>(
+                    broker, std::move(request), deadline);
+                consumer = streams_group_in(std::move(response), id, broker);
+            }
             if (consumer.ok()) co_return consumer;
             code = consumer.error().code;
             if (code == ErrorCode::unsupported_version) code = ErrorCode::group_id_not_found;

@@ -204,7 +204,7 @@ class GroupListing:
     id : str
         The ``group.id``.
     type : str
-        ``"classic"``, or ``"consumer"`` for the protocol of KIP-848; empty from old brokers.
+        ``"classic"``, ``"consumer"`` (KIP-848) or ``"streams"`` (KIP-1071); empty from old brokers.
     protocol_type : str
         The kind of the members: ``"consumer"``, ``"connect"``...
     state : str

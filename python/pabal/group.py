@@ -43,7 +43,7 @@ class Group(Connected):
 
     @property
     def type(self) -> str:
-        """``"classic"``, or ``"consumer"`` for the protocol of KIP-848."""
+        """``"classic"``, ``"consumer"`` (KIP-848) or ``"streams"`` (KIP-1071)."""
         return self._description().type
 
     @property
