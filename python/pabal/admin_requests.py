@@ -34,6 +34,8 @@ _APIS = {
     "AlterClientQuotas": _Api("managing quotas", "2.6", "ALTER_CONFIGS on the cluster"),
     "DescribeUserScramCredentials": _Api("managing users", "2.7", "DESCRIBE on the cluster"),
     "AlterUserScramCredentials": _Api("managing users", "2.7", "ALTER on the cluster"),
+    "LeaveGroup": _Api("removing members", "2.4", lowest_version=3),
+    "StreamsGroupDescribe": _Api("streams groups", "4.1"),
     "DescribeCluster": _Api("describing controllers", "3.7", "ALTER on the cluster", 1),
 }
 _REFUSALS = (errors.ClusterAuthorizationFailedError, errors.DelegationTokenAuthorizationFailedError)
@@ -78,6 +80,6 @@ def _errors_in(message: Message) -> Iterator[errors.KafkaError]:
     if code := message.get("errorCode"):
         yield errors.error_class(code)(message.get("errorMessage"))
     for value in message.values():
-        if isinstance(value, list):
-            for part in value:
+        for part in value if isinstance(value, list) else ():
+            if isinstance(part, dict):
                 yield from _errors_in(part)

@@ -104,7 +104,8 @@ def _parser(command: str | None) -> CommandParser:
         epilog="Kafka's own tools work too: pabal kafka-topics --help, likewise kafka-configs, "
         "kafka-console-producer, kafka-console-consumer, kafka-consumer-groups, "
         "kafka-get-offsets, kafka-delete-records, kafka-dump-log, kafka-producer-perf-test, "
-        "kafka-consumer-perf-test, kafka-acls, kafka-delegation-tokens.",
+        "kafka-consumer-perf-test, kafka-acls, kafka-delegation-tokens, kafka-streams-groups, "
+        "kafka-streams-application-reset.",
     )
     parser.add_argument("--version", action="store_true", help="print the version and exit")
     for name, (module, text) in _COMMANDS.items():

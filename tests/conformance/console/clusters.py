@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import math
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 
 import pabal
 from clients_world import eventually
+from conformance.streams_member import StreamsMember, counting
+from conformance.wire import Wire
 from pabal.records import OffsetAndMetadata
 
 KEPT = {"retention.ms": -1}
@@ -16,13 +18,14 @@ NUMBERS = (0.0, -0.0, 1.0, 0.1, -1234.5, 1e-3, 1e-4, 9999999.0, 1e7, 1.5e30, mat
 
 
 @contextmanager
-def shop() -> Iterator[pabal.Cluster]:
+def shop(more: Mapping[str, int] | None = None) -> Iterator[pabal.Cluster]:
     """One broker with records of all kinds, and groups without members."""
     config = {
         "offsets.topic.num.partitions": 1,
         "transaction.state.log.num.partitions": 1,
         "group.consumer.heartbeat.interval.ms": 200,
         "group.consumer.min.heartbeat.interval.ms": 200,
+        **(more or {}),
     }
     with pabal.Cluster(config=config) as cluster:
         with cluster.admin() as admin:
@@ -90,6 +93,30 @@ def join(consumer: pabal.Consumer, group: pabal.Group) -> None:
         return bool(consumer.assignment()) and group.state == "Stable"
 
     eventually(has_joined)
+
+
+@contextmanager
+def shop_with_applications() -> Iterator[pabal.Cluster]:
+    """The shop with streams groups, of which `live` has two members, and the classic `older`."""
+    config = {"group.streams.session.timeout.ms": 900_000, "group.streams.num.standby.replicas": 1}
+    with shop(config) as cluster, cluster.admin() as admin, ExitStack() as stack:
+        wire = stack.enter_context(Wire(int(cluster.bootstrap_servers.rpartition(":")[2])))
+        for group in ("live", "idle", "retired"):
+            admin.alter_group_offsets(group, {("orders", index): 2 - index for index in range(3)})
+            members = [StreamsMember(wire, group, name) for name in ("first", "second")]
+            for member in members:
+                member.join(counting(group, "orders"))
+            while admin.describe_group(group).state != "Stable":
+                for member in members:
+                    member.beat()
+            for member in members if group != "live" else ():
+                member.leave()
+        for topic in ("older-totals-changelog", "older-keyed-repartition", "older-results"):
+            admin.create_topic(topic)
+        join_group = {"session_timeout": 900_000, "rebalance_timeout": 900_000}
+        protocol = {"protocol_type": "consumer", "protocols": [{"name": "stream"}]}
+        wire.ask("join_group", 3, group_id="older", **join_group, **protocol)
+        yield cluster
 
 
 @contextmanager

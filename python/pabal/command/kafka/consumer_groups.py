@@ -6,10 +6,9 @@ import argparse
 from collections.abc import Sequence
 
 from pabal import _core
-from pabal.arguments import INT64
 from pabal.command.groups import topic_partitions
 from pabal.command.kafka import java
-from pabal.command.kafka.group_reset import reset_groups
+from pabal.command.kafka.group_reset import POSITIONS, add_positions, reset_groups
 from pabal.command.kafka.group_tables import (
     CommandFailed,
     describe_groups,
@@ -17,7 +16,6 @@ from pabal.command.kafka.group_tables import (
     print_failure,
 )
 from pabal.command.kafka.tool import UNREACHABLE, ToolParser, connected, leaders_of, tool_parser
-from pabal.command.parser import whole
 from pabal.errors import (
     GroupIdNotFoundError,
     InvalidRegularExpressionError,
@@ -27,7 +25,7 @@ from pabal.errors import (
     UnsupportedVersionError,
 )
 
-__all__ = ["main"]
+__all__ = ["chosen_names", "delete_offsets", "main"]
 
 _STATES = (
     "Stable",
@@ -40,16 +38,6 @@ _STATES = (
 )
 _TYPES = ("Classic", "Consumer")
 _ACTIONS = ("list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex REGEX")
-_POSITIONS = (
-    "to-earliest",
-    "to-latest",
-    "to-current",
-    "to-offset",
-    "shift-by",
-    "to-datetime",
-    "by-duration",
-    "from-file",
-)
 # RE2's errors that its port to Java words differently.
 _REGEX_ERRORS = {
     "bad repetition operator": "invalid nested repetition operator",
@@ -87,7 +75,7 @@ def main(arguments: Sequence[str]) -> int:
                 _delete_groups(admin, groups, limit)
             else:
                 for group in groups:
-                    _delete_offsets(admin, group, options.topic, limit)
+                    delete_offsets(admin, group, options.topic, limit)
         except CommandFailed as error:
             print_failure(f"Executing consumer group command failed due to {error}")
     return 0
@@ -108,14 +96,7 @@ def _parser() -> ToolParser:
     mode.add_argument("--execute", action="store_true")
     mode.add_argument("--dry-run", action="store_true")
     parser.add_argument("--export", action="store_true")
-    place = parser.add_mutually_exclusive_group()
-    for name in ("to-earliest", "to-latest", "to-current"):
-        place.add_argument(f"--{name}", action="store_true")
-    place.add_argument("--to-offset", type=whole(-INT64, INT64))
-    place.add_argument("--shift-by", type=whole(-INT64, INT64))
-    place.add_argument("--to-datetime", metavar="2026-11-21T10:00:00.000")
-    place.add_argument("--by-duration", metavar="PT1H")
-    place.add_argument("--from-file", metavar="FILE")
+    add_positions(parser)
     return parser
 
 
@@ -132,7 +113,7 @@ def _check(options: argparse.Namespace, parser: ToolParser) -> None:
     parser.forbid("offsets", "state")
     parser.require("delete-offsets", "group")
     parser.require("delete-offsets", "topic")
-    parser.require("reset-offsets", *_POSITIONS)
+    parser.require("reset-offsets", *POSITIONS)
     parser.require("reset-offsets", "topic", "all-topics", "from-file")
     if options.describe and options.state:
         parser.error("Option [describe] does not take a value for [state]")
@@ -162,8 +143,8 @@ def _consumer_groups(admin: _core.Admin, limit: float) -> dict[str, tuple[str, s
 def _list_groups(
     admin: _core.Admin, options: argparse.Namespace, parser: ToolParser, limit: float
 ) -> None:
-    states = _chosen(options.state, _STATES, "state", parser)
-    types = _chosen(options.type, _TYPES, "types", parser)
+    states = chosen_names(options.state, _STATES, "state", parser)
+    types = chosen_names(options.type, _TYPES, "types", parser)
     groups = _consumer_groups(admin, limit)
     if states and not all(state for _, state in groups.values()):
         raise UnsupportedVersionError("listing groups by state needs at least Kafka 2.6")
@@ -183,7 +164,7 @@ def _list_groups(
         print(" ".join(cell for cell, is_shown in zip(cells, shown, strict=True) if is_shown))
 
 
-def _chosen(
+def chosen_names(
     given: str | None, known: Sequence[str], what: str, parser: ToolParser
 ) -> set[str] | None:
     """The names that an option lists, in any case; empty for all, None without the option."""
@@ -215,7 +196,8 @@ def _delete_groups(admin: _core.Admin, groups: Sequence[str], limit: float) -> N
         print(f"\nThese consumer groups were deleted successfully: {', '.join(deleted)}")
 
 
-def _delete_offsets(admin: _core.Admin, group: str, topics: Sequence[str], limit: float) -> None:
+def delete_offsets(admin: _core.Admin, group: str, topics: Sequence[str], limit: float) -> None:
+    """Delete the offsets of ``TOPIC`` and ``TOPIC:0,1``, and print the outcome of each."""
     existing = leaders_of(admin, limit)
     outcomes: dict[tuple[str, int | None], KafkaError | None] = {}
     failure = None

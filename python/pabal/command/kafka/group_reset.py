@@ -1,4 +1,4 @@
-"""``pabal kafka-consumer-groups --reset-offsets``: plans new offsets, and commits them."""
+"""``--reset-offsets`` of Kafka's tools for groups: plans new offsets, and commits them."""
 
 from __future__ import annotations
 
@@ -12,8 +12,13 @@ from pabal import _core
 from pabal.arguments import INT64, LOG_END, LOG_START, timestamp
 from pabal.command.groups import topic_partitions
 from pabal.command.kafka import java
-from pabal.command.kafka.group_tables import CommandFailed, print_columns, print_failure
-from pabal.command.kafka.tool import Partition, leaders_of, offsets_at
+from pabal.command.kafka.group_tables import (
+    CommandFailed,
+    committed_offsets,
+    print_columns,
+    print_failure,
+)
+from pabal.command.kafka.tool import Partition, ToolParser, leaders_of, offsets_at
 from pabal.command.parser import partition, whole
 from pabal.duration import parse_duration
 from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
@@ -21,10 +26,41 @@ from pabal.group import describe_group
 from pabal.properties import read_text
 from pabal.reset import parse_time
 
-__all__ = ["reset_groups"]
+__all__ = [
+    "POSITIONS",
+    "Planner",
+    "add_positions",
+    "commit_plan",
+    "print_csv",
+    "read_plans",
+    "reset_groups",
+    "time_of",
+]
 
+POSITIONS = (
+    "to-earliest",
+    "to-latest",
+    "to-current",
+    "to-offset",
+    "shift-by",
+    "to-datetime",
+    "by-duration",
+    "from-file",
+)
 _Offsets = dict[Partition, int]
 _LONGEST_UNQUOTED = 24  # Kafka's CSV library quotes longer texts without looking at them.
+
+
+def add_positions(parser: ToolParser, *, current: bool = True) -> None:
+    """Add the options that name the new offsets; without ``current``, all but ``--to-current``."""
+    place = parser.add_mutually_exclusive_group()
+    for name in ("to-earliest", "to-latest", *["to-current"] * current):
+        place.add_argument(f"--{name}", action="store_true")
+    place.add_argument("--to-offset", type=whole(-INT64, INT64))
+    place.add_argument("--shift-by", type=whole(-INT64, INT64))
+    place.add_argument("--to-datetime", metavar="2026-11-21T10:00:00.000")
+    place.add_argument("--by-duration", metavar="PT1H")
+    place.add_argument("--from-file", metavar="FILE")
 
 
 def reset_groups(
@@ -35,8 +71,8 @@ def reset_groups(
         print(
             "WARN: No action will be performed as the --execute option is missing.", file=sys.stderr
         )
-    of_file = None if options.from_file is None else _read_plans(options.from_file, names)
-    planner = _Planner(admin, options, limit)
+    of_file = None if options.from_file is None else read_plans(options.from_file, names)
+    planner = Planner(admin, options, limit)
     plans: dict[str, _Offsets] = {}
     for name in java.hash_order(names):
         if (state := _state_of(admin, name, limit)) not in ("Empty", "Dead"):
@@ -45,23 +81,35 @@ def reset_groups(
                 f"current state is {state}."
             )
         elif of_file is None:
-            plans[name] = planner.of_options(name)
+            committed = committed_offsets(admin, name, limit)
+            chosen = list(committed) if options.all_topics else planner.named(options.topic)
+            plans[name] = planner.of_options(chosen, committed)
         elif name in of_file:
             plans[name] = planner.of_file(of_file[name])
         else:
             print_failure(f"No reset plan for group {name} found.")
     if options.execute:
         for name, plan in plans.items():
-            admin.commit_offsets(name, [(*one, offset) for one, offset in plan.items()], limit)
+            commit_plan(admin, name, plan, limit)
     rows = [
         (name, *one, plan[one]) for name, plan in plans.items() for one in java.hash_order(plan)
     ]
     if options.export:
-        for row in rows:
-            print(",".join(map(_csv_cell, row[1:] if len(options.group) == 1 else row)))
-        print()
+        print_csv(rows, options)
     else:
         print_columns(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), rows)
+
+
+def commit_plan(admin: _core.Admin, group: str, plan: _Offsets, limit: float) -> None:
+    """Commit the offsets for a group that has no members."""
+    admin.commit_offsets(group, [(*one, offset) for one, offset in plan.items()], limit)
+
+
+def print_csv(rows: Sequence[Sequence[object]], options: argparse.Namespace) -> None:
+    """Print group, topic, partition and offset for ``--export``; for one group, not its name."""
+    for row in rows:
+        print(",".join(map(_csv_cell, row[1:] if len(options.group) == 1 else row)))
+    print()
 
 
 def _state_of(admin: _core.Admin, name: str, limit: float) -> str:
@@ -71,7 +119,7 @@ def _state_of(admin: _core.Admin, name: str, limit: float) -> str:
         return "Dead"
 
 
-class _Planner:
+class Planner:
     """Finds new offsets by the rules of Kafka's tool, which are stricter than `Group.reset`."""
 
     def __init__(self, admin: _core.Admin, options: argparse.Namespace, limit: float) -> None:
@@ -81,16 +129,13 @@ class _Planner:
         self._leaders = leaders_of(admin, limit)
 
     def of_file(self, wanted: _Offsets) -> _Offsets:
+        """The offsets of a file, moved into the logs."""
         self._check(list(wanted))
         return self._within_logs(wanted)
 
-    def of_options(self, group: str) -> _Offsets:
+    def of_options(self, chosen: list[Partition], committed: _Offsets) -> _Offsets:
+        """The offsets that the options name."""
         options = self._options
-        committed = {
-            (topic, index): offset
-            for topic, index, offset in self._admin.committed_offsets(group, self._limit)
-        }
-        chosen = list(committed) if options.all_topics else self._named_partitions()
         self._check(chosen)
         if options.to_earliest or options.to_latest:
             return self._at(chosen, LOG_START if options.to_earliest else LOG_END)
@@ -102,7 +147,7 @@ class _Planner:
             if missing := [one for one in chosen if one not in committed]:
                 raise PabalError(f"cannot shift {_listed(missing)}: there is no committed offset")
             return self._within_logs({one: committed[one] + options.shift_by for one in chosen})
-        offsets = self._at(chosen, timestamp(_time_of(options), "the time"))
+        offsets = self._at(chosen, timestamp(time_of(options), "the time"))
         too_old = java.hash_order(one for one in chosen if offsets[one] < 0)
         for topic, index in too_old:
             print(
@@ -111,9 +156,10 @@ class _Planner:
             )
         return offsets | self._at(too_old, LOG_END)
 
-    def _named_partitions(self) -> list[Partition]:
+    def named(self, words: Sequence[str]) -> list[Partition]:
+        """The partitions of ``TOPIC`` and ``TOPIC:0,1``."""
         chosen = []
-        for topic, named in map(topic_partitions, self._options.topic):
+        for topic, named in map(topic_partitions, words):
             indexes = named or [index for name, index in self._leaders if name == topic]
             if not indexes:
                 raise CommandFailed(java.message_of(UnknownTopicOrPartitionError()))
@@ -134,7 +180,8 @@ class _Planner:
         return offsets_at(self._admin, chosen, time, self._limit)
 
 
-def _time_of(options: argparse.Namespace) -> datetime:
+def time_of(options: argparse.Namespace) -> datetime:
+    """The time of ``--to-datetime`` or ``--by-duration``."""
     if options.to_datetime is not None:
         return parse_time(options.to_datetime, timezone.utc)
     try:
@@ -154,7 +201,7 @@ def _csv_cell(cell: object) -> str:
     return text
 
 
-def _read_plans(file: str, groups: Sequence[str]) -> dict[str, _Offsets]:
+def read_plans(file: str, groups: Sequence[str]) -> dict[str, _Offsets]:
     """The offsets of each group in a file that ``--export`` printed, or a spreadsheet saved."""
     plans: dict[str, _Offsets] = {}
     for number, line in enumerate(read_text(file).split("\n"), 1):

@@ -14,7 +14,13 @@ from pabal.descriptions import GroupDescription, GroupMember
 from pabal.errors import GroupIdNotFoundError, PabalError
 from pabal.group import describe_group
 
-__all__ = ["CommandFailed", "describe_groups", "print_columns", "print_failure"]
+__all__ = [
+    "CommandFailed",
+    "committed_offsets",
+    "describe_groups",
+    "print_columns",
+    "print_failure",
+]
 
 # Columns are at least 15 wide and grow with their cells, except for these.
 _LEAST_WIDTHS = {"COORDINATOR (ID)": 25, "CURRENT-ASSIGNMENT": 20, "TARGET-ASSIGNMENT": 20}
@@ -62,6 +68,11 @@ def print_columns(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None
 
 def _print_named_columns(columns: dict[str, Sequence[object]]) -> None:
     print_columns(list(columns), zip(*columns.values(), strict=True))
+
+
+def committed_offsets(admin: _core.Admin, group: str, limit: float) -> dict[Partition, int]:
+    """The committed offsets of a group."""
+    return {(topic, index): at for topic, index, at in admin.committed_offsets(group, limit)}
 
 
 def describe_groups(
@@ -135,11 +146,8 @@ def _print_members(
 def _print_offsets(
     admin: _core.Admin, group: GroupDescription, verbose: bool, limit: float
 ) -> None:
-    committed = {
-        (topic, index): offset
-        for topic, index, offset in admin.committed_offsets(group.id, limit)
-        if offset >= 0
-    }
+    stored = committed_offsets(admin, group.id, limit)
+    committed = {one: offset for one, offset in stored.items() if offset >= 0}
     readers: dict[Partition, GroupMember | None] = {
         partition: member
         for member in sorted(group.members, key=lambda one: -len(one.assignment))

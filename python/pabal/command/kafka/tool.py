@@ -56,6 +56,8 @@ _TOOLS = (
     "kafka-dump-log",
     "kafka-get-offsets",
     "kafka-producer-perf-test",
+    "kafka-streams-application-reset",
+    "kafka-streams-groups",
     "kafka-topics",
 )
 CONFIG_SOURCES = {
