@@ -1,4 +1,4 @@
-pabal_folder(embedded LINKS node client record metadata os kv io security base)
+pabal_folder(embedded LINKS node application streams columns client record metadata os kv io security base)
 
 # The core, to which the extension and the server link. An installation contains it once, as
 # libpabal.so, which exports the symbols marked with PABAL_EXPORTED. The folder base has no state,
@@ -6,7 +6,10 @@ pabal_folder(embedded LINKS node client record metadata os kv io security base)
 # the whole core.
 if(PABAL_SHARED)
     add_library(pabal SHARED $<TARGET_OBJECTS:pabal_embedded> $<TARGET_OBJECTS:pabal_client>
-        $<TARGET_OBJECTS:pabal_client_seldom>)
+        $<TARGET_OBJECTS:pabal_client_seldom> $<TARGET_OBJECTS:pabal_columns>
+        $<TARGET_OBJECTS:pabal_streams>)
+    # The extension uses most of these two folders.
+    set_target_properties(pabal_columns pabal_streams PROPERTIES CXX_VISIBILITY_PRESET default)
     set_target_properties(pabal PROPERTIES LINKER_LANGUAGE CXX)
     target_link_libraries(pabal PRIVATE pabal_embedded INTERFACE pabal_base)
     if(NOT APPLE)

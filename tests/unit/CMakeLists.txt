@@ -1,4 +1,5 @@
-foreach(folder base wire record rpc raft metadata controller group transaction replication io log runtime broker client node os kv sim embedded)
+foreach(folder base wire record columns rpc raft metadata controller group transaction replication
+        streams io log runtime broker client application node os kv sim embedded)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

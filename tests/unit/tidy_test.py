@@ -20,18 +20,21 @@ RINGS = {
     "wire": 1,
     "record": 1,
     "security": 1,
+    "columns": 1,
     "raft": 2,
     "metadata": 2,
     "controller": 2,
     "group": 2,
     "transaction": 2,
     "replication": 2,
+    "streams": 2,
     "io": 3,
     "log": 3,
     "rpc": 3,
     "runtime": 3,
     "broker": 4,
     "client": 4,
+    "application": 4,
     "node": 5,
     "os": 6,
     "kv": 6,
@@ -70,7 +73,7 @@ BORDERS = {
     r"<pybind11/": {"bindings"},
     r"<CLI/": {"bin"},
     r"<toml\+\+/": {"sim", "bin"},
-    r"<re2/": {"group", "security"},
+    r"<re2/": {"columns", "group", "security"},
     r"<openssl/": {"security", "os"},
     r"<nlohmann/": {"security"},
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},
@@ -79,10 +82,11 @@ BORDERS = {
 # import the top-level modules; of those, only the ones in ENTRY_MODULES import a subpackage.
 SUBPACKAGES: dict[str, set[str]] = {
     "cluster": {"connect", "files", "registry"},
-    "command": {"cluster", "connect", "files", "registry"},
+    "command": {"cluster", "connect", "files", "registry", "streams"},
     "connect": set(),
     "files": set(),
     "registry": set(),
+    "streams": set(),
 }
 ENTRY_MODULES = {"__init__", "__main__", "aio", "data_files", "pytest_plugin"}
 BANNED_NAMES = re.compile(r"(^|[_/])(util|utils|common|helper|helpers|manager|misc)([_./]|$)")

@@ -1,0 +1,1 @@
+pabal_folder(application LINKS streams columns client record io wire base)

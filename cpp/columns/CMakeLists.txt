@@ -1,0 +1,1 @@
+pabal_folder(columns LINKS base)

@@ -1,0 +1,37 @@
+// Converts the values and keys of Kafka records to columns and back. Throughout, a view whose data
+// is null stands for a null key or value, as opposed to an empty one.
+#pragma once
+
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "columns/arena.h"
+#include "columns/column.h"
+
+namespace pabal::columns {
+
+enum class Format {
+    json,  // An object with a member for each column. Other members are ignored.
+    // The value of the only column: a text as UTF-8, bytes as they are, other types as JSON.
+    plain,
+};
+
+// Returns a frame with a row for each value, and with the columns that are `wanted`. If none is
+// wanted, the values are not read. A row that cannot be decoded has nulls and one entry in
+// `errors`, which are appended in the order of the rows.
+Frame decode_values(Format format, const Schema& schema, const std::vector<bool>& wanted,
+                    std::span<const std::string_view> values, Arena* arena,
+                    std::vector<RowError>* errors);
+// Returns a value for each row. JSON leaves out the columns that the frame lacks.
+std::vector<std::string_view> encode_values(Format format, const Schema& schema, const Frame& frame,
+                                            Arena* arena);
+
+// Returns a key for each row, as a column of bytes. A single column is written as `Format::plain`,
+// so that Java's partitioner agrees on texts, and a null stays a null. Several columns are written
+// as a JSON array. Equal values give equal bytes.
+Column encode_keys(const Schema& schema, const Frame& frame, Arena* arena);
+// Reverses `encode_keys`. A key that cannot be decoded gives nulls.
+Frame decode_keys(const Schema& schema, const Column& keys, Arena* arena);
+
+}  // namespace pabal::columns

@@ -1,0 +1,1 @@
+pabal_folder(streams LINKS columns record base)

@@ -1,0 +1,98 @@
+// A program that is ready to run: checked, with the steps added that repartition and order rows,
+// cut into parts where rows change partition, and with names for its state. Immutable, so threads
+// can share it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "streams/program.h"
+
+namespace pabal::streams {
+
+// Stands for a missing index.
+inline constexpr std::size_t none = SIZE_MAX;
+
+struct Plan {
+    struct Topic {
+        // A topic that the program both reads and writes is listed once, as a source.
+        enum class Kind { source, sink, repartition, changelog };
+        std::string name;
+        Kind kind = Kind::source;
+        // A source whose keys must be partitioned by Kafka's default hash.
+        bool needs_default_hash = false;
+    };
+
+    // The state of one step.
+    struct Store {
+        std::string name;
+        std::size_t step = none;
+        std::size_t changelog = none;  // A topic; `none` for a global table.
+        bool is_queryable = false;     // The step is a `Table`.
+        // State can be kept if `definition` is the same, and if the fields that both programs have
+        // have the same definitions. A new field starts empty.
+        std::string definition;
+        std::map<std::string, std::string> fields;
+    };
+
+    struct Node {
+        Step step;
+        Shape shape;
+        std::size_t written = none;  // The index in `Program::steps`, unless the planner added it.
+        std::size_t part = 0;
+        std::size_t topic = none;  // That it reads or writes.
+        std::size_t late_topic = none;
+        std::size_t store = none;
+        std::vector<bool> needed;  // The columns of rows.h that later steps read.
+        bool is_verbatim = false;  // "@value" is the row, in the format of `Source::format`.
+        bool is_timed = false;     // This step or a later one depends on event time.
+        bool is_eager = false;     // A later join needs every update, not one for each commit.
+        bool is_joined = false;    // A `Table` in which a `JoinTable` looks up rows.
+    };
+
+    // Steps that are connected without a topic between them. A task runs one partition of a part.
+    struct Part {
+        std::vector<std::size_t> nodes;
+        std::vector<std::size_t> topics;  // That it reads.
+        std::vector<std::size_t> stores;
+        bool is_global = false;  // It has one task on every thread, which reads all partitions.
+        bool calls_functions = false;
+    };
+
+    std::string id;
+    std::vector<Node> nodes;  // Each comes after its inputs.
+    std::vector<Topic> topics;
+    std::vector<Store> stores;
+    std::vector<Part> parts;
+    // The topics of each entry are joined, so they need the same number of partitions.
+    std::vector<std::vector<std::size_t>> joined_topics;
+    std::size_t dead_letters = none;  // A topic.
+    std::function<bool(const Failure&)> on_failure;
+    // How often a task tells later parts its time, at least.
+    Duration beat;
+    // Equal for two plans if their tasks read the same topics and keep the same state.
+    std::uint32_t fingerprint = 0;
+};
+
+// Steps whose rows reach no sink, table or function are left out.
+Result<std::shared_ptr<const Plan>> make_plan(Program program);
+
+// The numbers of partitions with which a plan runs.
+struct Layout {
+    std::shared_ptr<const Plan> plan;
+    std::vector<std::int32_t> partitions;  // By topic.
+    std::vector<std::int32_t> tasks;       // By part; 1 for a global one.
+};
+
+// `existing` has the numbers of partitions of the topics that exist, which must include all
+// sources. The layout says with how many the others have to be created. Errors: joined topics have
+// different numbers; an internal topic has a number that no longer fits.
+Result<Layout> lay_out(std::shared_ptr<const Plan> plan,
+                       const std::map<std::string, std::int32_t>& existing);
+
+}  // namespace pabal::streams

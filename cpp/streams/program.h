@@ -1,0 +1,213 @@
+// A stream processing program as its user wrote it: a list of steps, each of which reads earlier
+// ones. A step yields either a stream or a table. The rows of a table are its updates.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "base/result.h"
+#include "base/time.h"
+#include "columns/expression.h"
+#include "columns/formats.h"
+#include "streams/function.h"
+
+namespace pabal::streams {
+
+struct NamedExpression {
+    std::string name;
+    columns::Expression expression;
+};
+// The expressions that make up a key. A single one that is the column "@key", or a cast of it to
+// text, keeps the record's key and needs no repartitioning.
+using Key = std::vector<NamedExpression>;
+
+struct Source {
+    std::string topic;
+    columns::Schema schema;
+    columns::Format format = columns::Format::json;
+    std::optional<columns::Expression> time;  // A timestamp, or milliseconds since 1970.
+    Duration idle = Duration::seconds(1);
+    bool is_table = false;
+    bool is_global = false;  // A table of which every thread has all partitions.
+    // The topic's keys are not partitioned by Kafka's default hash, so steps that need all rows of
+    // a key repartition them first.
+    bool repartitions = false;
+};
+
+// Computes columns. It may also set "@branch".
+struct Select {
+    std::vector<NamedExpression> columns;
+    bool keeps_others = false;
+};
+
+// In a table, a row that does not meet the condition becomes a deletion.
+struct Filter {
+    columns::Expression condition;
+};
+
+struct Explode {
+    std::string column;
+};
+
+struct Merge {};
+
+struct WithKey {
+    Key key;
+};
+
+// In a table, the function does not see deletions, and a row without a result becomes one.
+struct Call {
+    std::shared_ptr<Function> function;
+    std::optional<columns::Schema> schema;  // Of the results. Nothing if it only selects rows.
+};
+
+// Turns the updates of a table into a stream, without the deletions.
+struct ToStream {};
+
+struct Window {
+    enum class Kind { none, fixed, session };
+    Kind kind = Kind::none;
+    Duration size;  // The gap of a session.
+    Duration step;  // Of fixed windows; equal to `size` if they tumble.
+    Duration grace;
+    std::string late_topic;  // Empty if late rows are only counted.
+};
+
+struct Aggregation {
+    std::string name;
+    std::string function;                         // See columns/accumulator.h.
+    std::optional<columns::Expression> argument;  // Nothing for "len".
+};
+
+// Aggregates with a function instead of `Aggregation`s, without a window or in tumbling ones. The
+// function sets no timers and returns no rows: its state is the result, encoded in `format`.
+struct Fold {
+    std::shared_ptr<KeyedFunction> function;
+    columns::Schema schema;
+    columns::Format format = columns::Format::json;
+};
+
+// Yields the key's columns, then "window_start" and "window_end" if it has a window, then the
+// results. Without a window that is a table, and its input may be a table too.
+struct Aggregate {
+    Key key;
+    Window window;
+    std::vector<Aggregation> aggregations;
+    std::optional<Fold> fold;
+    // Yields a row for each changed window and commit instead of one when the window closes.
+    bool emits_updates = false;
+};
+
+struct Unique {
+    Key key;
+    Duration within;
+};
+
+struct Process {
+    Key key;
+    std::shared_ptr<KeyedFunction> function;
+    columns::Schema schema;        // Of the results.
+    columns::Schema state_fields;  // Only compared when the program changes.
+};
+
+// Keeps the newest row of each key of a stream or table, for joins and for queries.
+struct Table {
+    // How long replaced versions are kept for joins. With nothing, the table ignores timestamps:
+    // the last update wins, and a join sees the newest row.
+    std::optional<Duration> history = Duration::seconds(86'400);
+};
+
+enum class JoinKind { inner, left, full };
+
+// Each join yields the columns of its first input, then those of its second input that are not part
+// of the key. `suffix` is appended to a name that both have.
+
+// Joins a stream with what a table said at the time of each row. Not `JoinKind::full`.
+struct JoinTable {
+    Key key;
+    JoinKind kind = JoinKind::inner;
+    Duration wait;  // How long a row waits for updates of the table that may still arrive.
+    std::string suffix = "_right";
+};
+
+struct JoinStreams {
+    Key left_key;
+    Key right_key;
+    JoinKind kind = JoinKind::inner;
+    Duration within;
+    Duration grace;
+    std::string late_topic;
+    std::string suffix = "_right";
+};
+
+// Joins two tables by their keys.
+struct JoinTables {
+    JoinKind kind = JoinKind::inner;
+    std::string suffix = "_right";
+};
+
+struct Sink {
+    std::string topic;
+    columns::Format format = columns::Format::json;
+};
+
+// Only the planner adds the next four.
+
+// Writes rows to a repartition topic, and reads them from it.
+struct Send {};
+struct Receive {};
+// Puts rows from several partitions into an order that a replay repeats.
+struct Order {};
+// Turns each update of a table into its old row, marked as "@deleted", and its new row.
+struct Retract {};
+
+using Action = std::variant<Source, Select, Filter, Explode, Merge, WithKey, Call, ToStream,
+                            Aggregate, Unique, Process, Table, JoinTable, JoinStreams, JoinTables,
+                            Sink, Send, Receive, Order, Retract>;
+
+struct Step {
+    Action action;
+    std::vector<std::size_t> inputs;  // Indexes of earlier steps.
+    std::string label;                // Names the step in errors, e.g. "map(invoice)".
+    std::string name;                 // Of its state. Derived from the sources and keys if empty.
+};
+
+// What a step yields.
+struct Shape {
+    columns::Schema schema;  // Of the value.
+    columns::Schema key;     // The columns that the key was made of; empty if it is a record's.
+    bool is_table = false;
+    std::string name;  // Derived from the sources, e.g. "orders-by-shop-5m".
+};
+
+// Checks one step, given the shapes of its inputs. The error is meant for the program's author.
+Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs);
+
+// A record that a step could not handle.
+struct Failure {
+    std::string step;
+    std::string topic;  // Empty if the row has no source record.
+    std::int32_t partition = -1;
+    std::int64_t offset = -1;
+    std::string field;
+    std::string message;
+    std::string exception;
+    std::string trace;
+};
+// Returns e.g. "map(invoice) failed for orders-2 at offset 17, field amount: ...".
+std::string text(const Failure& failure);
+
+struct Program {
+    std::string id;
+    std::vector<Step> steps;
+    std::string dead_letters;  // A topic; empty for none.
+    // Called for each failure, on the thread of the task. If it returns false, the task stops.
+    std::function<bool(const Failure&)> on_failure;
+};
+
+}  // namespace pabal::streams

@@ -1,0 +1,141 @@
+// One partition of one part of a plan, as a state machine: records and the wall time go in, and
+// records come out, those of changelogs included. Its owner fetches, produces and commits. A task
+// never rolls back: after an aborted transaction, the owner restores the saved state from the
+// changelogs and creates a new task. Used on one thread.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/time.h"
+#include "columns/arena.h"
+#include "streams/plan.h"
+#include "streams/record.h"
+#include "streams/saved_state.h"
+#include "streams/time.h"
+
+namespace pabal::streams {
+
+struct TaskId {
+    std::size_t part = 0;
+    std::int32_t partition = 0;
+
+    auto operator<=>(const TaskId&) const = default;
+};
+
+// A partition that a task reads.
+struct TaskInput {
+    std::size_t topic = 0;
+    std::int32_t partition = 0;
+};
+std::vector<TaskInput> inputs_of(const Layout& layout, TaskId id);
+
+// What a task has done since it was created, and what it waits for.
+struct TaskStatus {
+    struct Step {
+        std::size_t node = 0;
+        std::uint64_t rows = 0;  // That it yielded or wrote.
+        std::uint64_t failed = 0;
+        std::uint64_t late = 0;
+        Time time = no_time;     // Up to which its input is complete.
+        Time due = end_of_time;  // The time at which its next window closes or timer fires.
+    };
+    // The time of a source partition, or of a task that writes to a repartition topic.
+    struct Lane {
+        std::size_t topic = 0;
+        std::int32_t partition = 0;  // Of the source, or of the writing task.
+        Time time = no_time;
+        bool is_idle = false;
+    };
+    std::vector<Step> steps;
+    std::vector<Lane> lanes;
+};
+
+// Rows of a table, in the order of their keys.
+struct TableRows {
+    std::vector<std::string_view> keys;
+    columns::Frame values;  // The columns of `Shape::schema`.
+};
+
+class Task {
+public:
+    struct Options {
+        // Takes records for a topic of the plan. Each has its partition.
+        std::function<void(std::size_t topic, std::span<const Record> records)> write;
+        // Returns the state of a store of this task, which outlives the task.
+        std::function<SavedState*(std::size_t store)> saved;
+        // Returns the task of a global part on this thread, which outlives this task. It should
+        // have read its inputs to their ends before this task gets records.
+        std::function<Task*(std::size_t part)> global;
+        // A larger result is a failure of its row.
+        std::size_t max_record_bytes = 1'000'000;
+        // The application stops at the end of its inputs; see `finish`.
+        bool stops_at_end = false;
+    };
+
+    // `layout` must outlive the task.
+    Task(const Layout* layout, TaskId id, Options options, WallTime now);
+    ~Task();
+
+    // In the functions below, `input` is an index into `inputs_of`.
+
+    // Returns the text that has to be committed with the input's offset. After a restart, `resume`
+    // takes it back, before any other call.
+    std::string checkpoint(std::size_t input) const;
+    void resume(std::size_t input, std::string_view checkpoint);
+
+    // Returns false while the input should wait for others, as a stream does for its table.
+    bool wants(std::size_t input) const;
+    // Handles the next records of an input. All of them count as read.
+    void process(std::size_t input, std::span<const Record> records, WallTime now);
+    // Reports that a response of the broker at the time `at` showed no records beyond those that
+    // were processed. Time goes on without records only as far as these reports do. Takes effect
+    // with the next `advance`.
+    void reached_end(std::size_t input, WallTime at, bool has_open_transaction);
+    // Reports that a source will give no more records, so that all its windows close.
+    void finish(std::size_t input);
+    // Closes windows and fires timers that are due. Does a bounded amount of work, and returns true
+    // if more is left; a commit may come before the next call. Call it after `process`,
+    // `reached_end` and `finish`, and at least once in `Plan::beat`.
+    bool advance(WallTime now);
+
+    // Returns true if a commit is needed even if no record was processed since the last one.
+    bool has_changes(WallTime now) const;
+    // Writes what is sent once for each commit: updates of tables, the time for later parts, and
+    // the changelogs. The commit must follow before any other call but queries.
+    void flush(WallTime now);
+    void committed();
+    // Returns true if all inputs have finished and everything is committed.
+    bool is_finished() const;
+    // The reason why the task has stopped. Its open transaction must then be aborted.
+    const std::optional<std::string>& error() const;
+
+    // Passes the changes since the last call to the owner, which writes them to the saved state
+    // before any other call. A null value removes the key. Only allowed right after `committed`.
+    using Change =
+        std::function<void(std::size_t store, std::string_view key, std::string_view value)>;
+    void save(const Change& change);
+    // Frees the state in memory. Only allowed right after `save`.
+    void evict();
+    std::size_t memory_bytes() const;
+
+    // Queries of a store that `is_queryable`. They see committed rows only.
+    TableRows get(std::size_t store, std::string_view key, columns::Arena* arena);
+    // Returns at most `limit` rows whose keys are not below `from`.
+    TableRows scan(std::size_t store, std::string_view from, std::size_t limit,
+                   columns::Arena* arena);
+    TaskStatus status() const;
+
+private:
+    struct Parts;
+    std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace pabal::streams

@@ -1,0 +1,1 @@
+"""Stream processing: programs that read topics, keep state and write topics."""
