@@ -15,7 +15,17 @@ The other examples of this reference start with ``cluster = pabal.Cluster()``,
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from pabal import aio, connect, errors, explore, registry, schemas, serializers, simulation
+    from pabal import (
+        aio,
+        connect,
+        errors,
+        explore,
+        registry,
+        schemas,
+        serializers,
+        simulation,
+        streams,
+    )
     from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Security, Topic
@@ -24,6 +34,7 @@ if TYPE_CHECKING:
     from pabal.producer import Producer, RecordMetadata
     from pabal.records import Record, TopicPartition
     from pabal.simulation import InvariantViolated, Simulation, SimulationResult
+    from pabal.streams import Streams
     from pabal.version import __version__
 
 __all__ = [
@@ -43,6 +54,7 @@ __all__ = [
     "Security",
     "Simulation",
     "SimulationResult",
+    "Streams",
     "Topic",
     "TopicPartition",
     "__version__",
@@ -54,6 +66,7 @@ __all__ = [
     "schemas",
     "serializers",
     "simulation",
+    "streams",
 ]
 
 # Modules are imported when a name is first used, because the command line and the pytest plugin are
@@ -75,13 +88,12 @@ _ORIGINS = {
     "Security": "pabal.cluster",
     "Simulation": "pabal.simulation",
     "SimulationResult": "pabal.simulation",
+    "Streams": "pabal.streams",
     "Topic": "pabal.cluster",
     "TopicPartition": "pabal.records",
     "__version__": "pabal.version",
 }
-_MODULES = frozenset(
-    ("aio", "connect", "errors", "explore", "registry", "schemas", "serializers", "simulation")
-)
+_MODULES = frozenset(name for name in __all__ if name not in _ORIGINS)
 
 
 def __getattr__(name: str) -> object:
