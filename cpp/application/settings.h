@@ -1,0 +1,39 @@
+// The settings of one instance of a stream processing application. They do not change while it
+// runs, so its shards share them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "base/time.h"
+#include "client/brokers.h"
+#include "client/fetched_records.h"
+#include "record/attributes.h"
+
+namespace pabal::application {
+
+struct Settings {
+    client::Brokers::Options brokers;
+    // Belongs to this instance alone, and is created if it is missing.
+    std::string state_directory;
+    // Where this instance answers queries. The other instances learn it; see `Report::owners`.
+    std::string endpoint;
+    std::size_t thread_count = 1;
+    std::size_t standby_count = 0;  // Copies of each task's state on other instances.
+    bool is_exactly_once = true;
+    Duration commit_interval = Duration::milliseconds(100);
+    Duration transaction_timeout = Duration::seconds(60);
+    Duration session_timeout = Duration::seconds(10);
+    // For fetched records, records to send, and state in memory, including the store's.
+    std::size_t memory_bytes = std::size_t{512} << 20;
+    std::size_t max_record_bytes = 1'000'000;
+    record::Compression compression = record::Compression::none;
+    // Where a source without a committed offset begins: `log_start`, `log_end`, or `no_reset`,
+    // which makes that an error.
+    std::int64_t reset_to = client::Assigned::log_start;
+    // Reads each source up to the end that it had at the start, closes all windows and stops.
+    bool stops_at_end = false;
+};
+
+}  // namespace pabal::application
