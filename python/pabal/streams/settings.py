@@ -1,0 +1,133 @@
+"""The settings with which a program runs: their types, defaults and limits, and what they do.
+
+As in `pabal.settings`, a setting has Kafka's name with underscores, and times are milliseconds or a
+`timedelta`.
+
+>>> from pabal.streams.settings import StreamsSettings
+>>> production: StreamsSettings = {"num_standby_replicas": 1, "replication_factor": 3}
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from os import PathLike
+from typing import Annotated, Any, Literal, get_args
+
+from pabal.client_config import resolve
+from pabal.settings import ClientSettings, Compression, Milliseconds, OffsetReset, Setting, table_of
+
+__all__ = ["StreamsSettings"]
+
+Guarantee = Literal["exactly_once_v2", "at_least_once"]
+
+
+class StreamsSettings(ClientSettings, total=False):
+    """Settings of `Streams.start` and `Streams.run`, in addition to `ClientSettings`.
+
+    Attributes
+    ----------
+    processing_guarantee : "exactly_once_v2"
+        With ``"at_least_once"`` there are no transactions, and a crash may repeat results.
+    commit_interval_ms : 100
+        How often results, state and positions are committed.
+    num_stream_threads : 1
+        The number of threads that run the tasks of this instance.
+    num_standby_replicas : 0
+        How many other instances keep a copy of each task's state, to take over at once.
+    memory : 536_870_912
+        Bytes for fetched records, uncommitted changes and the cache of the state.
+    state_dir : None
+        The instance keeps its state in a folder of this directory, named after the program. None
+        for a free folder in ``$XDG_STATE_HOME/pabal/streams``, or in the directory of a
+        `pabal.Cluster` of this process.
+    application_server : None
+        ``host:port`` at which this instance answers queries over HTTP, and at which the other
+        instances reach it. There is no password. None for a free port of 127.0.0.1.
+    replication_factor : None
+        Of the topics that are created. None for the brokers' default.
+    auto_offset_reset : "earliest"
+        Where to start reading a stream without a committed offset: ``"earliest"``, ``"latest"``, or
+        ``"none"`` to fail.
+    compression_type : "none"
+        The codec of the records that are written: ``"gzip"``, ``"snappy"``, ``"lz4"`` or
+        ``"zstd"``.
+    max_request_size : 1_048_576
+        The largest record that is written, in bytes. A larger result fails like a bad record.
+    session_timeout_ms : 10_000
+        The tasks of an instance that sent no heartbeat for this long go to the others.
+    transaction_timeout_ms : 10_000
+        How long a transaction may stay open before the brokers abort it.
+    default_api_timeout_ms : 60_000
+        The time limit of the start, and of queries.
+    """
+
+    processing_guarantee: Annotated[
+        Guarantee, Setting("choice", "exactly_once_v2", choices=get_args(Guarantee))
+    ]
+    commit_interval_ms: Annotated[Milliseconds, Setting("ms", 100)]
+    commit_interval: Milliseconds
+    num_stream_threads: Annotated[int, Setting("int", 1, 1, 256)]
+    num_standby_replicas: Annotated[int, Setting("int", 0, 0, 16)]
+    memory: Annotated[int, Setting("int", 512 << 20, 16 << 20, 1 << 50)]
+    state_dir: Annotated[str | PathLike[str] | None, Setting("path", None)]
+    application_server: Annotated[str | None, Setting("str", None)]
+    replication_factor: Annotated[int | None, Setting("int", None, -1, 2**15 - 1)]
+    auto_offset_reset: Annotated[
+        OffsetReset, Setting("choice", "earliest", choices=get_args(OffsetReset))
+    ]
+    compression_type: Annotated[
+        Compression, Setting("choice", "none", choices=get_args(Compression))
+    ]
+    compression: Compression
+    max_request_size: Annotated[int, Setting("int", 1_048_576, 1024)]
+    session_timeout_ms: Annotated[Milliseconds, Setting("ms", 10_000, 1)]
+    session_timeout: Milliseconds
+    transaction_timeout_ms: Annotated[Milliseconds, Setting("ms", 10_000, 1)]
+    transaction_timeout: Milliseconds
+    default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
+    default_api_timeout: Milliseconds
+
+
+STREAMS: Mapping[str, Setting] = table_of(StreamsSettings)
+
+
+def checked_settings(given: Mapping[str, object]) -> dict[str, Any]:
+    """Return the values of all settings, as `pabal.client_config.resolve` does.
+
+    Examples
+    --------
+    >>> checked_settings({"commit_interval": 500})["commit_interval_ms"]
+    500.0
+    """
+    values = resolve("Streams", STREAMS, given)
+    commit, limit = values["commit_interval_ms"], values["transaction_timeout_ms"]
+    if values["processing_guarantee"] == "exactly_once_v2" and commit >= limit:
+        raise ValueError(
+            f"commit_interval_ms must be less than transaction_timeout_ms, {limit:g}, "
+            f"not {commit:g}"
+        )
+    server_address(values["application_server"])
+    return values
+
+
+def server_address(application_server: str | None) -> tuple[str, int]:
+    """Return the host and port of ``application_server``.
+
+    Examples
+    --------
+    >>> server_address("[::1]:7070"), server_address(None)
+    (('::1', 7070), ('127.0.0.1', 0))
+    """
+    if application_server is None:
+        return "127.0.0.1", 0
+    match = re.fullmatch(r"(?:\[([0-9A-Fa-f:.]+)\]|([\w.-]+)):([0-9]{1,5})", application_server)
+    if not match or int(match[3]) > 65535:
+        raise ValueError(f"application_server must be host:port, not {application_server!r}")
+    host = match[1] or match[2]
+    if host in ("0.0.0.0", "::"):
+        raise ValueError(
+            f"application_server cannot be {host}, because the other instances connect to it: "
+            "give a name or an address of this machine"
+        )
+    return host, int(match[3])
