@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/edit_distance.h"
 #include "wire/config_table.h"
 
 namespace pabal::wire {
@@ -99,22 +100,6 @@ bool equal_ignoring_case(std::string_view text, std::string_view lower) {
     return std::ranges::equal(text, lower, [](char a, char b) { return (a | 0x20) == b; });
 }
 
-// Returns the number of letters to insert, remove or replace.
-std::size_t distance(std::string_view a, std::string_view b) {
-    std::vector<std::size_t> row(b.size() + 1);
-    for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
-    for (std::size_t i = 1; i <= a.size(); ++i) {
-        std::size_t diagonal = row[0];
-        row[0] = i;
-        for (std::size_t j = 1; j <= b.size(); ++j) {
-            const std::size_t replaced = diagonal + (a[i - 1] != b[j - 1]);
-            diagonal = row[j];
-            row[j] = std::min({replaced, row[j] + 1, row[j - 1] + 1});
-        }
-    }
-    return row[b.size()];
-}
-
 }  // namespace
 
 std::string_view without_listener(std::string_view name) {
@@ -191,7 +176,7 @@ Error unknown_config(ConfigScope scope, std::string_view name) {
     if (name.size() <= 100) {
         for (const ConfigRow& row : config_table()) {
             if (row.scope != scope) continue;
-            const std::size_t letters = distance(name, row.name);
+            const std::size_t letters = edit_distance(name, row.name);
             if (letters < least) {
                 least = letters;
                 nearest = row.name;
