@@ -1,1 +1,1 @@
-pabal_folder(columns LINKS base)
+pabal_folder(columns LINKS base wire)

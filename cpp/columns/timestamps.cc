@@ -1,0 +1,213 @@
+#include "columns/timestamps.h"
+
+#include <cstdlib>
+
+#include "columns/numbers.h"
+
+namespace pabal::columns {
+namespace {
+
+// The calendar repeats after 400 years. Its arithmetic is simplest if years begin in March, so that
+// a leap day is the last day of its year.
+constexpr std::int64_t days_per_era = 146'097;
+constexpr std::int64_t days_from_march_of_year_0_to_1970 = 719'468;
+
+std::int64_t quotient_rounded_down(std::int64_t a, std::int64_t b) {
+    return a / b - (a % b < 0);
+}
+
+int days_in_month(int year, int month) {
+    if (month == 2) return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 29 : 28;
+    return month == 4 || month == 6 || month == 9 || month == 11 ? 30 : 31;
+}
+
+// Reads the parts of a timestamp from left to right. A failure is remembered until the end.
+class TimeText {
+public:
+    explicit TimeText(std::string_view text) : rest_(text) {}
+
+    bool is_complete() const { return is_valid_ && rest_.empty(); }
+
+    Date date() {
+        Date date;
+        const int sign = this->sign();
+        date.year = sign == 0 ? number(4, 0, 9999) : sign * number(6, 0, 999'999);
+        expect('-');
+        date.month = number(2, 1, 12);
+        expect('-');
+        date.day = number(2, 1, days_in_month(date.year, date.month));
+        return date;
+    }
+
+    // Returns the microseconds since midnight in UTC, which an offset can take out of the day.
+    std::int64_t time() {
+        if (!skip('T') && !skip(' ') && !skip('t')) return 0;
+        std::int64_t seconds = number(2, 0, 23) * 3600;
+        expect(':');
+        seconds += number(2, 0, 59) * 60;
+        std::int64_t microseconds = 0;
+        if (skip(':')) {
+            seconds += number(2, 0, 60);  // A leap second counts as the second after it.
+            if (skip('.') || skip(',')) microseconds = fraction();
+        }
+        return (seconds - zone_seconds()) * microseconds_per_second + microseconds;
+    }
+
+private:
+    bool has_digit() const { return !rest_.empty() && rest_[0] >= '0' && rest_[0] <= '9'; }
+
+    bool skip(char c) {
+        if (!rest_.starts_with(c)) return false;
+        rest_.remove_prefix(1);
+        return true;
+    }
+
+    void expect(char c) { is_valid_ &= skip(c); }
+
+    int sign() { return skip('+') ? 1 : skip('-') ? -1 : 0; }
+
+    int number(int digit_count, int least, int greatest) {
+        int value = 0;
+        for (; digit_count > 0 && has_digit(); --digit_count, rest_.remove_prefix(1))
+            value = value * 10 + (rest_[0] - '0');
+        is_valid_ &= digit_count == 0 && value >= least && value <= greatest;
+        return value;
+    }
+
+    int fraction() {
+        is_valid_ &= has_digit();
+        int value = 0;
+        for (int unit = 100'000; has_digit(); unit /= 10, rest_.remove_prefix(1))
+            value += unit * (rest_[0] - '0');
+        return value;
+    }
+
+    int zone_seconds() {
+        if (rest_.empty() || skip('Z') || skip('z')) return 0;
+        skip(' ');
+        const int sign = this->sign();
+        is_valid_ &= sign != 0;
+        int minutes = number(2, 0, 23) * 60;
+        if (skip(':') || has_digit()) minutes += number(2, 0, 59);
+        return sign * minutes * 60;
+    }
+
+    std::string_view rest_;
+    bool is_valid_ = true;
+};
+
+char* write_digits(char* to, int count, std::int64_t value) {
+    auto rest = static_cast<std::uint32_t>(value);
+    for (int i = count - 1; i >= 0; --i, rest /= 10) to[i] = static_cast<char>('0' + rest % 10);
+    return to + count;
+}
+
+char* write_part(char* to, char separator, int digit_count, std::int64_t value) {
+    *to = separator;
+    return write_digits(to + 1, digit_count, value);
+}
+
+// Returns 0 if there is no such unit. Years and months have no fixed length.
+std::int64_t seconds_of_unit(char unit, bool is_in_time) {
+    if (is_in_time) return unit == 'H' ? 3600 : unit == 'M' ? 60 : unit == 'S' ? 1 : 0;
+    return unit == 'W' ? 7 * 86'400 : unit == 'D' ? 86'400 : 0;
+}
+
+}  // namespace
+
+std::int64_t days_since_1970(Date date) {
+    const std::int64_t year = date.year - (date.month <= 2);
+    const std::int64_t era = quotient_rounded_down(year, 400);
+    const std::int64_t year_of_era = year - era * 400;
+    const int day_of_year = (153 * ((date.month + 9) % 12) + 2) / 5 + date.day - 1;
+    return era * days_per_era + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 +
+           day_of_year - days_from_march_of_year_0_to_1970;
+}
+
+Date date_of_day(std::int64_t days) {
+    days += days_from_march_of_year_0_to_1970;
+    const std::int64_t era = quotient_rounded_down(days, days_per_era);
+    const int day_of_era = static_cast<int>(days - era * days_per_era);
+    const int century = (4 * day_of_era + 3) / 146'097;
+    const int day_of_century = day_of_era - century * 36'524;
+    const int year_of_century = (4 * day_of_century + 3) / 1461;
+    const int day_of_year = day_of_century - year_of_century * 1461 / 4;
+    const int months_after_march = (5 * day_of_year + 2) / 153;
+    const int month = (months_after_march + 2) % 12 + 1;
+    return {static_cast<int>(era * 400) + century * 100 + year_of_century + (month <= 2), month,
+            day_of_year - (153 * months_after_march + 2) / 5 + 1};
+}
+
+std::optional<std::int64_t> parse_timestamp(std::string_view text) {
+    TimeText parts(text);
+    const Date date = parts.date();
+    const std::int64_t time = parts.time();
+    if (!parts.is_complete()) return std::nullopt;
+    // The midnight before the earliest timestamp does not fit into 64 bits.
+    const __int128_t timestamp = __int128_t{days_since_1970(date)} * microseconds_per_day + time;
+    if (timestamp < INT64_MIN || timestamp > INT64_MAX) return std::nullopt;
+    return static_cast<std::int64_t>(timestamp);
+}
+
+char* write_timestamp(char* to, std::int64_t timestamp) {
+    const Date date = date_of_day(quotient_rounded_down(timestamp, microseconds_per_day));
+    std::int64_t time = timestamp % microseconds_per_day;
+    if (time < 0) time += microseconds_per_day;
+    const std::int64_t seconds = time / microseconds_per_second;
+    const std::int64_t fraction = time % microseconds_per_second;
+
+    if (date.year >= 0 && date.year <= 9999) {
+        to = write_digits(to, 4, date.year);
+    } else {
+        to = write_part(to, date.year < 0 ? '-' : '+', 6, std::abs(date.year));
+    }
+    to = write_part(to, '-', 2, date.month);
+    to = write_part(to, '-', 2, date.day);
+    to = write_part(to, 'T', 2, seconds / 3600);
+    to = write_part(to, ':', 2, seconds / 60 % 60);
+    to = write_part(to, ':', 2, seconds % 60);
+    if (fraction % 1000 != 0) {
+        to = write_part(to, '.', 6, fraction);
+    } else if (fraction != 0) {
+        to = write_part(to, '.', 3, fraction / 1000);
+    }
+    *to++ = 'Z';
+    return to;
+}
+
+std::optional<std::int64_t> parse_duration(std::string_view text) {
+    const bool is_negative = text.starts_with('-');
+    text.remove_prefix(is_negative);
+    if (!text.starts_with('P')) return std::nullopt;
+    text.remove_prefix(1);
+    std::int64_t duration = 0;
+    bool is_in_time = false;
+    do {
+        if (!is_in_time && text.starts_with('T')) {
+            is_in_time = true;
+            text.remove_prefix(1);
+        }
+        const std::size_t unit = text.find_first_not_of("0123456789.-");
+        if (unit == text.npos) return std::nullopt;
+        const auto count = parse_scaled(text.substr(0, unit), 6);
+        const std::int64_t seconds = seconds_of_unit(text[unit], is_in_time);
+        std::int64_t part = 0;
+        if (!count || seconds == 0 ||
+            __builtin_mul_overflow(count->value, is_negative ? -seconds : seconds, &part) ||
+            __builtin_add_overflow(duration, part, &duration)) {
+            return std::nullopt;
+        }
+        text.remove_prefix(unit + 1);
+    } while (!text.empty());
+    return duration;
+}
+
+char* write_seconds(char* to, std::int64_t duration) {
+    const std::int64_t seconds = duration / microseconds_per_second;
+    to = duration < 0 && seconds == 0 ? write_part(to, '-', 1, 0) : write_integer(to, seconds);
+    to = write_part(to, '.', 6, std::abs(duration % microseconds_per_second));
+    while (to[-1] == '0' && to[-2] != '.') --to;
+    return to;
+}
+
+}  // namespace pabal::columns

@@ -1,0 +1,37 @@
+// Timestamps and durations, both in microseconds, as text and as dates of the Gregorian calendar.
+// Writers take a position with room for `max_time_bytes`, and return the position after the text.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+namespace pabal::columns {
+
+inline constexpr std::size_t max_time_bytes = 32;
+inline constexpr std::int64_t microseconds_per_second = 1'000'000;
+inline constexpr std::int64_t microseconds_per_day = 86'400 * microseconds_per_second;
+
+struct Date {
+    int year = 1970;
+    int month = 1;  // 1 to 12.
+    int day = 1;    // 1 to 31.
+};
+
+// Convert between a valid date and the number of days since 1970-01-01.
+std::int64_t days_since_1970(Date date);
+Date date_of_day(std::int64_t days);
+
+// Accepts ISO 8601: a date; then optionally 'T' or a space, and a time; then optionally 'Z' or an
+// offset. A time without a zone is in UTC. Digits beyond microseconds are dropped.
+std::optional<std::int64_t> parse_timestamp(std::string_view text);
+// Writes "2026-01-01T10:00:00Z", with three or six decimals if the timestamp needs them.
+char* write_timestamp(char* to, std::int64_t timestamp);
+
+// Accepts ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT1.5S" or "-PT5M".
+std::optional<std::int64_t> parse_duration(std::string_view text);
+// Writes the exact number of seconds, such as "90.0" or "-0.25".
+char* write_seconds(char* to, std::int64_t duration);
+
+}  // namespace pabal::columns
