@@ -1,0 +1,76 @@
+#include "bindings/expression_object.h"
+
+#include <fmt/format.h>
+
+#include "bindings/module.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+// Python shares subtrees, so a few lines can describe a tree that does not fit into memory.
+constexpr std::size_t most_expression_nodes = 200'000;
+
+columns::Kind kind_of_class(py::handle type) {
+    using columns::Kind;
+    static constexpr std::pair<std::string_view, Kind> kinds[] = {
+        {"bool", Kind::boolean},      {"int", Kind::integer}, {"float", Kind::real},
+        {"str", Kind::text},          {"bytes", Kind::bytes}, {"datetime", Kind::timestamp},
+        {"timedelta", Kind::duration}};
+    if (type.is_none()) return Kind::null;
+    const auto wanted = type.attr("__name__").cast<std::string>();
+    for (const auto& [name, kind] : kinds) {
+        if (name == wanted) return kind;
+    }
+    throw py::type_error("an expression cannot have the type " + wanted);
+}
+
+columns::Expression::Value expression_value(py::handle value) {
+    if (value.is_none()) return {};
+    if (py::isinstance<py::bool_>(value)) return value.cast<bool>();
+    if (py::isinstance<py::int_>(value)) return value.cast<std::int64_t>();
+    if (py::isinstance<py::float_>(value)) return value.cast<double>();
+    if (py::isinstance<py::bytes>(value)) return value.cast<std::string>();
+    return std::string(py::reinterpret_borrow<py::str>(value));  // Raises for a lone surrogate.
+}
+
+columns::Expression read_expression(py::handle object, std::size_t depth, std::size_t* node_count) {
+    if (depth > columns::most_expression_depth) {
+        throw py::value_error(fmt::format(
+            "expression is nested more than {} levels deep; compute a part of it in an earlier step",
+            columns::most_expression_depth));
+    }
+    if (++*node_count > most_expression_nodes) {
+        throw py::value_error(
+            fmt::format("expression has more than {} parts; compute a part of it in an earlier "
+                        "step, or join a table instead of listing values",
+                        most_expression_nodes));
+    }
+    columns::Expression expression;
+    expression.function = object.attr("_function").cast<std::string>();
+    expression.value = expression_value(object.attr("_value"));
+    expression.type.kind = kind_of_class(object.attr("_type"));
+    for (const py::handle argument : py::tuple(object.attr("_arguments"))) {
+        expression.arguments.push_back(read_expression(argument, depth + 1, node_count));
+    }
+    return expression;
+}
+
+}  // namespace
+
+columns::Expression expression_from(py::handle object) {
+    if (!py::hasattr(object, "_function")) {
+        throw py::type_error(fmt::format("expected an expression such as col(\"amount\") > 0, not {}",
+                                         Py_TYPE(object.ptr())->tp_name));
+    }
+    std::size_t node_count = 0;
+    return read_expression(object, 1, &node_count);
+}
+
+void bind_expressions(py::module_& module) {
+    module.def("expression_text",
+               [](py::handle expression) { return columns::text(expression_from(expression)); });
+}
+
+}  // namespace pabal::bindings
