@@ -37,9 +37,10 @@ columns::Expression::Value expression_value(py::handle value) {
 
 columns::Expression read_expression(py::handle object, std::size_t depth, std::size_t* node_count) {
     if (depth > columns::most_expression_depth) {
-        throw py::value_error(fmt::format(
-            "expression is nested more than {} levels deep; compute a part of it in an earlier step",
-            columns::most_expression_depth));
+        throw py::value_error(
+            fmt::format("expression is nested more than {} levels deep; compute a part of it in an "
+                        "earlier step",
+                        columns::most_expression_depth));
     }
     if (++*node_count > most_expression_nodes) {
         throw py::value_error(
@@ -61,8 +62,9 @@ columns::Expression read_expression(py::handle object, std::size_t depth, std::s
 
 columns::Expression expression_from(py::handle object) {
     if (!py::hasattr(object, "_function")) {
-        throw py::type_error(fmt::format("expected an expression such as col(\"amount\") > 0, not {}",
-                                         Py_TYPE(object.ptr())->tp_name));
+        throw py::type_error(
+            fmt::format("expected an expression such as col(\"amount\") > 0, not {}",
+                        Py_TYPE(object.ptr())->tp_name));
     }
     std::size_t node_count = 0;
     return read_expression(object, 1, &node_count);

@@ -18,12 +18,16 @@ namespace pabal::columns {
 struct Expression {
     using Value = std::variant<std::monostate, bool, std::int64_t, double, std::string>;
 
-    // "col", "lit", or the name of a function, such as "add" or "str.to_lowercase".
+    // "col", "lit", or the name of a function, such as "add" or "str.to_lowercase". An "option" is
+    // a keyword argument of its parent, and a "field" is one of a "struct"; `value` is their name.
     std::string function;
     std::vector<Expression> arguments;
     Value value;  // The name of a column, or a literal.
     Type type;    // Of a literal, or the target of a cast.
 };
+
+// Bounds the recursion over a tree.
+inline constexpr std::size_t most_expression_depth = 200;
 
 inline Expression column_named(std::string name) {
     return {"col", {}, std::move(name), {}};
