@@ -2,7 +2,7 @@
 #include <string>
 
 #include "bindings/module.h"
-#include "client/partitioner.h"
+#include "record/partitioner.h"
 
 namespace py = pybind11;
 
@@ -26,13 +26,13 @@ ByteView bytes_of(py::handle key) {
 }
 
 // Returns one 32-bit hash per key, in the machine's byte order.
-py::bytes murmur2(const py::list& keys) {
+py::bytes record::murmur2(const py::list& keys) {
     // A copy, because another thread may change the list if there is no interpreter lock.
     const py::tuple fixed(keys);
     std::string hashes(fixed.size() * sizeof(std::uint32_t), '\0');
     std::size_t at = 0;
     for (const py::handle key : fixed) {
-        const std::uint32_t hash = client::murmur2(bytes_of(key));
+        const std::uint32_t hash = record::murmur2(bytes_of(key));
         std::memcpy(hashes.data() + at, &hash, sizeof hash);
         at += sizeof hash;
     }

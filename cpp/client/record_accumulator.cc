@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/varint.h"
-#include "client/partitioner.h"
 #include "controller/topic_name.h"
+#include "record/partitioner.h"
 #include "record/record_batch.h"
 
 namespace pabal::client {
@@ -107,7 +107,8 @@ PartitionIndex RecordAccumulator::choose(const Lock&, ProducedTopic* topic,
         return available[topic->turn++ % available.size()];
     }
     if (key && !options_.ignore_keys) {
-        return PartitionIndex(static_cast<std::int32_t>((murmur2(*key) & INT32_MAX) % count));
+        return PartitionIndex(
+            static_cast<std::int32_t>((record::murmur2(*key) & INT32_MAX) % count));
     }
     if (topic->sticky < 0 || topic->sticky_bytes >= topic->batch_size) {
         topic->sticky = available[random_.below(available.size())].value();

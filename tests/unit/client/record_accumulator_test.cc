@@ -4,8 +4,8 @@
 
 #include <set>
 
-#include "client/partitioner.h"
 #include "record/batch_builder.h"
+#include "record/partitioner.h"
 #include "record/record_batch.h"
 
 namespace pabal::client {
@@ -149,7 +149,8 @@ TEST_F(RecordAccumulatorTest, KeysUseMurmur2AndOtherRecordsFillOneBatch) {
     ProducedTopic* orders = topic(*to, 5);
     const auto lock = to->lock();
     for (const std::string key : {"a", "b", "table-7", ""}) {
-        EXPECT_EQ(to->choose(lock, orders, as_bytes(key)), partition_for_key(as_bytes(key), 5));
+        EXPECT_EQ(to->choose(lock, orders, as_bytes(key)),
+                  record::partition_for_key(as_bytes(key), 5));
     }
     std::set<PartitionIndex> chosen;
     int changes = 0;

@@ -1,6 +1,6 @@
-#include "client/partitioner.h"
+#include "record/partitioner.h"
 
-namespace pabal::client {
+namespace pabal::record {
 
 std::uint32_t murmur2(ByteView key) {
     constexpr std::uint32_t seed = 0x9747b28c;
@@ -30,4 +30,4 @@ std::uint32_t murmur2(ByteView key) {
     return hash;
 }
 
-}  // namespace pabal::client
+}  // namespace pabal::record

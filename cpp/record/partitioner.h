@@ -8,7 +8,7 @@
 #include "base/exported.h"
 #include "base/ids.h"
 
-namespace pabal::client {
+namespace pabal::record {
 
 // Kafka's variant of the 32-bit MurmurHash2, with Kafka's seed.
 PABAL_EXPORTED std::uint32_t murmur2(ByteView key);
@@ -19,4 +19,4 @@ inline PartitionIndex partition_for_key(ByteView key, std::int32_t partitions) {
     return PartitionIndex(hash % partitions);
 }
 
-}  // namespace pabal::client
+}  // namespace pabal::record
