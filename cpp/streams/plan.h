@@ -48,11 +48,14 @@ struct Plan {
         std::size_t topic = none;  // That it reads or writes.
         std::size_t late_topic = none;
         std::size_t store = none;
-        std::vector<bool> needed;  // The columns of rows.h that later steps read.
-        bool is_verbatim = false;  // "@value" is the row, in the format of `Source::format`.
-        bool is_timed = false;     // This step or a later one depends on event time.
-        bool is_eager = false;     // A later join needs every update, not one for each commit.
-        bool is_joined = false;    // A `Table` in which a `JoinTable` looks up rows.
+        std::vector<bool> needed;     // The columns of rows.h that later steps read.
+        bool is_verbatim = false;     // "@value" is the row, in the format of `Source::format`.
+        bool is_timed = false;        // This step or a later one waits for event time.
+        bool compares_times = false;  // This step or a later one compares timestamps.
+        bool is_eager = false;        // A later join needs every update, not one for each commit.
+        bool is_joined = false;       // A `Table` in which a `JoinTable` looks up rows.
+        // For a step that reads a topic: the joins that may pause it until their tables catch up.
+        std::vector<std::size_t> waits_for;
     };
 
     // Steps that are connected without a topic between them. A task runs one partition of a part.

@@ -50,6 +50,7 @@ struct Filter {
     columns::Expression condition;
 };
 
+// Yields a row for each item of a list, and none for an empty list.
 struct Explode {
     std::string column;
 };
@@ -58,6 +59,9 @@ struct Merge {};
 
 struct WithKey {
     Key key;
+    // The planner sets these for the step that needs the key.
+    bool rejects_nulls = false;
+    bool is_for_join = false;  // A key of several columns is null if one of them is.
 };
 
 // In a table, the function does not see deletions, and a row without a result becomes one.
@@ -159,7 +163,9 @@ struct Sink {
 // Only the planner adds the next four.
 
 // Writes rows to a repartition topic, and reads them from it.
-struct Send {};
+struct Send {
+    Key key;  // Chooses the partition. Empty for "@key".
+};
 struct Receive {};
 // Puts rows from several partitions into an order that a replay repeats.
 struct Order {};
