@@ -107,10 +107,11 @@ char* write_part(char* to, char separator, int digit_count, std::int64_t value) 
     return write_digits(to + 1, digit_count, value);
 }
 
-// Returns 0 if there is no such unit. Years and months have no fixed length.
+// Returns 0 if there is no such unit. Months have no fixed length. Neither have years, but pydantic
+// writes 365 days as one.
 std::int64_t seconds_of_unit(char unit, bool is_in_time) {
     if (is_in_time) return unit == 'H' ? 3600 : unit == 'M' ? 60 : unit == 'S' ? 1 : 0;
-    return unit == 'W' ? 7 * 86'400 : unit == 'D' ? 86'400 : 0;
+    return 86'400 * (unit == 'Y' ? 365 : unit == 'W' ? 7 : unit == 'D' ? 1 : 0);
 }
 
 }  // namespace

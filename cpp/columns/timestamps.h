@@ -29,7 +29,7 @@ std::optional<std::int64_t> parse_timestamp(std::string_view text);
 // Writes "2026-01-01T10:00:00Z", with three or six decimals if the timestamp needs them.
 char* write_timestamp(char* to, std::int64_t timestamp);
 
-// Accepts ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT1.5S" or "-PT5M".
+// Accepts ISO 8601 without months, such as "P1DT1.5S" or "-PT5M".
 std::optional<std::int64_t> parse_duration(std::string_view text);
 // Writes the exact number of seconds, such as "90.0" or "-0.25".
 char* write_seconds(char* to, std::int64_t duration);

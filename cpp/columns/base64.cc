@@ -1,0 +1,54 @@
+#include "columns/base64.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+
+namespace pabal::columns {
+namespace {
+
+constexpr std::string_view base64_alphabet =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+// The six bits of each character, or -1.
+constexpr auto base64_values = [] {
+    std::array<std::int8_t, 256> values{};
+    values.fill(-1);
+    for (std::int8_t i = 0; i < 64; ++i) values[base64_alphabet[i]] = i;
+    values['-'] = values['+'];
+    values['_'] = values['/'];
+    return values;
+}();
+
+}  // namespace
+
+char* write_base64(char* to, std::string_view bytes) {
+    for (std::size_t at = 0; at < bytes.size(); at += 3) {
+        const std::size_t count = std::min<std::size_t>(3, bytes.size() - at);
+        std::uint32_t bits = 0;
+        for (std::size_t i = 0; i < count; ++i)
+            bits |= std::uint32_t{static_cast<std::uint8_t>(bytes[at + i])} << (16 - 8 * i);
+        for (std::size_t i = 0; i < 4; ++i)
+            *to++ = i <= count ? base64_alphabet[bits >> (18 - 6 * i) & 63] : '=';
+    }
+    return to;
+}
+
+std::optional<std::string_view> parse_base64(std::string_view text, Arena* arena) {
+    if (text.size() % 4 == 0) text.remove_suffix(text.ends_with("==") ? 2 : text.ends_with('='));
+    if (text.size() % 4 == 1) return std::nullopt;
+    char* const bytes = arena->allocate(text.size() * 3 / 4);
+    char* to = bytes;
+    std::uint32_t bits = 0;
+    int bit_count = 0;
+    for (const char c : text) {
+        const int value = base64_values[static_cast<std::uint8_t>(c)];
+        if (value < 0) return std::nullopt;
+        bits = bits << 6 | static_cast<std::uint32_t>(value);
+        bit_count += 6;
+        if (bit_count >= 8) *to++ = static_cast<char>(bits >> (bit_count -= 8));
+    }
+    return std::string_view(bytes, to);
+}
+
+}  // namespace pabal::columns

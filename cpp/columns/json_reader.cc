@@ -1,0 +1,278 @@
+#include "columns/json_reader.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <utility>
+
+#include "columns/append.h"
+#include "columns/base64.h"
+#include "columns/numbers.h"
+#include "columns/timestamps.h"
+
+namespace pabal::columns {
+namespace {
+
+constexpr auto json_powers_of_ten = [] {
+    std::array<double, 19> powers{1};
+    for (std::size_t i = 1; i < powers.size(); ++i) powers[i] = powers[i - 1] * 10;
+    return powers;
+}();
+
+std::string_view expected_json(Kind kind) {
+    switch (kind) {
+        case Kind::null: return "null";
+        case Kind::boolean: return "true or false";
+        case Kind::integer: return "an integer of at most 64 bits";
+        case Kind::real: return "a number";
+        case Kind::timestamp: return "an ISO 8601 timestamp or milliseconds since 1970";
+        case Kind::duration: return "seconds or an ISO 8601 duration";
+        case Kind::text: return "a string";
+        case Kind::bytes: return "a base64 string";
+        case Kind::json: return "a value";
+        case Kind::list: return "an array";
+        case Kind::structure: break;
+    }
+    return "an object";
+}
+
+bool begins_number(char c) {
+    return (c >= '0' && c <= '9') || c == '-' || c == 'N' || c == 'I';
+}
+
+std::optional<double> real_of(const JsonNumber& number) {
+    // If both operands are exact, the division rounds as a parser would. Zero may have a sign.
+    constexpr std::int64_t max_exact = std::int64_t{1} << 53;
+    if (number.is_short && number.digits != 0 && std::abs(number.digits) <= max_exact)
+        return static_cast<double>(number.digits) / json_powers_of_ten[number.decimal_count];
+    return parse_real(number.text);
+}
+
+// Returns the number as an integer, or as the microseconds of a timestamp or duration.
+std::optional<std::int64_t> integer_of(const JsonNumber& number, Kind kind) {
+    const int decimals = kind == Kind::timestamp ? 3 : kind == Kind::duration ? 6 : 0;
+    if (number.is_short && number.decimal_count == 0) {
+        const auto unit = static_cast<std::int64_t>(json_powers_of_ten[decimals]);
+        std::int64_t value = 0;
+        if (!__builtin_mul_overflow(number.digits, unit, &value)) return value;
+    }
+    const auto scaled = parse_scaled(number.text, decimals);
+    if (!scaled || (kind == Kind::integer && !scaled->is_exact)) return std::nullopt;
+    return scaled->value;
+}
+
+}  // namespace
+
+JsonReader::JsonReader(JsonLayout layout, Nulls nulls, const Schema& schema,
+                       const std::vector<Column*>& columns, Arena* arena)
+    : layout_(layout), arena_(arena) {
+    root_.children.reserve(schema.size());
+    for (std::size_t i = 0; i < schema.size(); ++i)
+        root_.children.push_back(node_of(schema[i], columns[i], nulls));
+}
+
+JsonReader::Node JsonReader::node_of(const Field& field, Column* column, Nulls nulls) {
+    Node node{.name = field.name,
+              .kind = field.type.kind,
+              .is_required = field.is_required && nulls == Nulls::as_declared,
+              .column = column};
+    if (field.default_json) node.default_json = arena_->copy(*field.default_json);
+    for (std::size_t i = 0; i < field.type.fields.size(); ++i) {
+        Column* child = column ? &column->children[i] : nullptr;
+        node.children.push_back(node_of(field.type.fields[i], child, nulls));
+    }
+    return node;
+}
+
+bool JsonReader::read(std::string_view text) {
+    mismatch_.clear();
+    path_.clear();
+    if (text.data() == nullptr) return reject(root_, "a record without a value");
+    cursor_.reset(text);
+    return read_row() && cursor_.finish();
+}
+
+RowError JsonReader::error(std::uint32_t row) const {
+    const std::string& reason = mismatch_.empty() ? cursor_.error() : mismatch_;
+    return {row, path_, path_.empty() ? reason : "field '" + path_ + "': " + reason};
+}
+
+bool JsonReader::read_row() {
+    switch (layout_) {
+        case JsonLayout::object:
+            return cursor_.skip('{') ? read_object(&root_) : reject_value(root_);
+        case JsonLayout::value:
+            return read_value(&root_.children[0]) || fail_within(root_.children[0].name);
+        case JsonLayout::array: break;
+    }
+    if (!cursor_.skip('[')) return cursor_.fail("'['");
+    for (Node& child : root_.children) {
+        if (&child != root_.children.data() && !cursor_.skip(',')) return cursor_.fail("','");
+        if (!read_value(&child)) return fail_within(child.name);
+    }
+    return cursor_.skip(']') || cursor_.fail("']'");
+}
+
+bool JsonReader::read_value(Node* node) {
+    const char first = cursor_.peek();
+    if (first == 'n' && cursor_.skip("null")) return read_null(*node);
+    switch (node->kind) {
+        case Kind::null: break;
+        case Kind::boolean: return read_boolean(*node);
+        case Kind::timestamp:
+        case Kind::duration:
+            if (first == '"') return read_string(*node);
+            [[fallthrough]];
+        case Kind::integer:
+        case Kind::real:
+            if (begins_number(first)) return read_number(*node);
+            break;
+        case Kind::text:
+        case Kind::bytes:
+            if (first == '"') return read_string(*node);
+            break;
+        case Kind::json: return read_any(*node);
+        case Kind::list:
+            if (cursor_.skip('[')) return read_list(node);
+            break;
+        case Kind::structure:
+            if (cursor_.skip('{')) return read_object(node);
+    }
+    return reject_value(*node);
+}
+
+bool JsonReader::read_null(const Node& node) {
+    if (node.is_required) return reject(node, "null");
+    if (node.column) append_null(node.column);
+    return true;
+}
+
+bool JsonReader::read_boolean(const Node& node) {
+    const bool value = cursor_.skip("true");
+    if (!value && !cursor_.skip("false")) return reject_value(node);
+    if (node.column) append_integer(value, node.column);
+    return true;
+}
+
+bool JsonReader::read_number(const Node& node) {
+    JsonNumber number;
+    if (!cursor_.read_number(&number)) return false;
+    if (node.kind == Kind::real) {
+        if (!node.column && number.is_short) return true;
+        const auto value = real_of(number);
+        if (!value) return reject(node, excerpt_of(number.text) + ", which is out of range");
+        if (node.column) append_real(*value, node.column);
+    } else {
+        const auto value = integer_of(number, node.kind);
+        if (!value) return reject(node, excerpt_of(number.text));
+        if (node.column) append_integer(*value, node.column);
+    }
+    return true;
+}
+
+bool JsonReader::read_string(const Node& node) {
+    const char* const start = cursor_.position();
+    JsonString string;
+    if (!cursor_.read_string(&string)) return false;
+    if (node.kind == Kind::text) {
+        if (node.column) append_text(string.text(arena_), node.column);
+    } else if (node.kind == Kind::bytes) {
+        const auto bytes = parse_base64(string.text(arena_), arena_);
+        if (!bytes) return reject(node, excerpt_of(cursor_.text_since(start)));
+        if (node.column) append_text(*bytes, node.column);
+    } else {
+        const std::string_view text = string.text(arena_);
+        const auto time =
+            node.kind == Kind::timestamp ? parse_timestamp(text) : parse_duration(text);
+        if (!time) return reject(node, excerpt_of(cursor_.text_since(start)));
+        if (node.column) append_integer(*time, node.column);
+    }
+    return true;
+}
+
+bool JsonReader::read_any(const Node& node) {
+    const char* const start = cursor_.position();
+    if (!cursor_.skip_value()) return false;
+    if (node.column) append_text(cursor_.text_since(start), node.column);
+    return true;
+}
+
+bool JsonReader::read_list(Node* node) {
+    for (std::size_t index = 0; !cursor_.skip(']'); ++index) {
+        if (index > 0 && !cursor_.skip(',')) return cursor_.fail("',' or ']'");
+        if (!read_value(&node->children[0])) return fail_within('[' + std::to_string(index) + ']');
+    }
+    if (node->column) finish_list(node->column);
+    return true;
+}
+
+bool JsonReader::read_object(Node* node) {
+    const std::uint64_t object_number = ++object_count_;
+    std::size_t field_count = 0;
+    for (std::size_t index = 0; !cursor_.skip('}'); ++index) {
+        const bool is_as_before =
+            index < node->members.size() && cursor_.skip(node->members[index].prefix);
+        if (!is_as_before && !read_prefix(node, index)) return false;
+        Node* const child = node->members[index].node;
+        if (!child) {
+            if (!cursor_.skip_value()) return false;
+            continue;
+        }
+        if (std::exchange(child->object_number, object_number) != object_number) {
+            ++field_count;
+        } else if (child->column) {  // The last of repeated members wins.
+            truncate(child->column->size - 1, child->column);
+        }
+        if (!read_value(child)) return fail_within(child->name);
+    }
+    if (field_count < node->children.size()) {
+        for (Node& child : node->children) {
+            if (child.object_number != object_number && !read_missing(&child))
+                return fail_within(child.name);
+        }
+    }
+    if (node->column) finish_row(node->column);
+    return true;
+}
+
+// Reads up to the value of an object's member, and remembers the member for the next object.
+bool JsonReader::read_prefix(Node* object, std::size_t index) {
+    const char* const start = cursor_.position();
+    if (index > 0 && !cursor_.skip(',')) return cursor_.fail("',' or '}'");
+    JsonString string;
+    if (!cursor_.read_name(&string)) return false;
+    cursor_.peek();
+    const auto child = std::ranges::find(object->children, string.text(arena_), &Node::name);
+    if (index == object->members.size()) object->members.emplace_back();
+    object->members[index] = {cursor_.text_since(start),
+                              child == object->children.end() ? nullptr : &*child};
+    return true;
+}
+
+bool JsonReader::read_missing(Node* node) {
+    if (!node->default_json)
+        return node->is_required ? reject(*node, "no such member") : read_null(*node);
+    JsonCursor record = std::exchange(cursor_, JsonCursor(*node->default_json));
+    if (!read_value(node)) return false;
+    cursor_ = std::move(record);
+    return true;
+}
+
+// Rejects the value at the cursor for its type, unless it is not even valid JSON.
+bool JsonReader::reject_value(const Node& node) {
+    const char* const start = cursor_.position();
+    return cursor_.skip_value() && reject(node, excerpt_of(cursor_.text_since(start)));
+}
+
+bool JsonReader::reject(const Node& node, std::string_view found) {
+    mismatch_ = "expected " + std::string(expected_json(node.kind)) + ", found ";
+    mismatch_ += found;
+    return false;
+}
+
+bool JsonReader::fail_within(std::string_view step) {
+    path_ = std::string(step) + (path_.empty() || path_.starts_with('[') ? "" : ".") + path_;
+    return false;
+}
+
+}  // namespace pabal::columns

@@ -1,0 +1,58 @@
+// Writes the rows of columns as compact JSON. Timestamps become ISO 8601 in UTC, durations seconds,
+// and bytes base64. The columns must outlive the writer.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "columns/column.h"
+#include "columns/json_syntax.h"
+
+namespace pabal::columns {
+
+class JsonWriter {
+public:
+    enum class Reals {
+        standard,  // NaN and the infinities become null, since JSON lacks them.
+        // For keys, whose bytes must be equal exactly if their values are: -0.0 becomes 0.0, and
+        // NaN and the infinities are written as Python does.
+        distinct,
+    };
+
+    // `columns` has an entry for each field. Fields whose entry is null are left out.
+    JsonWriter(JsonLayout layout, Reals reals, const Schema& schema,
+               const std::vector<const Column*>& columns);
+
+    // Returns a view that is valid until the next call.
+    std::string_view write(std::size_t row);
+
+private:
+    struct Node {
+        std::string prefix;  // What precedes the value, such as `,"amount":`.
+        const Column* column = nullptr;
+        std::vector<Node> children;
+    };
+
+    void add_child(const Field& field, const Column& column, bool is_named, Node* parent);
+
+    void put_children(const Node& node, std::size_t row);
+    void put_value(const Node& node, std::size_t row);
+    void put_real(double value);
+    void put_string(std::string_view text);
+    void put_json(std::string_view json);
+    void put(std::string_view bytes);
+    void put(char c);
+    // Returns the end of the text, with room for `size` more bytes.
+    char* room(std::size_t size);
+    void extend_to(const char* end) { size_ = static_cast<std::size_t>(end - buffer_.data()); }
+
+    JsonLayout layout_;
+    Reals reals_;
+    Node root_;
+    std::string buffer_;
+    std::size_t size_ = 0;  // Bytes of `buffer_` that are written.
+};
+
+}  // namespace pabal::columns
