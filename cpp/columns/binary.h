@@ -18,8 +18,8 @@ void write_value(const Column& column, std::size_t row, std::string* out);
 // false.
 bool read_value(std::string_view bytes, Column* column);
 
-// Appends the values of these rows. Rows with equal values, and integers that are close to each
-// other, take little room.
+// Appends the values of these rows. Runs of equal numbers or texts, and integers that are close to
+// each other, take little room.
 void write_column(const Column& column, std::span<const std::uint32_t> rows, std::string* out);
 // Appends the `row_count` values that are all of `bytes`. If they are malformed, returns false and
 // leaves `column` in an unspecified state. The caller must have limited `row_count`.
