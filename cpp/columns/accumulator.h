@@ -29,7 +29,8 @@ public:
     };
 
     // `function` is one of len, count, sum, mean, min, max, first, last, std, var, any, all and
-    // n_unique. The error says which types the function takes.
+    // n_unique, or first_non_null or last_non_null. Nulls and empty groups behave as in Polars. The
+    // error says which types the function takes.
     static Result<std::unique_ptr<Accumulator>> of(std::string_view function, const Type& argument);
     virtual ~Accumulator() = default;
 

@@ -1,0 +1,252 @@
+// The accumulators that keep some of their values, and so cannot take rows back. Each of them saves
+// nothing for a group without values.
+#include <array>
+#include <bit>
+#include <cmath>
+#include <optional>
+#include <set>
+
+#include "columns/accumulator_kinds.h"
+#include "columns/append.h"
+#include "columns/binary.h"
+#include "columns/json_writer.h"
+#include "wire/utf8.h"
+
+namespace pabal::columns {
+namespace {
+
+// The least or greatest number. Saves its signed rank.
+class NumberExtremes final : public GroupStates<std::optional<std::int64_t>> {
+public:
+    NumberExtremes(bool is_max, Kind kind) : GroupStates({kind}, false), is_max_(is_max) {}
+
+    void add(const Input& input) override {
+        const Column& values = *input.values;
+        each_value(input, [&](std::optional<std::int64_t>& best, std::size_t row) {
+            offer(values.kind == Kind::real ? rank_of(values.reals[row]) : values.integers[row],
+                  &best);
+        });
+    }
+
+    void merge(std::uint32_t group, std::string_view partial) override {
+        PartReader reader(partial);
+        const std::int64_t rank = reader.get_signed();
+        reader.require(type_.kind != Kind::null);
+        reader.require(type_.kind != Kind::boolean || rank == 0 || rank == 1);
+        if (reader.is_complete()) offer(rank, &states_[group]);
+    }
+
+    void save(std::uint32_t group, std::string* out) const override {
+        if (states_[group]) put_signed(*states_[group], out);
+    }
+
+    Column finish(Arena*) const override {
+        Column column = nulls(type_, 0);
+        for (const std::optional<std::int64_t>& best : states_) {
+            if (!best) {
+                append_null(&column);
+            } else if (type_.kind == Kind::real) {
+                const auto real = std::bit_cast<double>(mirror_if_negative(*best));
+                append_real(std::isnan(real) ? NAN : real, &column);
+            } else {
+                append_integer(*best, &column);
+            }
+        }
+        return column;
+    }
+
+private:
+    static std::int64_t mirror_if_negative(std::int64_t bits) {
+        return bits < 0 ? bits ^ INT64_MAX : bits;
+    }
+
+    // Returns an integer that sorts like the real, with -0.0 before 0.0. As in Polars, NaN is the
+    // result only if there is no other value.
+    std::int64_t rank_of(double real) const {
+        if (std::isnan(real)) return is_max_ ? INT64_MIN : INT64_MAX;
+        return mirror_if_negative(std::bit_cast<std::int64_t>(real));
+    }
+
+    void offer(std::int64_t rank, std::optional<std::int64_t>* best) const {
+        if (!*best || (is_max_ ? rank > **best : rank < **best)) *best = rank;
+    }
+
+    const bool is_max_;
+};
+
+// The least or greatest text in the order of its bytes. Saves it as a sized text.
+class TextExtremes final : public GroupStates<std::optional<std::string>> {
+public:
+    TextExtremes(bool is_max, Kind kind) : GroupStates({kind}, false), is_max_(is_max) {}
+
+    void add(const Input& input) override {
+        each_value(input, [&](std::optional<std::string>& best, std::size_t row) {
+            offer(input.values->texts[row], &best);
+        });
+    }
+
+    void merge(std::uint32_t group, std::string_view partial) override {
+        PartReader reader(partial);
+        const std::string_view text = reader.get_sized();
+        if (reader.is_complete() && (type_.kind == Kind::bytes || wire::is_utf8(text)))
+            offer(text, &states_[group]);
+    }
+
+    void save(std::uint32_t group, std::string* out) const override {
+        if (states_[group]) put_sized(*states_[group], out);
+    }
+
+    Column finish(Arena* arena) const override {
+        Column column = nulls(type_, 0);
+        for (const std::optional<std::string>& best : states_) {
+            if (best) {
+                append_text(arena->copy(*best), &column);
+            } else {
+                append_null(&column);
+            }
+        }
+        return column;
+    }
+
+private:
+    void offer(std::string_view text, std::optional<std::string>* best) const {
+        if (!*best || (is_max_ ? text > **best : text < **best)) *best = text;
+    }
+
+    const bool is_max_;
+};
+
+struct PlacedValue {
+    using Place = std::array<std::int64_t, 3>;  // Timestamp, partition and offset.
+
+    Place place{};
+    std::string value;  // From `write_value`. Empty if the group has no row.
+};
+
+// The value of the first or last row. Saves the three signed parts of its
+// place, and the value as a sized text.
+class EndValues final : public GroupStates<PlacedValue> {
+public:
+    EndValues(bool is_last, bool skips_nulls, const Type& type)
+        : GroupStates(type, false),
+          is_last_(is_last),
+          skips_nulls_(skips_nulls),
+          checked_(nulls(type, 0)) {}
+
+    void add(const Input& input) override {
+        std::string value;
+        each_row(input, [&](PlacedValue& end, std::size_t row) {
+            if (skips_nulls_ && !input.values->is_valid(row)) return;
+            const PlacedValue::Place place{input.timestamps[row], input.partitions[row],
+                                           input.offsets[row]};
+            if (!end.value.empty() && is_beyond(end.place, place)) return;
+            value.clear();
+            write_value(*input.values, row, &value);
+            offer(place, value, &end);
+        });
+    }
+
+    void merge(std::uint32_t group, std::string_view partial) override {
+        PartReader reader(partial);
+        PlacedValue::Place place;
+        for (std::int64_t& part : place) part = reader.get_signed();
+        const std::string_view value = reader.get_sized();
+        if (reader.is_complete() && read_value(value, &checked_))
+            offer(place, value, &states_[group]);
+        truncate(0, &checked_);
+    }
+
+    void save(std::uint32_t group, std::string* out) const override {
+        const PlacedValue& end = states_[group];
+        if (end.value.empty()) return;
+        for (const std::int64_t part : end.place) put_signed(part, out);
+        put_sized(end.value, out);
+    }
+
+    Column finish(Arena* arena) const override {
+        Column column = nulls(type_, 0);
+        // The empty value of a group without rows reads as a null.
+        for (const PlacedValue& end : states_) read_value(arena->copy(end.value), &column);
+        return column;
+    }
+
+private:
+    template <class T>
+    bool is_beyond(const T& a, const T& b) const {
+        return is_last_ ? a > b : a < b;
+    }
+
+    void offer(const PlacedValue::Place& place, std::string_view value, PlacedValue* end) const {
+        if (end->value.empty() ||
+            (place == end->place ? is_beyond<std::string_view>(value, end->value)
+                                 : is_beyond(place, end->place))) {
+            end->place = place;
+            end->value = value;
+        }
+    }
+
+    const bool is_last_;
+    const bool skips_nulls_;
+    Column checked_;  // Receives merged values, to find out whether they are malformed.
+};
+
+using DistinctValues = std::set<std::string, std::less<>>;
+
+// The number of distinct values, of which null is one. Keeps them as the JSON of keys, in which
+// equal values have equal bytes, and saves them in order as sized texts.
+class DistinctCounts final : public GroupStates<DistinctValues> {
+public:
+    explicit DistinctCounts(const Type& argument)
+        : GroupStates({Kind::integer}, false), schema_{{.type = argument}} {}
+
+    void add(const Input& input) override {
+        JsonWriter writer(JsonLayout::value, JsonWriter::Reals::distinct, schema_, {input.values});
+        each_row(input, [&](DistinctValues& values, std::size_t row) {
+            insert(writer.write(row), &values);
+        });
+    }
+
+    void merge(std::uint32_t group, std::string_view partial) override {
+        PartReader reader(partial);
+        std::vector<std::string_view> values;
+        while (reader.remaining_bytes() > 0) values.push_back(reader.get_sized());
+        if (!reader.ok()) return;
+        for (const std::string_view value : values) insert(value, &states_[group]);
+    }
+
+    void save(std::uint32_t group, std::string* out) const override {
+        for (const std::string& value : states_[group]) put_sized(value, out);
+    }
+
+    Column finish(Arena*) const override {
+        Column column = nulls(type_, 0);
+        for (const DistinctValues& values : states_) append_integer(std::ssize(values), &column);
+        return column;
+    }
+
+private:
+    static void insert(std::string_view value, DistinctValues* values) {
+        const auto next = values->lower_bound(value);
+        if (next == values->end() || *next != value) values->emplace_hint(next, value);
+    }
+
+    const Schema schema_;
+};
+
+}  // namespace
+
+AccumulatorPtr extreme_accumulator(bool is_max, Kind argument) {
+    if (argument == Kind::text || argument == Kind::bytes)
+        return std::make_unique<TextExtremes>(is_max, argument);
+    return std::make_unique<NumberExtremes>(is_max, argument);
+}
+
+AccumulatorPtr end_accumulator(bool is_last, bool skips_nulls, const Type& argument) {
+    return std::make_unique<EndValues>(is_last, skips_nulls, argument);
+}
+
+AccumulatorPtr distinct_accumulator(const Type& argument) {
+    return std::make_unique<DistinctCounts>(argument);
+}
+
+}  // namespace pabal::columns
