@@ -89,6 +89,7 @@ public:
     // newer. Returns true if the leader was updated.
     bool update_leader(const std::string& topic, PartitionIndex partition, BrokerId leader,
                        LeaderEpoch epoch);
+    const std::map<BrokerId, io::Address>& addresses() const { return addresses_; }
     // Stores the address of a broker.
     void learn(BrokerId broker, std::string host, std::int32_t port);
 
@@ -131,6 +132,7 @@ public:
     io::Task<bool> wait_to_retry(int failures, Instant deadline);
 
     const Options& options() const { return options_; }
+    bool is_closed() const { return closed_; }
     // Closes all connections. Pending calls end with an error.
     void close();
     // Does the same and waits until the connections have ended. No calls may follow.

@@ -4,10 +4,10 @@
 #include <set>
 
 #include "client/assignors.h"
+#include "client/leave_group.h"
 #include "wire/consumer_protocol.h"
 #include "wire/heartbeat.h"
 #include "wire/join_group.h"
-#include "wire/leave_group.h"
 #include "wire/sync_group.h"
 
 namespace pabal::client {
@@ -15,21 +15,6 @@ namespace {
 
 // Added to the time that the coordinator waits for all members.
 constexpr Duration rebalance_grace = Duration::seconds(5);
-
-// LeaveGroup for one member, in all versions. From version 3 on, the request has a list of members
-// (KIP-345).
-struct LeaveGroup : wire::LeaveGroupRequest {
-    std::string member;
-
-    void fill(int version) {
-        constexpr int first_version_with_members = 3;
-        if (version < first_version_with_members) {
-            member_id = member;
-        } else {
-            members.emplace_back().member_id = member;
-        }
-    }
-};
 
 }  // namespace
 

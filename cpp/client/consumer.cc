@@ -107,6 +107,8 @@ Consumer::Plan Consumer::plan() {
     const Instant now = clock_.now();
     const std::size_t most_ready = 2 * static_cast<std::size_t>(options_.partition_max_bytes);
     const auto lock = records_->lock();
+    std::size_t ready_bytes = 0;
+    for (const auto& [name, place] : records_->assigned(lock)) ready_bytes += place->ready_bytes;
     for (auto& [name, place] : records_->assigned(lock)) {
         Assigned& partition = *place;
         if (partition.fetch_version != partition.version) {
@@ -144,7 +146,7 @@ Consumer::Plan Consumer::plan() {
         if (must_check || partition.preferred_until < now) partition.preferred_replica = no_broker;
         const BrokerId from = partition.preferred_replica != no_broker ? partition.preferred_replica
                                                                        : metadata->leader;
-        if (partition.ready_bytes > most_ready) {
+        if (partition.ready_bytes > most_ready || ready_bytes > options_.buffer_bytes) {
             plan.crowded.insert(from);
             continue;
         }
@@ -210,11 +212,17 @@ io::Task<bool> Consumer::fetch(Node* node, const std::vector<FetchTarget>* targe
     const std::shared_ptr<Channel> open = node->channel;
     node->waiting = true;
     node->crowded = crowded;
+    // A busy shard reads the response later than the broker has sent it.
+    const WallTime latest{clock_.wall_now().milliseconds + request.max_wait_ms};
     auto response = co_await open->call<wire::FetchResponse>(
         std::move(request), clock_.now() + options_.max_wait + options_.brokers.request_timeout);
     node->waiting = false;
     if (stopping_) co_return false;
-    if (response.ok()) co_return take(node, *response, *targets);
+    if (response.ok()) {
+        const bool may_continue = take(node, *response, *targets);
+        note_ends(*node, *targets, std::min(latest, clock_.wall_now()));
+        co_return may_continue;
+    }
     node->session_id = node->session_epoch = 0;
     node->session.clear();
     co_return response.error().message == fetch_replaced;
@@ -310,7 +318,9 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
         auto& held = node->session[one.name];
         const bool same =
             !whole && held.offset == one.offset && held.leader_epoch == one.leader_epoch;
-        held = {one.topic_id, one.offset, one.leader_epoch};
+        held.topic_id = one.topic_id;
+        held.offset = one.offset;
+        held.leader_epoch = one.leader_epoch;
         if (same) continue;
         if (request.topics.empty() || request.topics.back().topic != one.name.topic) {
             auto& topic = request.topics.emplace_back();
@@ -371,6 +381,24 @@ bool Consumer::take(Node* node, wire::FetchResponse& response,
         }
     }
     return true;
+}
+
+// Notes which partitions are fetched to their ends, including those that the response left out.
+void Consumer::note_ends(const Node& node, const std::vector<FetchTarget>& targets, WallTime at) {
+    const auto lock = records_->lock();
+    for (const FetchTarget& target : targets) {
+        Assigned& partition = *target.partition;
+        const auto held = node.session.find(target.name);
+        if (held == node.session.end() || partition.version != target.version) continue;
+        partition.end_seen_at = WallTime();
+        if (held->second.offset < 0 || held->second.high_watermark < 0) continue;
+        partition.high_watermark = held->second.high_watermark;
+        partition.last_stable_offset = held->second.last_stable_offset;
+        const std::int64_t end =
+            options_.read_committed ? partition.last_stable_offset : partition.high_watermark;
+        if (partition.fetch_offset >= end) partition.end_seen_at = at;
+    }
+    records_->ends_changed(lock);
 }
 
 void Consumer::take_failure(const wire::FetchResponse::PartitionData& data,
@@ -435,6 +463,8 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
         }
         return;
     }
+    node->session[target.name].high_watermark = data.high_watermark.value();
+    node->session[target.name].last_stable_offset = data.last_stable_offset.value();
     auto batches = decoder_.decode(*target.partition, target.offset, data);
     if (!batches.ok()) {
         node->session[target.name].offset = -1;
@@ -522,7 +552,8 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::reset_offsets(
 }
 
 io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<OffsetQuery> queries,
-                                                                   Duration timeout) {
+                                                                   Duration timeout,
+                                                                   bool includes_open) {
     const Instant deadline = clock_.now() + timeout;
     std::vector<std::int64_t> offsets(queries.size(), -1);
     std::vector<bool> answered(queries.size(), false);
@@ -572,7 +603,7 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
         for (std::size_t call = 0; call < calls.size(); ++call) {
             wire::ListOffsetsRequest request;
             request.replica_id = no_broker;
-            request.isolation_level = options_.read_committed ? 1 : 0;
+            request.isolation_level = options_.read_committed && !includes_open ? 1 : 0;
             request.timeout_ms =
                 static_cast<std::int32_t>(options_.brokers.request_timeout.to_milliseconds());
             for (const std::size_t index : calls[call].second) {

@@ -42,6 +42,8 @@ public:
         std::int32_t min_bytes = 1;
         std::int32_t max_bytes = 50 << 20;
         std::int32_t partition_max_bytes = 1 << 20;
+        // Nothing is fetched while more than this waits for the poller, in all partitions.
+        std::size_t buffer_bytes = SIZE_MAX;
         Duration max_wait = Duration::milliseconds(500);
         bool read_committed = false;
         bool check_crcs = true;
@@ -57,6 +59,7 @@ public:
     // Leaves the group and ends all requests.
     io::Task<void> stop();
 
+    Brokers& brokers() { return brokers_; }
     GroupMembership& group() { return *membership_; }
     // Replaces a member that the brokers have refused by one of the classic protocol, which is not
     // subscribed yet.
@@ -70,9 +73,11 @@ public:
         std::int64_t timestamp = 0;
     };
     // Returns for each query the first offset at or after its timestamp; -1 if there is none. The
-    // timestamp -2 returns the log start offset, -1 the end of the readable records.
+    // timestamp -2 returns the log start offset, -1 the end of the readable records. With
+    // `includes_open`, that end is the high watermark, whatever the isolation level is.
     io::Task<Result<std::vector<std::int64_t>>> list_offsets(std::vector<OffsetQuery> queries,
-                                                             Duration timeout);
+                                                             Duration timeout,
+                                                             bool includes_open = false);
 
 private:
     // The connection to one broker and its fetch session.
@@ -91,6 +96,9 @@ private:
             TopicId topic_id;
             std::int64_t offset = -1;  // -1 if it has to be requested again or forgotten.
             LeaderEpoch leader_epoch = no_leader_epoch;
+            // As last reported. Later responses leave the partition out while they stay the same.
+            std::int64_t high_watermark = -1;
+            std::int64_t last_stable_offset = -1;
         };
         std::map<NamedPartition, SessionPartition> session;
     };
@@ -128,6 +136,7 @@ private:
     bool take(Node* node, wire::FetchResponse& response, const std::vector<FetchTarget>& targets);
     void take_partition(Node* node, wire::FetchResponse::PartitionData& data,
                         const FetchTarget& target);
+    void note_ends(const Node& node, const std::vector<FetchTarget>& targets, WallTime at);
     void take_failure(const wire::FetchResponse::PartitionData& data, const FetchTarget& target);
     void postpone(const FetchTarget& target, ErrorCode code, bool leader_known);
     void return_to_leader(Assigned* partition, std::uint64_t version);

@@ -89,17 +89,26 @@ Bytes encode_subscription(Assignor assignor, const std::vector<std::string>& top
                           const std::vector<NamedPartition>& owned,
                           const std::vector<NamedPartition>& before, std::int32_t generation,
                           const std::string& rack) {
-    ConsumerProtocolSubscription subscription;
-    subscription.topics = topics;
-    std::sort(subscription.topics.begin(), subscription.topics.end());
+    std::optional<Bytes> user_data;
     if (assignor == Assignor::sticky && !before.empty()) {
-        subscription.user_data = sticky_data(before, generation);
+        user_data = sticky_data(before, generation);
     } else if (assignor == Assignor::cooperative_sticky && generation >= 0) {
         wire::Writer writer;
         writer.int32(generation);
-        subscription.user_data = writer.take_bytes();
+        user_data = writer.take_bytes();
     }
-    subscription.owned_partitions = by_topic<ConsumerProtocolSubscription::TopicPartition>(owned);
+    return encode_subscription(topics, owned, generation, std::move(user_data), rack);
+}
+
+Bytes encode_subscription(std::vector<std::string> topics, std::vector<NamedPartition> owned,
+                          std::int32_t generation, std::optional<Bytes> user_data,
+                          const std::string& rack) {
+    ConsumerProtocolSubscription subscription;
+    subscription.topics = std::move(topics);
+    std::sort(subscription.topics.begin(), subscription.topics.end());
+    subscription.user_data = std::move(user_data);
+    subscription.owned_partitions =
+        by_topic<ConsumerProtocolSubscription::TopicPartition>(std::move(owned));
     subscription.generation_id = generation;
     if (!rack.empty()) subscription.rack_id = rack;
     return wire::encode_versioned(subscription, ConsumerProtocolSubscription::max_version);
@@ -123,8 +132,9 @@ MemberSubscription decode_subscription(Assignor assignor, const Bytes& bytes) {
     return member;
 }
 
-Bytes encode_assignment(std::vector<NamedPartition> partitions) {
+Bytes encode_assignment(std::vector<NamedPartition> partitions, std::optional<Bytes> user_data) {
     ConsumerProtocolAssignment assignment;
+    assignment.user_data = std::move(user_data);
     assignment.assigned_partitions =
         by_topic<ConsumerProtocolAssignment::TopicPartition>(std::move(partitions));
     return wire::encode_versioned(assignment, ConsumerProtocolAssignment::max_version);

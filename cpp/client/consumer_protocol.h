@@ -42,10 +42,15 @@ Bytes encode_subscription(Assignor assignor, const std::vector<std::string>& top
                           const std::vector<NamedPartition>& owned,
                           const std::vector<NamedPartition>& before, std::int32_t generation,
                           const std::string& rack);
+// Does the same for an assignor that has user data of its own.
+Bytes encode_subscription(std::vector<std::string> topics, std::vector<NamedPartition> owned,
+                          std::int32_t generation, std::optional<Bytes> user_data,
+                          const std::string& rack = "");
 // Returns a member without topics if `bytes` are malformed.
 MemberSubscription decode_subscription(Assignor assignor, const Bytes& bytes);
 
-Bytes encode_assignment(std::vector<NamedPartition> partitions);
+Bytes encode_assignment(std::vector<NamedPartition> partitions,
+                        std::optional<Bytes> user_data = std::nullopt);
 // Returns the partitions, sorted; none if `bytes` are malformed.
 std::vector<NamedPartition> decode_assignment(const Bytes& bytes);
 

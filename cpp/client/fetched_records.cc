@@ -46,12 +46,12 @@ void FetchedRecords::wait(std::uint64_t seen, Duration limit) {
 void FetchedRecords::changed() {
     ++changes_;
     if (waiting_ > 0) condition_.notify_all();
+    if (notify_) notify_();
 }
 
 std::vector<FetchedSlice> FetchedRecords::take(const Lock& lock, std::size_t most) {
     std::vector<FetchedSlice> slices;
     auto from = all_.lower_bound(next_served_);
-    bool wake = false;
     for (std::size_t count = 0; count < all_.size() && most > 0; ++count, ++from) {
         if (from == all_.end()) from = all_.begin();
         Assigned& partition = *from->second;
@@ -64,37 +64,46 @@ std::vector<FetchedSlice> FetchedRecords::take(const Lock& lock, std::size_t mos
         }
         if (partition.paused || partition.ready.empty()) continue;
         next_served_ = {from->first.topic, PartitionIndex(from->first.partition.value() + 1)};
-        while (most > 0 && !partition.ready.empty()) {
-            const std::shared_ptr<FetchedBatch> batch = partition.ready.front();
-            FetchedSlice slice{batch, batch->at, batch->at, 0, from->second, partition.version};
-            const auto left = static_cast<std::size_t>(batch->record_count - batch->taken);
-            if (left <= most) {
-                slice.end = batch->records.size();
-                slice.record_count = static_cast<std::int32_t>(left);
-            } else {
-                while (slice.record_count < static_cast<std::int32_t>(most)) {
-                    slice.end = end_of_record(*batch, slice.end);
-                    ++slice.record_count;
-                }
+        most -= take_from(lock, from->second, most, &slices);
+    }
+    return slices;
+}
+
+std::size_t FetchedRecords::take_from(const Lock&, const std::shared_ptr<Assigned>& from,
+                                      std::size_t most, std::vector<FetchedSlice>* slices) {
+    Assigned& partition = *from;
+    const std::size_t limit = most;
+    bool wake = false;
+    while (most > 0 && !partition.ready.empty()) {
+        const std::shared_ptr<FetchedBatch> batch = partition.ready.front();
+        FetchedSlice slice{batch, batch->at, batch->at, 0, from, partition.version};
+        const auto left = static_cast<std::size_t>(batch->record_count - batch->taken);
+        if (left <= most) {
+            slice.end = batch->records.size();
+            slice.record_count = static_cast<std::int32_t>(left);
+        } else {
+            while (slice.record_count < static_cast<std::int32_t>(most)) {
+                slice.end = end_of_record(*batch, slice.end);
+                ++slice.record_count;
             }
-            batch->at = slice.end;
-            batch->taken += slice.record_count;
-            most -= static_cast<std::size_t>(slice.record_count);
-            if (batch->taken == batch->record_count) {
-                partition.position = batch->next_offset;
-                partition.ready_bytes -= batch->records.size();
-                partition.ready.pop_front();
-                wake = wake || partition.ready_bytes < worth_waking_bytes ||
-                       batch->records.size() >= worth_waking_bytes;
-            } else {
-                partition.position = offset_of_record(*batch, batch->at);
-            }
-            partition.leader_epoch = batch->leader_epoch;
-            if (slice.record_count > 0) slices.push_back(std::move(slice));
         }
+        batch->at = slice.end;
+        batch->taken += slice.record_count;
+        most -= static_cast<std::size_t>(slice.record_count);
+        if (batch->taken == batch->record_count) {
+            partition.position = batch->next_offset;
+            partition.ready_bytes -= batch->records.size();
+            partition.ready.pop_front();
+            wake = wake || partition.ready_bytes < worth_waking_bytes ||
+                   batch->records.size() >= worth_waking_bytes;
+        } else {
+            partition.position = offset_of_record(*batch, batch->at);
+        }
+        partition.leader_epoch = batch->leader_epoch;
+        if (slice.record_count > 0) slices->push_back(std::move(slice));
     }
     if (wake) wake_();
-    return slices;
+    return limit - most;
 }
 
 // Invariant: committed-was-handed-out.
@@ -152,6 +161,7 @@ void FetchedRecords::seek(const Lock&, Assigned* partition, std::int64_t offset,
     partition->reset_to = reset_to;
     partition->is_reported = false;
     partition->leader_epoch = -1;
+    partition->end_seen_at = WallTime();
     partition->ready.clear();
     partition->ready_bytes = 0;
     changed();

@@ -84,6 +84,8 @@ struct Assigned {
     std::int64_t high_watermark = -1;
     std::int64_t last_stable_offset = -1;
     std::int64_t log_start_offset = -1;
+    // When the latest response showed that nothing follows the fetched records; -1 if it did not.
+    WallTime end_seen_at;
     std::deque<std::shared_ptr<FetchedBatch>> ready;
     std::size_t ready_bytes = 0;
 
@@ -120,7 +122,9 @@ public:
     using Lock = std::unique_lock<std::mutex>;
 
     // `wake` makes the shard call `Consumer::pump`. It may be called on any thread.
-    explicit FetchedRecords(std::function<void()> wake) : wake_(std::move(wake)) {}
+    // `notify` is for a poller that cannot block in `wait`. It is called with the lock held.
+    explicit FetchedRecords(std::function<void()> wake, std::function<void()> notify = nullptr)
+        : wake_(std::move(wake)), notify_(std::move(notify)) {}
 
     Lock lock() { return Lock(mutex_); }
     std::uint64_t changes(const Lock&) const { return changes_; }
@@ -130,6 +134,9 @@ public:
 
     // Returns at most `most` records, in order within each partition. Partitions take turns.
     std::vector<FetchedSlice> take(const Lock& lock, std::size_t most);
+    // Appends at most `most` records of one partition to `slices`, and returns their number.
+    std::size_t take_from(const Lock&, const std::shared_ptr<Assigned>& partition, std::size_t most,
+                          std::vector<FetchedSlice>* slices);
     // Undoes the `take` that returned `slices`, except for their first `kept` records. The next
     // `take` begins with the record after those.
     void put_back(const Lock& lock, const std::vector<FetchedSlice>& slices, std::size_t kept);
@@ -179,11 +186,16 @@ public:
 
     // The caller holds the lock.
     void changed();
+    // Calls `notify` only: a poller that blocks waits for records, not for `end_seen_at`.
+    void ends_changed(const Lock&) const {
+        if (notify_) notify_();
+    }
 
 private:
     void remove(const Lock& lock, const NamedPartition& partition);
 
     std::function<void()> wake_;
+    std::function<void()> notify_;
     mutable std::mutex mutex_;
     std::condition_variable condition_;
     int waiting_ = 0;

@@ -73,6 +73,12 @@ public:
     io::Task<Result<std::vector<CommittedPosition>>> committed(
         std::vector<NamedPartition> partitions, Duration timeout);
 
+    // Lets a consumer that is not subscribed commit for a member that its owner keeps in the group.
+    void commit_as(std::string member_id, std::int32_t generation) {
+        member_id_ = std::move(member_id);
+        epoch_ = generation;
+    }
+
     const std::string& member_id() const { return member_id_; }
     // The generation in the classic protocol. 0 while the consumer is not a member.
     std::int32_t member_epoch() const { return epoch_; }

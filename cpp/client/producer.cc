@@ -539,8 +539,11 @@ io::Task<Status> Producer::send_positions(GroupPositions positions, Duration tim
     const Instant deadline = clock_.now() + timeout;
     const ProducerIdentity self{producer_id_, producer_epoch_};
     transaction_begun_ = true;
+    const bool follows = positions.follows_generations;
     Status sent = co_await transactions_->send_positions(self, std::move(positions), deadline);
-    if (!sent.ok()) fail_transaction(sent.error());
+    if (sent.ok() || (follows && sent.error().code == ErrorCode::illegal_generation))
+        co_return sent;
+    fail_transaction(sent.error());
     co_return sent;
 }
 

@@ -66,6 +66,8 @@ public:
     // Ends all requests. Batches that were not delivered fail.
     io::Task<void> stop();
 
+    Brokers& brokers() { return brokers_; }
+
     // The calls below need a transactional id.
     //
     // Called before the first record. Fences earlier producers with the same transactional id and

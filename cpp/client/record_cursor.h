@@ -25,6 +25,8 @@ public:
           end_(batch_.records.data() + slice.end) {}
 
     bool at_end() const { return at_ == end_; }
+    // Returns where the next record begins, and the previous one ends.
+    const std::uint8_t* at() const { return at_; }
     RecordParts next() {
         RecordParts parts;
         std::int32_t size = 0;

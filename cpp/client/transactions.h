@@ -43,6 +43,9 @@ struct GroupPositions {
     std::string member_id;
     std::int32_t generation = -1;
     std::vector<Position> positions;
+    // The caller repeats the commit in the next generation, so the transaction does not fail with
+    // illegal_generation.
+    bool follows_generations = false;
 };
 
 class Transactions {
