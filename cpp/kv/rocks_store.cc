@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "kv/ingestion.h"
 #include "kv/shared_memory.h"
 
 namespace pabal::kv {
@@ -40,8 +41,8 @@ IoError store_error(const rocksdb::Status& status, std::string what) {
 
 class RocksStore final : public io::Store {
 public:
-    RocksStore(std::string directory, std::unique_ptr<rocksdb::DB> database)
-        : directory_(std::move(directory)), database_(std::move(database)) {}
+    RocksStore(std::string directory, std::unique_ptr<rocksdb::DB> database, bool ingests)
+        : directory_(std::move(directory)), ingests_(ingests), database_(std::move(database)) {}
     // RocksDB never recovers from a damaged file, so the next run begins with an empty store.
     ~RocksStore() override {
         database_.reset();
@@ -61,7 +62,12 @@ public:
             ASSERT(operation.key.empty() || operation.key[0] != '\0',
                    "keys that begin with a zero byte are reserved for the store");
         }
-        return write_any(batch, durability);
+        if (!ingests_ || !is_worth_a_file(batch)) return write_any(batch, durability);
+        const std::string path =
+            directory_ + "/" + std::to_string(++file_count_) + std::string(batch_file_suffix);
+        const auto status = ingest(database_.get(), batch, path);
+        if (!status.ok()) return failure(status, "write to");
+        return {};
     }
 
     IoStatus write_any(const io::StoreBatch& batch, io::Durability durability) {
@@ -133,6 +139,8 @@ private:
     }
 
     const std::string directory_;
+    const bool ingests_;
+    std::atomic<std::uint64_t> file_count_{0};
     // Set if something was written without the write-ahead log.
     std::atomic<bool> unlogged_{false};
     std::atomic<bool> damaged_{false};
@@ -177,12 +185,12 @@ IoStatus check_format(RocksStore& store, const std::string& directory) {
 }
 
 IoResult<std::unique_ptr<io::Store>> open_with(const rocksdb::Options& options,
-                                               const std::string& directory) {
+                                               const std::string& directory, bool ingests = false) {
     rocksdb::DB* opened = nullptr;
     const auto status = rocksdb::DB::Open(options, directory, &opened);
     std::unique_ptr<rocksdb::DB> database(opened);
     if (!status.ok()) return store_error(status, "cannot open the store " + directory);
-    auto store = std::make_unique<RocksStore>(directory, std::move(database));
+    auto store = std::make_unique<RocksStore>(directory, std::move(database), ingests);
     PABAL_TRY(check_format(*store, directory));
     return std::unique_ptr<io::Store>(std::move(store));
 }
@@ -195,6 +203,13 @@ IoResult<std::unique_ptr<io::Store>> open_store(const std::string& directory) {
 
 IoResult<std::unique_ptr<io::Store>> open_temporary_store(const std::string& directory) {
     return open_with(shared_options(true), directory);
+}
+
+IoResult<std::unique_ptr<io::Store>> open_large_store(const std::string& directory,
+                                                      std::size_t memory_bytes) {
+    PABAL_TRY_ASSIGN(auto store, open_with(options_within(memory_bytes), directory, true));
+    remove_batch_files(directory);
+    return store;
 }
 
 IoStatus destroy_store(const std::string& directory) {

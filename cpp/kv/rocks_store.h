@@ -1,6 +1,7 @@
 // The Store port on RocksDB: one database with one column family per directory. All stores of a
-// process share RocksDB's threads, block cache and write buffers. Safe to use from any thread.
-// Calls may block; opening and flushing take long and belong on the disk pool.
+// process share RocksDB's threads, and those of brokers also its block cache and write buffers.
+// Safe to use from any thread. Calls may block; opening and flushing take long and belong on the
+// disk pool.
 //
 // Durability: memtables hold all writes and reach the disk in order, while the write-ahead log
 // holds only the logged ones. After a kill, all logged writes are there, and the rebuildable ones
@@ -26,6 +27,12 @@ IoResult<std::unique_ptr<io::Store>> open_store(const std::string& directory);
 // Does the same for a directory that is deleted with its owner. Nothing is ever synced, so opening
 // does not wait for the disk, and a loss of power loses everything.
 IoResult<std::unique_ptr<io::Store>> open_temporary_store(const std::string& directory);
+
+// Does the same for the state of a stream processing application, which is larger. Its cache and
+// write buffers take `memory_bytes`. It writes a large batch as a file, which is durable at once,
+// together with all earlier writes to the range of its keys.
+IoResult<std::unique_ptr<io::Store>> open_large_store(const std::string& directory,
+                                                      std::size_t memory_bytes);
 
 // Removes the store in `directory`, which must not be open. Other files stay.
 IoStatus destroy_store(const std::string& directory);

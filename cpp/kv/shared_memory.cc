@@ -6,6 +6,8 @@
 #include <rocksdb/table.h>
 #include <rocksdb/write_buffer_manager.h>
 
+#include <algorithm>
+
 #include "kv/file_system.h"
 
 namespace pabal::kv {
@@ -18,6 +20,18 @@ public:
     void Logv(const char*, va_list) override {}
     rocksdb::Status Close() override { return rocksdb::Status::OK(); }
 };
+
+std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes) {
+    rocksdb::BlockBasedTableOptions table;
+    table.block_cache = rocksdb::NewLRUCache(cache_bytes, 2);
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+    table.cache_index_and_filter_blocks = true;
+    // Indexes and filters are read in small blocks, so a large store works with the same cache.
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
+    table.format_version = 5;
+    return std::shared_ptr<rocksdb::TableFactory>(rocksdb::NewBlockBasedTableFactory(table));
+}
 
 rocksdb::Options make_options() {
     auto* env = rocksdb::Env::Default();
@@ -50,16 +64,7 @@ rocksdb::Options make_options() {
     options.target_file_size_base = 8 << 20;
     options.max_bytes_for_level_base = 32 << 20;
     options.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(32 << 20);
-
-    rocksdb::BlockBasedTableOptions table;
-    table.block_cache = rocksdb::NewLRUCache(8 << 20, 2);
-    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-    table.cache_index_and_filter_blocks = true;
-    // Indexes and filters are read in small blocks, so a large store works with the same cache.
-    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-    table.partition_filters = true;
-    table.format_version = 5;
-    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    options.table_factory = tables_with(8 << 20);
     return options;
 }
 
@@ -78,6 +83,19 @@ const rocksdb::Options& shared_options(bool temporary) {
     static const auto* lasting = with_file_system(*common, false);
     static const auto* unsynced = with_file_system(*common, true);
     return temporary ? *unsynced : *lasting;
+}
+
+rocksdb::Options options_within(std::size_t memory_bytes) {
+    rocksdb::Options options = shared_options(false);
+    // A restart replays the write buffers from the write-ahead log, so they stay small.
+    options.write_buffer_size = std::min<std::size_t>(memory_bytes / 8, 16 << 20);
+    options.write_buffer_manager = nullptr;
+    options.table_factory = tables_with(memory_bytes - 2 * options.write_buffer_size);
+    options.max_open_files = 256;
+    options.target_file_size_base = 64 << 20;
+    options.max_bytes_for_level_base = 256 << 20;
+    options.level0_file_num_compaction_trigger = 8;
+    return options;
 }
 
 }  // namespace pabal::kv

@@ -11,4 +11,7 @@ namespace pabal::kv {
 // synced.
 const rocksdb::Options& shared_options(bool temporary);
 
+// Returns options for a large store with a cache and write buffers of its own.
+rocksdb::Options options_within(std::size_t memory_bytes);
+
 }  // namespace pabal::kv
