@@ -54,6 +54,7 @@ public:
     struct Node;
 
 private:
+    std::shared_ptr<const Expression> expression_;  // The nodes point into it.
     std::shared_ptr<const Node> root_;
     std::vector<std::size_t> reads_;
 };

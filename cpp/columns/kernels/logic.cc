@@ -1,0 +1,272 @@
+// Comparisons, three-valued logic, and the functions that choose among several values.
+
+#include <algorithm>
+#include <cmath>
+
+#include "columns/append.h"
+#include "columns/kernels/call.h"
+
+namespace pabal::columns {
+namespace {
+
+Result<Type> common_type_of(std::span<const Term> terms) {
+    Type common;
+    for (const Term& term : terms) {
+        PABAL_TRY_ASSIGN(common, common_type(common, term.type));
+    }
+    return common;
+}
+
+Result<Type> ordered_type_of(std::span<const Term> terms) {
+    PABAL_TRY_ASSIGN(const Type common, common_type_of(terms));
+    if (!is_ordered(common.kind))
+        return refusal("values of type " + text(common) + " cannot be compared");
+    return common.kind == Kind::null ? Type{Kind::boolean} : common;
+}
+
+// Widens all arguments to one type that has an order. It is the result's, unless that has one.
+Status check_ordered(Term* term) {
+    PABAL_TRY_ASSIGN(const Type common, ordered_type_of(term->arguments));
+    for (Term& argument : term->arguments) widen(common, &argument);
+    if (term->type.kind == any_kind) term->type = common;
+    return {};
+}
+
+// `outcomes` has the results for less, equal and greater.
+ColumnPtr compare_arguments(Call& call, std::array<bool, 3> outcomes) {
+    const auto compare = [&](auto a, auto b) {
+        return call.map([&](std::size_t row) { return outcomes[order_of(a[row], b[row]) + 1]; });
+    };
+    const Kind kind = call.argument(0).kind;
+    if (kind == Kind::real) return compare(call.reals(0), call.reals(1));
+    if (kind == Kind::text || kind == Kind::bytes) return compare(call.texts(0), call.texts(1));
+    return compare(call.integers(0), call.integers(1));
+}
+
+template <bool if_less, bool if_equal, bool if_greater>
+ColumnPtr comparison(Call& call) {
+    return compare_arguments(call, {if_less, if_equal, if_greater});
+}
+
+// One `decisive` argument decides the result even if the other is null: false for "and", true for
+// "or".
+template <bool decisive>
+ColumnPtr connective(Call& call) {
+    const auto a = call.integers(0), b = call.integers(1);
+    if (call.argument(0).valid.empty() && call.argument(1).valid.empty())
+        return call.map(
+            [&](std::size_t row) { return decisive ? a[row] | b[row] : a[row] & b[row]; });
+    return call.map_with_nulls([&](std::size_t row) -> bool {
+        const bool has_a = !call.is_null(0, row), has_b = !call.is_null(1, row);
+        if ((has_a && a[row] == decisive) || (has_b && b[row] == decisive)) return decisive;
+        if (!has_a || !has_b) return call.null(row);
+        return !decisive;
+    });
+}
+
+ColumnPtr invert_booleans(Call& call) {
+    const auto values = call.integers(0);
+    return call.map([&](std::size_t row) { return values[row] == 0; });
+}
+
+template <bool if_null>
+ColumnPtr test_for_nulls(Call& call) {
+    return call.map_with_nulls([&](std::size_t row) { return call.is_null(0, row) == if_null; });
+}
+
+// The constants of `is_in`, sorted. Only the vector for their type is used.
+struct Members {
+    std::vector<std::int64_t> integers;
+    std::vector<double> reals;
+    std::vector<std::string_view> texts;
+};
+
+constexpr auto is_before = [](auto a, auto b) { return order_of(a, b) < 0; };
+
+Status check_members(Term* term) {
+    PABAL_TRY_ASSIGN(const Type common, ordered_type_of(term->arguments));
+    Members members;
+    for (const Term& member : std::span(term->arguments).subspan(1)) {
+        if (member.written->function != "lit") return refusal("the values must be constants");
+        if (const auto* value = member.literal<bool>()) members.integers.push_back(*value);
+        if (const auto* value = member.literal<std::int64_t>()) members.integers.push_back(*value);
+        if (const auto* value = member.literal<double>()) members.reals.push_back(*value);
+        if (const auto* value = member.literal<std::string>()) members.texts.push_back(*value);
+    }
+    if (common.kind == Kind::real)
+        members.reals.insert(members.reals.end(), members.integers.begin(), members.integers.end());
+    std::ranges::sort(members.integers);
+    std::ranges::sort(members.reals, is_before);
+    std::ranges::sort(members.texts);
+    term->prepared = std::make_shared<const Members>(std::move(members));
+    term->arguments.resize(1);
+    widen(common, &term->arguments[0]);
+    return {};
+}
+
+ColumnPtr find_members(Call& call) {
+    const auto find = [&](auto values, const auto& sorted) {
+        return call.map([&](std::size_t row) {
+            return std::binary_search(sorted.begin(), sorted.end(), values[row], is_before);
+        });
+    };
+    const auto& members = call.prepared<Members>();
+    const Kind kind = call.argument(0).kind;
+    if (kind == Kind::real) return find(call.reals(0), members.reals);
+    if (kind == Kind::text || kind == Kind::bytes) return find(call.texts(0), members.texts);
+    return find(call.integers(0), members.integers);
+}
+
+// For each row, the column that has its result, or null for a null.
+using Choices = std::vector<const Column*>;
+
+ColumnPtr chosen_values(const Call& call, const Choices& choices) {
+    Column result = nulls(call.term().type, 0);
+    reserve(choices.size(), &result);
+    for (std::size_t row = 0; row < choices.size(); ++row) {
+        if (choices[row] == nullptr) {
+            append_null(&result);
+        } else {
+            append_row(*choices[row], position_in(*choices[row], row), &result);
+        }
+    }
+    return share(std::move(result));
+}
+
+RowMask open_rows(const Call& call) {
+    RowMask rows(call.size());
+    for (std::size_t row = 0; row < rows.size(); ++row) rows[row] = call.is_open(row);
+    return rows;
+}
+
+// The arguments are pairs of a condition and a value, and optionally a last value.
+Status check_when(Term* term) {
+    std::vector<Term>& arguments = term->arguments;
+    const auto is_condition = [&](std::size_t i) { return i % 2 == 0 && i + 1 < arguments.size(); };
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+        const Type& type = arguments[i].type;
+        if (!is_condition(i)) {
+            PABAL_TRY_ASSIGN(term->type, common_type(term->type, type));
+        } else if (type.kind != Kind::boolean && type.kind != Kind::null) {
+            return refusal("a condition must be bool, not " + text(type));
+        }
+    }
+    for (std::size_t i = 0; i < arguments.size(); ++i)
+        widen(is_condition(i) ? Type{Kind::boolean} : term->type, &arguments[i]);
+    term->is_lazy = true;
+    return {};
+}
+
+ColumnPtr choose_by_conditions(Call& call) {
+    const std::size_t count = call.term().arguments.size();
+    RowMask remaining = open_rows(call);
+    Choices choices(call.size());
+    std::vector<ColumnPtr> branches;
+    for (std::size_t i = 0; i < count; i += 2) {
+        RowMask selected = remaining;
+        if (i + 1 < count) {
+            const ColumnPtr condition = call.compute(i, remaining);
+            const Operand is_met(condition->integers);  // A null has the entry 0.
+            for (std::size_t row = 0; row < selected.size(); ++row) selected[row] &= is_met[row];
+        }
+        branches.push_back(call.compute(std::min(i + 1, count - 1), selected));
+        for (std::size_t row = 0; row < selected.size(); ++row) {
+            if (selected[row] == 0) continue;
+            choices[row] = branches.back().get();
+            remaining[row] = 0;
+        }
+    }
+    return chosen_values(call, choices);
+}
+
+Status check_coalesce(Term* term) {
+    PABAL_TRY_ASSIGN(term->type, common_type_of(term->arguments));
+    for (Term& argument : term->arguments) widen(term->type, &argument);
+    term->is_lazy = true;
+    return {};
+}
+
+ColumnPtr choose_first_valid(Call& call) {
+    RowMask remaining = open_rows(call);
+    Choices choices(call.size());
+    std::vector<ColumnPtr> candidates;
+    for (std::size_t i = 0; i < call.term().arguments.size(); ++i) {
+        const Column& candidate = *candidates.emplace_back(call.compute(i, remaining));
+        for (std::size_t row = 0; row < remaining.size(); ++row) {
+            if (remaining[row] == 0 || !candidate.is_valid(position_in(candidate, row))) continue;
+            choices[row] = &candidate;
+            remaining[row] = 0;
+        }
+    }
+    return chosen_values(call, choices);
+}
+
+int order_in_row(const Column& a, const Column& b, std::size_t row) {
+    return order_of(a, position_in(a, row), b, position_in(b, row));
+}
+
+bool is_nan_in_row(const Column& column, std::size_t row) {
+    return column.kind == Kind::real && std::isnan(column.reals[position_in(column, row)]);
+}
+
+// `better` is -1 for the minimum and 1 for the maximum. Any number is better than NaN.
+template <int better>
+ColumnPtr choose_extreme(Call& call) {
+    Choices choices(call.size());
+    for (std::size_t i = 0; i < call.arguments().size(); ++i) {
+        const Column& candidate = call.argument(i);
+        for (std::size_t row = 0; row < choices.size(); ++row) {
+            const Column*& best = choices[row];
+            if (call.is_null(i, row)) continue;
+            if (best == nullptr || is_nan_in_row(*best, row) ||
+                (!is_nan_in_row(candidate, row) && order_in_row(candidate, *best, row) == better)) {
+                best = &candidate;
+            }
+        }
+    }
+    return chosen_values(call, choices);
+}
+
+ColumnPtr choose_within_bounds(Call& call) {
+    const Column &value = call.argument(0), &lower = call.argument(1), &upper = call.argument(2);
+    Choices choices(call.size(), &value);
+    for (std::size_t row = 0; row < choices.size(); ++row) {
+        if (call.is_null(0, row) || is_nan_in_row(value, row)) continue;
+        if (!call.is_null(1, row) && order_in_row(value, lower, row) < 0) {
+            choices[row] = &lower;
+        } else if (!call.is_null(2, row) && order_in_row(value, upper, row) > 0) {
+            choices[row] = &upper;
+        }
+    }
+    return chosen_values(call, choices);
+}
+
+}  // namespace
+
+std::span<const Operation> logic_operations() {
+    using enum Kind;
+    constexpr Kind any = any_kind;
+    static constexpr Operation table[] = {
+        {"equal", {any, any}, boolean, comparison<false, true, false>, check_ordered},
+        {"not_equal", {any, any}, boolean, comparison<true, false, true>, check_ordered},
+        {"less", {any, any}, boolean, comparison<true, false, false>, check_ordered},
+        {"less_equal", {any, any}, boolean, comparison<true, true, false>, check_ordered},
+        {"greater", {any, any}, boolean, comparison<false, false, true>, check_ordered},
+        {"greater_equal", {any, any}, boolean, comparison<false, true, true>, check_ordered},
+        {"and", {boolean, boolean}, boolean, connective<false>},
+        {"or", {boolean, boolean}, boolean, connective<true>},
+        {"not", {boolean}, boolean, invert_booleans},
+        {"is_null", {any}, boolean, test_for_nulls<true>},
+        {"is_not_null", {any}, boolean, test_for_nulls<false>},
+        {"is_in", one_or_more, boolean, find_members, check_members},
+        {"when", one_or_more, any, choose_by_conditions, check_when},
+        {"coalesce", one_or_more, any, choose_first_valid, check_coalesce},
+        {"fill_null", {any, any}, any, choose_first_valid, check_coalesce},
+        {"min_horizontal", one_or_more, any, choose_extreme<-1>, check_ordered},
+        {"max_horizontal", one_or_more, any, choose_extreme<1>, check_ordered},
+        {"clip", {any, any, any}, any, choose_within_bounds, check_ordered},
+    };
+    return table;
+}
+
+}  // namespace pabal::columns
