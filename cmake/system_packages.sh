@@ -6,7 +6,7 @@ set -eu
 packages="g++ cmake ninja-build pkg-config python3-dev python3-venv
 librocksdb-dev libasio-dev libfmt-dev libcli11-dev libtomlplusplus-dev
 libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libssl-dev libre2-dev nlohmann-json3-dev
-libgtest-dev libgmock-dev libbenchmark-dev $*"
+libutf8proc-dev libgtest-dev libgmock-dev libbenchmark-dev $*"
 
 if ! command -v dpkg-query >/dev/null 2>&1; then
     echo "pabal: this system has no dpkg; install the equivalents of these packages:" $packages

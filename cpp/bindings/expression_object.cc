@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "bindings/column_types.h"
 #include "bindings/module.h"
 
 namespace py = pybind11;
@@ -11,20 +12,6 @@ namespace {
 
 // Python shares subtrees, so a few lines can describe a tree that does not fit into memory.
 constexpr std::size_t most_expression_nodes = 200'000;
-
-columns::Kind kind_of_class(py::handle type) {
-    using columns::Kind;
-    static constexpr std::pair<std::string_view, Kind> kinds[] = {
-        {"bool", Kind::boolean},      {"int", Kind::integer}, {"float", Kind::real},
-        {"str", Kind::text},          {"bytes", Kind::bytes}, {"datetime", Kind::timestamp},
-        {"timedelta", Kind::duration}};
-    if (type.is_none()) return Kind::null;
-    const auto wanted = type.attr("__name__").cast<std::string>();
-    for (const auto& [name, kind] : kinds) {
-        if (name == wanted) return kind;
-    }
-    throw py::type_error("an expression cannot have the type " + wanted);
-}
 
 columns::Expression::Value expression_value(py::handle value) {
     if (value.is_none()) return {};
@@ -51,7 +38,8 @@ columns::Expression read_expression(py::handle object, std::size_t depth, std::s
     columns::Expression expression;
     expression.function = object.attr("_function").cast<std::string>();
     expression.value = expression_value(object.attr("_value"));
-    expression.type.kind = kind_of_class(object.attr("_type"));
+    if (const py::object type = object.attr("_type"); !type.is_none())
+        expression.type = type_from(type);
     for (const py::handle argument : py::tuple(object.attr("_arguments"))) {
         expression.arguments.push_back(read_expression(argument, depth + 1, node_count));
     }

@@ -3,7 +3,8 @@
 #include <charconv>
 #include <utility>
 
-#include "columns/formats.h"
+#include "columns/append.h"
+#include "columns/json_reader.h"
 #include "columns/kernels/call.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"
@@ -119,28 +120,28 @@ ColumnPtr bytes_to_text(Call& call) {
 
 // Decodes each value as a field of a record would be. As text, any value but a string is its JSON.
 ColumnPtr json_to_any(Call& call) {
-    const Type& type = call.term().type;
+    const Schema schema = {{"", call.term().type}};
+    Column result = nulls(schema[0].type, 0);
+    JsonReader reader(JsonLayout::value, JsonReader::Nulls::allowed, schema, {&result},
+                      call.arena());
     const auto values = call.texts(0);
-    const auto is_verbatim = [&](std::size_t row) {
-        return type.kind == Kind::text && !values[row].starts_with('"');
-    };
     call.pass_nulls(0);
-    std::vector<std::string_view> objects(call.size(), "{}");
-    for (std::size_t row = 0; row < call.size(); ++row) {
-        if (call.is_open(row) && !is_verbatim(row))
-            objects[row] = call.arena()->copy("{\"v\":" + std::string(values[row]) + "}");
+    for (std::uint32_t row = 0; row < call.size(); ++row) {
+        if (!call.is_open(row)) {
+            append_null(&result);
+        } else if (result.kind == Kind::text && !values[row].starts_with('"')) {
+            append_text(values[row], &result);
+        } else if (!reader.read(values[row])) {
+            call.fail(row, reader.error(row).message);
+            truncate(row, &result);
+            append_null(&result);
+        }
     }
-    std::vector<RowError> errors;
-    const Frame decoded =
-        decode_values(Format::json, {{"v", type}}, {true}, objects, call.arena(), &errors);
-    for (const RowError& error : errors) call.fail(error.row, error.message);
-    if (type.kind != Kind::text) return decoded.columns[0];
-    return call.map([&](std::size_t row) {
-        return is_verbatim(row) ? values[row] : decoded.columns[0]->texts[row];
-    });
+    return share(std::move(result));
 }
 
-Result<Kernel> conversion(const Type& type, Kind to) {
+// Sets the kernel that converts the only argument of a term to the term's type.
+Status choose_conversion(Term* term) {
     using enum Kind;
     struct Conversion {
         Kind from, to;
@@ -173,29 +174,30 @@ Result<Kernel> conversion(const Type& type, Kind to) {
         {text, bytes, relabel},
         {bytes, text, bytes_to_text},
     };
-    if (type.kind == to) return &relabel;
-    if (type.kind == null) return &null_to_any;
-    if (type.kind == json) return &json_to_any;
+    const Type& type = term->arguments[0].type;
+    const Kind to = term->type.kind;
+    term->kernel = type.kind == to     ? relabel
+                   : type.kind == null ? null_to_any
+                   : type.kind == json ? json_to_any
+                                       : nullptr;
     for (const Conversion& row : table) {
-        if (row.from == type.kind && row.to == to) return row.kernel;
+        if (row.from == type.kind && row.to == to) term->kernel = row.kernel;
     }
-    return refusal(columns::text(type) + " cannot be converted to " + columns::text(Type{to}));
+    if (term->kernel != nullptr && is_ordered(to)) return {};
+    return refusal(columns::text(type) + " cannot be converted to " + columns::text(term->type));
 }
 
 Status check_cast(Term* term) {
     term->type = term->written->type;
-    if (!is_ordered(term->type.kind)) return refusal("the type of a cast must be a scalar one");
-    PABAL_TRY_ASSIGN(term->kernel, conversion(term->arguments[0].type, term->type.kind));
-    return {};
+    return choose_conversion(term);
 }
 
 }  // namespace
 
 Status convert(Kind kind, Term* term) {
     if (term->type.kind == kind) return {};
-    PABAL_TRY_ASSIGN(const Kernel kernel, conversion(term->type, kind));
-    *term = wrapped(std::move(*term), Type{kind}, kernel);
-    return {};
+    *term = wrapped(std::move(*term), Type{kind}, nullptr);
+    return choose_conversion(term);
 }
 
 std::span<const Operation> cast_operations() {

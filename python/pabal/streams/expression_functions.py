@@ -117,7 +117,9 @@ def concat_str(
     concat_str(col("shop"), col("id"), separator="-")
     """
     parts = _at_least_one("concat_str", exprs, *more)
-    return call("concat_str", *parts, separator=separator or None, ignore_nulls=ignore_nulls or None)
+    return call(
+        "concat_str", *parts, separator=separator or None, ignore_nulls=ignore_nulls or None
+    )
 
 
 def min_horizontal(*exprs: IntoExpr | Iterable[IntoExpr]) -> Expr:

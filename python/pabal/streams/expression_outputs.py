@@ -9,7 +9,7 @@ from pabal.streams.expressions import Expr, IntoExpr, call, column, column_or_li
 
 _AGGREGATES = frozenset(
     {"all", "any", "count", "first", "last", "len", "max", "mean", "min", "n_unique"}
-    | {"std", "sum", "var"}
+    | {"std", "sum", "var", "first_non_null", "last_non_null"}
 )
 
 
@@ -132,4 +132,14 @@ def _without_filters(expression: Expr) -> Expr:
         condition = call("when", earlier, condition)
     if function == "len":
         return call("when", condition, True).count()
-    return call(function, call("when", condition, value))
+    if function in ("first", "last"):
+        # A structure is not null, even if the value in it is.
+        boxed = Expr("struct", [Expr("field", [value], value="value")])
+        return call(f"{function}_non_null", call("when", condition, boxed)).struct.field("value")
+    kept = call("when", condition, value)
+    if function == "n_unique":
+        # Null counts as a value only if a row that meets the condition has it.
+        return (
+            kept.n_unique() - kept.is_null().any() + call("when", condition, value.is_null()).any()
+        )
+    return call(function, kept)

@@ -13,6 +13,7 @@ from enum import Enum
 from typing import Literal, NoReturn, TypeAlias
 
 from pabal import _core
+from pabal.streams.column_types import Type
 from pabal.streams.expression_namespaces import (
     DateTimeFunctions,
     ListFunctions,
@@ -25,7 +26,15 @@ IntoExpr: TypeAlias = "Expr | Scalar"
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MICROSECOND = timedelta(microseconds=1)
-_SCALAR_TYPES = (bool, int, float, str, bytes, datetime, timedelta)
+_SCALAR_TYPES: dict[type, Type] = {
+    bool: Type("boolean"),  # Comes before int, its base class.
+    int: Type("integer"),
+    float: Type("real"),
+    str: Type("text"),
+    bytes: Type("bytes"),
+    datetime: Type("timestamp"),
+    timedelta: Type("duration"),
+}
 
 
 class Expr:
@@ -50,7 +59,7 @@ class Expr:
         arguments: Iterable[Expr] = (),
         *,
         value: bool | int | float | builtins.str | bytes | None = None,
-        type: builtins.type | None = None,
+        type: Type | None = None,
         name: builtins.str | None = None,
     ) -> None:
         # The first four are the fields of `Expression` in cpp/columns/expression.h.
@@ -170,7 +179,8 @@ class Expr:
                 f"cannot cast to {dtype!r}: expected bool, int, float, str, bytes, datetime or "
                 "timedelta"
             )
-        return Expr("cast", [self, *_options(strict=None if strict else False)], type=dtype)
+        options = _options(strict=None if strict else False)
+        return Expr("cast", [self, *options], type=_SCALAR_TYPES[dtype])
 
     def is_null(self) -> Expr:
         """Return whether the value is null."""
@@ -208,10 +218,11 @@ class Expr:
         if closed not in ("both", "left", "right", "none"):
             raise ValueError(f"closed must be 'both', 'left', 'right' or 'none', not {closed!r}")
         lower, upper = column_or_literal(lower_bound), column_or_literal(upper_bound)
-        above = self >= lower if closed in ("both", "left") else self > lower
-        below = self <= upper if closed in ("both", "right") else self < upper
-        # Python would let a subclass on the right take over, which changes the name.
-        return (above & below).alias(self._name)
+        return call(
+            "and",
+            call("greater_equal" if closed in ("both", "left") else "greater", self, lower),
+            call("less_equal" if closed in ("both", "right") else "less", self, upper),
+        )
 
     def abs(self) -> Expr:
         """Return the absolute value of a number or duration."""
@@ -355,7 +366,9 @@ def column_or_literal(value: IntoExpr) -> Expr:
     """Return `value` as an expression. A `str` names a column."""
     if isinstance(value, Expr):
         return value
-    return column(value) if isinstance(value, str) and not isinstance(value, Enum) else literal(value)
+    return (
+        column(value) if isinstance(value, str) and not isinstance(value, Enum) else literal(value)
+    )
 
 
 def literal(value: object) -> Expr:
@@ -366,7 +379,7 @@ def literal(value: object) -> Expr:
         return Expr("lit", name="literal")
     if isinstance(value, date) and not isinstance(value, datetime):
         value = datetime(value.year, value.month, value.day)
-    kind = next((one for one in _SCALAR_TYPES if isinstance(value, one)), None)
+    kind = next((kind for cls, kind in _SCALAR_TYPES.items() if isinstance(value, cls)), None)
     stored = value
     if isinstance(value, datetime):
         aware = value if value.utcoffset() is not None else value.replace(tzinfo=timezone.utc)
