@@ -23,7 +23,7 @@ std::string_view expected_json(Kind kind) {
     switch (kind) {
         case Kind::null: return "null";
         case Kind::boolean: return "true or false";
-        case Kind::integer: return "an integer of at most 64 bits";
+        case Kind::integer: return "an integer";
         case Kind::real: return "a number";
         case Kind::timestamp: return "an ISO 8601 timestamp or milliseconds since 1970";
         case Kind::duration: return "seconds or an ISO 8601 duration";
@@ -160,11 +160,11 @@ bool JsonReader::read_number(const Node& node) {
     if (node.kind == Kind::real) {
         if (!node.column && number.is_short) return true;
         const auto value = real_of(number);
-        if (!value) return reject(node, excerpt_of(number.text) + ", which is out of range");
+        if (!value) return reject_number(node, number);
         if (node.column) append_real(*value, node.column);
     } else {
         const auto value = integer_of(number, node.kind);
-        if (!value) return reject(node, excerpt_of(number.text));
+        if (!value) return reject_number(node, number);
         if (node.column) append_integer(*value, node.column);
     }
     return true;
@@ -262,6 +262,13 @@ bool JsonReader::read_missing(Node* node) {
 bool JsonReader::reject_value(const Node& node) {
     const char* const start = cursor_.position();
     return cursor_.skip_value() && reject(node, excerpt_of(cursor_.text_since(start)));
+}
+
+bool JsonReader::reject_number(const Node& node, const JsonNumber& number) {
+    const bool fits = parse_scaled(number.text, 0) && node.kind == Kind::integer;
+    const bool is_out_of_range = !fits && number.text != "NaN";
+    return reject(node,
+                  excerpt_of(number.text) + (is_out_of_range ? ", which is out of range" : ""));
 }
 
 bool JsonReader::reject(const Node& node, std::string_view found) {

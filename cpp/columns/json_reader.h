@@ -69,6 +69,7 @@ private:
 
     // These describe a failure and return false.
     bool reject_value(const Node& node);
+    bool reject_number(const Node& node, const JsonNumber& number);
     bool reject(const Node& node, std::string_view found);
     bool fail_within(std::string_view step);
 

@@ -1,0 +1,1 @@
+pabal_unit_tests(columns LINKS columns wire base)
