@@ -26,7 +26,7 @@ ByteView bytes_of(py::handle key) {
 }
 
 // Returns one 32-bit hash per key, in the machine's byte order.
-py::bytes record::murmur2(const py::list& keys) {
+py::bytes murmur2(const py::list& keys) {
     // A copy, because another thread may change the list if there is no interpreter lock.
     const py::tuple fixed(keys);
     std::string hashes(fixed.size() * sizeof(std::uint32_t), '\0');
