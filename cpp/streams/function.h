@@ -24,6 +24,8 @@ public:
         columns::Frame values;  // The value's columns only. Unused if the step has no schema.
         columns::Rows sources;  // For each result, the row that it comes from; never decreasing.
         std::vector<FunctionError> errors;  // These rows have no results.
+        // If set, the task stops with this error, because skipping rows would not help.
+        std::optional<std::string> stop_reason;
     };
 
     virtual ~Function() = default;
@@ -47,6 +49,7 @@ public:
         std::vector<Time> timestamps;
         std::vector<FunctionError> errors;        // These rows changed no state.
         std::vector<FunctionError> timer_errors;  // Here `row` is the index of a key.
+        std::optional<std::string> stop_reason;   // As in `Function::Outcome`.
     };
 
     virtual ~KeyedFunction() = default;
