@@ -1,12 +1,9 @@
 #include "bindings/arrow_source.h"
 
-#include <cstring>
 #include <string>
 #include <string_view>
-#include <utility>
 
-#include "bindings/arrow_interface.h"
-#include "bindings/released.h"
+#include "bindings/arrow_stream.h"
 
 namespace py = pybind11;
 
@@ -40,40 +37,6 @@ Layout bytes_layout(std::string_view format) {
     throw py::type_error("the column " + name + found + "; expected " + wanted);
 }
 
-bool is_valid(const ArrowArray& array, std::int64_t at) {
-    const auto* bits = static_cast<const std::uint8_t*>(array.buffers[0]);
-    return array.null_count == 0 || bits == nullptr || ((bits[at / 8] >> (at % 8)) & 1) != 0;
-}
-
-template <class T>
-T element(const void* buffer, std::int64_t at) {
-    T value;
-    std::memcpy(&value, static_cast<const std::uint8_t*>(buffer) + at * std::int64_t{sizeof(T)},
-                sizeof value);
-    return value;
-}
-
-template <class OffsetType>
-ByteView between_offsets(const ArrowArray& array, std::int64_t at) {
-    const auto begin = element<OffsetType>(array.buffers[1], at);
-    const auto end = element<OffsetType>(array.buffers[1], at + 1);
-    return {static_cast<const std::uint8_t*>(array.buffers[2]) + begin,
-            static_cast<std::size_t>(end - begin)};
-}
-
-// Returns a value in Arrow's view layout: its length, followed by the bytes themselves or by their
-// position in another buffer.
-ByteView view_at(const ArrowArray& array, std::int64_t at) {
-    constexpr std::int32_t longest_inside = 12;
-    const auto* view = static_cast<const std::uint8_t*>(array.buffers[1]) + at * 16;
-    const auto size = element<std::int32_t>(view, 0);
-    if (size <= longest_inside) return {view + 4, static_cast<std::size_t>(size)};
-    const auto buffer = element<std::int32_t>(view, 2);
-    const auto offset = element<std::int32_t>(view, 3);
-    return {static_cast<const std::uint8_t*>(array.buffers[2 + buffer]) + offset,
-            static_cast<std::size_t>(size)};
-}
-
 std::optional<ByteView> bytes_at(const ColumnView& column, std::size_t row) {
     if (column.array == nullptr) return std::nullopt;
     const std::int64_t at = column.offset + static_cast<std::int64_t>(row);
@@ -96,45 +59,25 @@ std::optional<std::int64_t> number_at(const ColumnView& column, std::size_t row)
 
 }  // namespace
 
-struct ArrowSource::State {
-    ~State() {
-        const Released released;
-        if (array.release != nullptr) array.release(&array);
-        if (schema.release != nullptr) schema.release(&schema);
-        if (stream.release != nullptr) stream.release(&stream);
-    }
+struct ArrowSource::State : ArrowStream {
+    using ArrowStream::ArrowStream;
 
-    ArrowArrayStream stream{};
-    ArrowSchema schema{};
-    ArrowArray array{};
-    std::size_t first_row = 0;  // The number of rows before `array`.
+    std::size_t first_row = 0;  // The number of rows before the current chunk.
     ColumnView value;
     ColumnView key;
     ColumnView timestamp;
 
-    // Runs `action`, a call of the stream, and raises the stream's error if it fails.
-    template <class Action>
-    void call(Action action) {
-        const Released released;
-        const int code = action();
-        if (code == 0) return;
-        const char* why = stream.get_last_error(&stream);
-        throw py::value_error(why != nullptr ? std::string(why)
-                                             : "reading the Arrow stream failed with code " +
-                                                   std::to_string(code));
-    }
-
     void understand() {
-        if (std::string_view(schema.format) != "+s") {
-            value.layout = bytes_layout(schema.format);
+        if (std::string_view(schema().format) != "+s") {
+            value.layout = bytes_layout(schema().format);
             if (value.layout == Layout::none) {
-                wrong_column("of values", schema, "binary or text");
+                wrong_column("of values", schema(), "binary or text");
             }
             return;
         }
         std::string names;
-        for (std::int64_t index = 0; index < schema.n_children; ++index) {
-            const ArrowSchema& child = *schema.children[index];
+        for (std::int64_t index = 0; index < schema().n_children; ++index) {
+            const ArrowSchema& child = *schema().children[index];
             const std::string name = child.name == nullptr ? "" : child.name;
             names += (names.empty() ? "" : ", ") + name;
             if (name == "value" || name == "key") {
@@ -169,9 +112,9 @@ struct ArrowSource::State {
 
     void place(ColumnView* column) const {
         if (column->layout == Layout::none) return;
-        column->array = column->child < 0 ? &array : array.children[column->child];
+        column->array = column->child < 0 ? &array() : array().children[column->child];
         // The offset of a table applies to each of its columns.
-        column->offset = column->array->offset + (column->child < 0 ? 0 : array.offset);
+        column->offset = column->array->offset + (column->child < 0 ? 0 : array().offset);
     }
 
     [[noreturn]] void refuse(std::size_t row, const char* reason) const {
@@ -181,10 +124,10 @@ struct ArrowSource::State {
 
     void check_rows() const {
         // In a plain array, a null is a value: a tombstone.
-        const bool may_be_null = value.child >= 0 && array.null_count != 0;
+        const bool may_be_null = value.child >= 0 && array().null_count != 0;
         if (!may_be_null && timestamp.multiplier == 1) return;
-        for (std::size_t row = 0; row < static_cast<std::size_t>(array.length); ++row) {
-            if (may_be_null && !is_valid(array, array.offset + static_cast<std::int64_t>(row))) {
+        for (std::size_t row = 0; row < static_cast<std::size_t>(array().length); ++row) {
+            if (may_be_null && !is_valid(array(), array().offset + static_cast<std::int64_t>(row))) {
                 refuse(row, "is null: drop it, or make only its value null for a tombstone");
             }
             std::int64_t time = number_at(timestamp, row).value_or(0);
@@ -199,15 +142,7 @@ bool ArrowSource::is_arrow(const py::object& object) {
     return py::hasattr(object, "__arrow_c_stream__");
 }
 
-ArrowSource::ArrowSource(const py::object& object) : state_(std::make_unique<State>()) {
-    const py::object capsule = object.attr("__arrow_c_stream__")();
-    auto* stream =
-        static_cast<ArrowArrayStream*>(PyCapsule_GetPointer(capsule.ptr(), "arrow_array_stream"));
-    if (stream == nullptr) throw py::error_already_set();
-    if (stream->release == nullptr) throw py::value_error("the Arrow stream was already read");
-    // Moves the stream out of the capsule, which would release it under the interpreter lock.
-    state_->stream = std::exchange(*stream, {});
-    state_->call([this] { return state_->stream.get_schema(&state_->stream, &state_->schema); });
+ArrowSource::ArrowSource(const py::object& object) : state_(std::make_unique<State>(object)) {
     state_->understand();
 }
 
@@ -216,19 +151,14 @@ ArrowSource::~ArrowSource() = default;
 bool ArrowSource::next() {
     State& state = *state_;
     state.first_row += size();
-    state.call([&state] {
-        if (state.array.release != nullptr) state.array.release(&state.array);
-        state.array = {};
-        return state.stream.get_next(&state.stream, &state.array);
-    });
-    if (state.array.release == nullptr) return false;
+    if (!state.next()) return false;
     for (ColumnView* column : {&state.value, &state.key, &state.timestamp}) state.place(column);
     state.check_rows();
     return true;
 }
 
 std::size_t ArrowSource::size() const {
-    return static_cast<std::size_t>(state_->array.length);
+    return static_cast<std::size_t>(state_->array().length);
 }
 
 std::optional<ByteView> ArrowSource::value(std::size_t row) const {

@@ -12,19 +12,25 @@
 
 namespace pabal::bindings {
 
+// Runs `action`, which takes the interpreter lock or runs Python code.
+template <class Action>
+auto unless_interpreter_ends(Action action) {
+#ifdef __GLIBCXX__
+    try {
+        return action();
+    } catch (abi::__forced_unwind&) {
+        for (;;) pause();
+    }
+#else
+    return action();
+#endif
+}
+
 class Released {
 public:
     Released() : state_(PyEval_SaveThread()) {}
     ~Released() {
-#ifdef __GLIBCXX__
-        try {
-            PyEval_RestoreThread(state_);
-        } catch (abi::__forced_unwind&) {
-            for (;;) pause();
-        }
-#else
-        PyEval_RestoreThread(state_);
-#endif
+        unless_interpreter_ends([this] { PyEval_RestoreThread(state_); });
     }
     Released(const Released&) = delete;
     Released& operator=(const Released&) = delete;

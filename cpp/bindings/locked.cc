@@ -1,0 +1,64 @@
+#include "bindings/locked.h"
+
+#include "bindings/released.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+// The Python state of a native thread. Without it, every `Locked` would create and destroy one, and
+// functions would lose their `threading.local` values between batches.
+class KeptThreadState {
+public:
+    KeptThreadState() {
+        unless_interpreter_ends(PyGILState_Ensure);
+        state_ = PyEval_SaveThread();
+    }
+    ~KeptThreadState() {
+        if (Py_IsInitialized() == 0) return;
+        unless_interpreter_ends([this] {
+            PyEval_RestoreThread(state_);
+            PyGILState_Release(PyGILState_UNLOCKED);
+        });
+    }
+
+private:
+    PyThreadState* state_;
+};
+
+}  // namespace
+
+Locked::Locked() {
+    while (Py_IsInitialized() == 0) pause();
+    if (PyGILState_GetThisThreadState() == nullptr) {
+        thread_local const KeptThreadState kept;
+    }
+    state_ = unless_interpreter_ends(PyGILState_Ensure);
+}
+
+Locked::~Locked() {
+    PyGILState_Release(state_);
+}
+
+std::shared_ptr<const py::object> shared_object(py::object object) {
+    return {new py::object(std::move(object)), [](py::object* dropped) {
+                if (PyObject* last = dropped->release().ptr(); Py_IsInitialized() != 0) {
+                    const Locked locked;
+                    unless_interpreter_ends([last] { Py_XDECREF(last); });
+                }
+                delete dropped;
+            }};
+}
+
+py::object call_python(py::handle function, std::span<PyObject* const> arguments,
+                       py::handle keywords) {
+    PyObject* result = unless_interpreter_ends([&] {
+        return PyObject_Vectorcall(function.ptr(), arguments.data(),
+                                   keywords ? 0 : arguments.size(), keywords.ptr());
+    });
+    if (result == nullptr) throw py::error_already_set();
+    return py::reinterpret_steal<py::object>(result);
+}
+
+}  // namespace pabal::bindings
