@@ -5,6 +5,7 @@ find_package(pybind11 2.13 CONFIG REQUIRED)
 # Code that runs rarely is optimized lightly, like SELDOM in cmake/PabalTargets.cmake.
 set(seldom bind_admin.cc bind_batch_codecs.cc bind_broker.cc bind_security.cc)
 list(APPEND seldom expression_object.cc)
+list(APPEND seldom column_types.cc)
 list(TRANSFORM seldom PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 add_library(_core_seldom OBJECT ${seldom})
 target_compile_options(_core_seldom PRIVATE $<$<CONFIG:Release>:-Og>)

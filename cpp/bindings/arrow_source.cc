@@ -127,7 +127,8 @@ struct ArrowSource::State : ArrowStream {
         const bool may_be_null = value.child >= 0 && array().null_count != 0;
         if (!may_be_null && timestamp.multiplier == 1) return;
         for (std::size_t row = 0; row < static_cast<std::size_t>(array().length); ++row) {
-            if (may_be_null && !is_valid(array(), array().offset + static_cast<std::int64_t>(row))) {
+            if (may_be_null &&
+                !is_valid(array(), array().offset + static_cast<std::int64_t>(row))) {
                 refuse(row, "is null: drop it, or make only its value null for a tombstone");
             }
             std::int64_t time = number_at(timestamp, row).value_or(0);

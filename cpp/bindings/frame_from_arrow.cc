@@ -1,7 +1,6 @@
 #include "bindings/frame_from_arrow.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -12,6 +11,7 @@
 
 #include "bindings/arrow_stream.h"
 #include "columns/formats.h"
+#include "columns/timestamps.h"
 
 namespace py = pybind11;
 
@@ -53,16 +53,14 @@ columns::Type closest_type(const ArrowSchema& schema, const std::string& path) {
     if (schema.dictionary != nullptr) return closest_type(*schema.dictionary, path);
     const std::string_view format = schema.format;
     constexpr std::pair<std::string_view, Kind> prefixes[] = {
-        {"n", Kind::null},      {"b", Kind::boolean},    {"c", Kind::integer},
-        {"C", Kind::integer},   {"s", Kind::integer},    {"S", Kind::integer},
-        {"i", Kind::integer},   {"I", Kind::integer},    {"l", Kind::integer},
-        {"L", Kind::integer},   {"e", Kind::real},       {"f", Kind::real},
-        {"g", Kind::real},      {"d:", Kind::text},      {"td", Kind::text},
-        {"tD", Kind::duration}, {"ts", Kind::timestamp}, {"u", Kind::text},
-        {"U", Kind::text},      {"vu", Kind::text},      {"z", Kind::bytes},
-        {"Z", Kind::bytes},     {"vz", Kind::bytes},     {"w:", Kind::bytes},
-        {"+l", Kind::list},     {"+L", Kind::list},      {"+w:", Kind::list},
-        {"+m", Kind::list},     {"+s", Kind::structure},
+        {"n", Kind::null},       {"b", Kind::boolean}, {"c", Kind::integer}, {"C", Kind::integer},
+        {"s", Kind::integer},    {"S", Kind::integer}, {"i", Kind::integer}, {"I", Kind::integer},
+        {"l", Kind::integer},    {"L", Kind::integer}, {"e", Kind::real},    {"f", Kind::real},
+        {"g", Kind::real},       {"d:", Kind::text},   {"td", Kind::text},   {"tD", Kind::duration},
+        {"ts", Kind::timestamp}, {"u", Kind::text},    {"U", Kind::text},    {"vu", Kind::text},
+        {"z", Kind::bytes},      {"Z", Kind::bytes},   {"vz", Kind::bytes},  {"w:", Kind::bytes},
+        {"+l", Kind::list},      {"+L", Kind::list},   {"+w:", Kind::list},  {"+m", Kind::list},
+        {"+s", Kind::structure},
     };
     for (const auto& [prefix, kind] : prefixes) {
         if (!format.starts_with(prefix) || (prefix == "d:" && format.ends_with(",256"))) continue;
@@ -88,10 +86,10 @@ bool can_convert(const ArrowValues& from, Kind closest, Kind wanted) {
 double half_float(std::uint16_t bits) {
     const int exponent = bits >> 10 & 31;
     const int fraction = bits & 1023;
-    const double size = exponent == 0    ? std::ldexp(fraction, -24)
-                        : exponent < 31  ? std::ldexp(fraction + 1024, exponent - 25)
+    const double size = exponent == 0   ? std::ldexp(fraction, -24)
+                        : exponent < 31 ? std::ldexp(fraction + 1024, exponent - 25)
                         : fraction == 0 ? HUGE_VAL
-                                         : std::nan("");
+                                        : std::nan("");
     return bits >> 15 != 0 ? -size : size;
 }
 
@@ -135,7 +133,7 @@ std::int64_t microseconds_at(const ArrowValues& from, std::int64_t at) {
     std::int64_t time = unit == 'D' ? element<std::int32_t>(from.array.buffers[1], at)
                                     : element<std::int64_t>(from.array.buffers[1], at);
     if (unit == 'n') return time / 1000 - (time % 1000 < 0);
-    const std::int64_t factor = unit == 'D'   ? 86'400'000'000
+    const std::int64_t factor = unit == 'D'   ? columns::microseconds_per_day
                                 : unit == 's' ? 1'000'000
                                 : unit == 'm' ? 1000
                                               : 1;
@@ -162,8 +160,7 @@ std::int64_t integer_at(const ArrowValues& from, std::int64_t at) {
         }
         default: {  // pandas turns a column of integers into floats if it has a null.
             const double number = real_at(from, at);
-            if (!(std::abs(number) < 0x1p63) || std::trunc(number) < number ||
-                std::trunc(number) > number) {
+            if (!(std::abs(number) < 0x1p63) || std::trunc(number) != number) {
                 from.refuse("the value " + std::string(py::repr(py::float_(number))) +
                             ", which is not an int");
             }
@@ -173,13 +170,9 @@ std::int64_t integer_at(const ArrowValues& from, std::int64_t at) {
 }
 
 std::string date_at(const ArrowValues& from, std::int64_t at) {
-    using namespace std::chrono;
-    const year_month_day date(
-        floor<days>(sys_time<microseconds>(microseconds(microseconds_at(from, at)))));
-    char text[32];
-    std::snprintf(text, sizeof text, "%04d-%02u-%02u", static_cast<int>(date.year()),
-                  static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()));
-    return text;
+    char text[columns::max_time_bytes];
+    char* end = columns::write_timestamp(text, microseconds_at(from, at));
+    return {text, std::find(text, end, 'T')};
 }
 
 std::string_view text_at(const ArrowValues& from, std::int64_t at, columns::Arena* arena) {
@@ -222,12 +215,14 @@ columns::Column read_arrow(const ArrowValues& from, Positions positions,
 
 std::vector<columns::Column> read_members(const ArrowValues& from, const Positions& positions,
                                           const columns::Schema& fields, columns::Arena* arena) {
-    const std::span children(from.schema.children, static_cast<std::size_t>(from.schema.n_children));
+    const std::span children(from.schema.children,
+                             static_cast<std::size_t>(from.schema.n_children));
     std::vector<columns::Column> members;
     for (const columns::Field& field : fields) {
         const std::string path = from.path.empty() ? field.name : from.path + "." + field.name;
-        const auto found = std::ranges::find_if(
-            children, [&](const ArrowSchema* child) { return name_of_child(*child) == field.name; });
+        const auto found = std::ranges::find_if(children, [&](const ArrowSchema* child) {
+            return name_of_child(*child) == field.name;
+        });
         if (found == children.end()) {
             members.push_back(default_column(field, path, positions.size(), arena));
         } else {

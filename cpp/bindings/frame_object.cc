@@ -9,6 +9,7 @@
 #include "bindings/column_types.h"
 #include "bindings/frame_from_arrow.h"
 #include "bindings/frame_to_arrow.h"
+#include "bindings/module.h"
 #include "bindings/released.h"
 #include "bindings/row_codec.h"
 #include "columns/binary.h"

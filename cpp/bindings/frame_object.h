@@ -24,6 +24,4 @@ OwnedFrame owned_copy(const columns::Schema& schema, const columns::Frame& frame
 // Returns a copy of `frame` whose texts are in `arena`.
 columns::Frame copy_into(const columns::Frame& frame, columns::Arena* arena);
 
-void bind_frame(pybind11::module_& module);
-
 }  // namespace pabal::bindings

@@ -2,6 +2,7 @@
 
 #include <pybind11/stl.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -28,9 +29,10 @@ std::vector<streams::FunctionError> function_errors(const py::object& failures) 
     std::vector<streams::FunctionError> errors;
     for (const py::handle failure : failures) {
         const auto text = [&](const char* name) { return failure.attr(name).cast<std::string>(); };
-        errors.push_back({{failure.attr("row").cast<std::uint32_t>(), text("field"), text("message")},
-                          text("exception"),
-                          text("trace")});
+        errors.push_back(
+            {{failure.attr("row").cast<std::uint32_t>(), text("field"), text("message")},
+             text("exception"),
+             text("trace")});
     }
     return errors;
 }
@@ -51,6 +53,7 @@ public:
 
     // Returns the columns that the function reads. Needs no interpreter lock.
     OwnedFrame input(columns::Frame rows) const {
+        if (rows.row_count == 0) rows.columns.resize(schema_.size());
         ASSERT(rows.columns.size() == schema_.size(), "a function was made for other columns");
         for (std::size_t index = 0; index < schema_.size(); ++index) {
             if (!is_passed_[index]) {
@@ -97,6 +100,11 @@ columns::Frame result_values(const py::object& frame, columns::Arena* arena) {
     return copy_into(frame.cast<const OwnedFrame&>().frame, arena);
 }
 
+std::vector<streams::Time> times_of(const columns::Frame& rows, std::size_t column) {
+    if (rows.row_count > 0 && rows.columns[column]) return rows.columns[column]->integers;
+    return std::vector(rows.row_count, streams::no_time);
+}
+
 class PythonFunction final : public streams::Function {
 public:
     explicit PythonFunction(py::handle call) : call_(call) {}
@@ -133,8 +141,11 @@ public:
             for (const KeyState& key : *states) {
                 saved.append(key.state ? py::object(py::bytes(*key.state)) : py::none());
             }
+            const py::tuple places =
+                py::make_tuple(key_of_row, times_of(rows, streams::meta::timestamp),
+                               times_of(rows, streams::meta::seen));
             const py::object result = call_.run(
-                py::make_tuple(std::move(input), key_of_row, std::move(key_values), saved, time));
+                py::make_tuple(std::move(input), places, std::move(key_values), saved, time));
             outcome.values = result_values(result.attr("values"), arena);
             outcome.keys = result.attr("keys").cast<columns::Rows>();
             outcome.sources = result.attr("sources").cast<columns::Rows>();

@@ -8,6 +8,7 @@
 #include "bindings/frame_object.h"
 #include "bindings/locked.h"
 #include "bindings/scalar_objects.h"
+#include "columns/append.h"
 
 namespace py = pybind11;
 
@@ -117,8 +118,9 @@ std::vector<FormColumn> member_columns(const ValueForm& form, const columns::Sch
 FormColumn form_column(const ValueForm& form, const columns::Type& type,
                        const columns::Column& column) {
     if (type.kind != form.kind || form.members.empty()) return {&form, &column, {}};
-    return {&form, &column,
-            member_columns(form, type.fields, [&](std::size_t at) { return &column.children[at]; })};
+    return {&form, &column, member_columns(form, type.fields, [&](std::size_t at) {
+                return &column.children[at];
+            })};
 }
 
 // Turns rows into objects.
@@ -149,7 +151,8 @@ public:
         const ValueForm& form = *from.form;
         if (!form.build) {
             py::dict dict;
-            for (const FormColumn& member : from.members) dict[member.form->key] = value(member, row);
+            for (const FormColumn& member : from.members)
+                dict[member.form->key] = value(member, row);
             return dict;
         }
         const Arguments arguments(&stack_);
@@ -200,8 +203,7 @@ public:
             }
             const py::object dumped = form.dump ? call_with(form.dump, value) : py::object();
             append_content(form, dumped ? dumped : value, to);
-            if (!to->valid.empty()) to->valid.push_back(1);
-            ++to->size;
+            columns::finish_row(to);
         } catch (const py::error_already_set& error) {
             fail(form, error, to);
         }

@@ -2,44 +2,48 @@
 
 #include <datetime.h>
 
-#include <chrono>
+#include <optional>
 #include <string_view>
+
+#include "columns/timestamps.h"
 
 namespace py = pybind11;
 
 namespace pabal::bindings {
 namespace {
 
-namespace chrono = std::chrono;
+using columns::microseconds_per_day;
+using columns::microseconds_per_second;
 
-py::object datetime_object(std::int64_t microseconds) {
-    constexpr chrono::sys_days first = chrono::year(1) / 1 / 1, end = chrono::year(10'000) / 1 / 1;
-    const chrono::sys_time<chrono::microseconds> time{chrono::microseconds(microseconds)};
-    if (time < first || time >= end) {
-        raise_as(PyExc_OverflowError, "the timestamp is outside the years 1 to 9999");
-    }
-    const auto day = chrono::floor<chrono::days>(time);
-    const chrono::year_month_day date(day);
-    const chrono::hh_mm_ss clock(time - day);
+std::string_view utf8_view(PyObject* text) {
+    Py_ssize_t size = 0;
+    const char* data = PyUnicode_AsUTF8AndSize(text, &size);
+    if (data == nullptr) throw py::error_already_set();
+    return {data, static_cast<std::size_t>(size)};
+}
+
+py::object datetime_object(std::int64_t timestamp) {
+    const std::int64_t rest = timestamp % microseconds_per_day;
+    const columns::Date date = columns::date_of_day(timestamp / microseconds_per_day - (rest < 0));
+    const std::int64_t time = rest < 0 ? rest + microseconds_per_day : rest;
+    const auto second = static_cast<int>(time / microseconds_per_second);
     return checked(PyDateTimeAPI->DateTime_FromDateAndTime(
-        static_cast<int>(date.year()), static_cast<int>(static_cast<unsigned>(date.month())),
-        static_cast<int>(static_cast<unsigned>(date.day())),
-        static_cast<int>(clock.hours().count()), static_cast<int>(clock.minutes().count()),
-        static_cast<int>(clock.seconds().count()), static_cast<int>(clock.subseconds().count()),
-        PyDateTime_TimeZone_UTC, PyDateTimeAPI->DateTimeType));
+        date.year, date.month, date.day, second / 3600, second / 60 % 60, second % 60,
+        static_cast<int>(time % microseconds_per_second), PyDateTime_TimeZone_UTC,
+        PyDateTimeAPI->DateTimeType));
 }
 
 py::object timedelta_object(std::int64_t microseconds) {
-    const std::int64_t seconds = microseconds / 1'000'000;
+    const std::int64_t seconds = microseconds / microseconds_per_second;
     return checked(PyDelta_FromDSU(static_cast<int>(seconds / 86'400),
                                    static_cast<int>(seconds % 86'400),
-                                   static_cast<int>(microseconds % 1'000'000)));
+                                   static_cast<int>(microseconds % microseconds_per_second)));
 }
 
 std::int64_t timedelta_microseconds(PyObject* delta) {
-    std::int64_t time =
-        std::int64_t{PyDateTime_DELTA_GET_DAYS(delta)} * 86'400 + PyDateTime_DELTA_GET_SECONDS(delta);
-    if (__builtin_mul_overflow(time, 1'000'000, &time) ||
+    std::int64_t time = std::int64_t{PyDateTime_DELTA_GET_DAYS(delta)} * 86'400 +
+                        PyDateTime_DELTA_GET_SECONDS(delta);
+    if (__builtin_mul_overflow(time, microseconds_per_second, &time) ||
         __builtin_add_overflow(time, PyDateTime_DELTA_GET_MICROSECONDS(delta), &time)) {
         raise_as(PyExc_OverflowError, "the timedelta does not fit in 64 bits of microseconds");
     }
@@ -47,20 +51,27 @@ std::int64_t timedelta_microseconds(PyObject* delta) {
 }
 
 std::int64_t datetime_microseconds(PyObject* time) {
-    const chrono::sys_days day = chrono::year(PyDateTime_GET_YEAR(time)) /
-                                 PyDateTime_GET_MONTH(time) / PyDateTime_GET_DAY(time);
-    const chrono::microseconds local = day.time_since_epoch() +
-                                       chrono::hours(PyDateTime_DATE_GET_HOUR(time)) +
-                                       chrono::minutes(PyDateTime_DATE_GET_MINUTE(time)) +
-                                       chrono::seconds(PyDateTime_DATE_GET_SECOND(time)) +
-                                       chrono::microseconds(PyDateTime_DATE_GET_MICROSECOND(time));
+    const std::int64_t day = columns::days_since_1970(
+        {PyDateTime_GET_YEAR(time), PyDateTime_GET_MONTH(time), PyDateTime_GET_DAY(time)});
+    const int second = PyDateTime_DATE_GET_HOUR(time) * 3600 +
+                       PyDateTime_DATE_GET_MINUTE(time) * 60 + PyDateTime_DATE_GET_SECOND(time);
+    const std::int64_t local = day * microseconds_per_day + second * microseconds_per_second +
+                               PyDateTime_DATE_GET_MICROSECOND(time);
     const PyObject* zone = PyDateTime_DATE_GET_TZINFO(time);
-    if (zone == Py_None || zone == PyDateTime_TimeZone_UTC) return local.count();
+    if (zone == Py_None || zone == PyDateTime_TimeZone_UTC) return local;
     const py::object offset = py::handle(time).attr("utcoffset")();
-    return local.count() - (PyDelta_Check(offset.ptr()) ? timedelta_microseconds(offset.ptr()) : 0);
+    return local - (PyDelta_Check(offset.ptr()) ? timedelta_microseconds(offset.ptr()) : 0);
 }
 
-bool append_integer(PyObject* value, columns::Column* column) {
+bool append_timestamp(PyObject* value, columns::Column* column) {
+    std::optional<std::int64_t> time;
+    if (PyDateTime_Check(value)) time = datetime_microseconds(value);
+    if (PyUnicode_Check(value)) time = columns::parse_timestamp(utf8_view(value));
+    if (time) column->integers.push_back(*time);
+    return time.has_value();
+}
+
+bool append_int(PyObject* value, columns::Column* column) {
     if (!PyLong_Check(value) && !PyIndex_Check(value)) return false;
     int overflow = 0;
     const long long number = PyLong_AsLongLongAndOverflow(value, &overflow);
@@ -70,7 +81,7 @@ bool append_integer(PyObject* value, columns::Column* column) {
     return true;
 }
 
-bool append_real(PyObject* value, columns::Column* column) {
+bool append_float(PyObject* value, columns::Column* column) {
     if (PyFloat_Check(value)) {
         column->reals.push_back(PyFloat_AS_DOUBLE(value));
         return true;
@@ -79,15 +90,6 @@ bool append_real(PyObject* value, columns::Column* column) {
     const double number = PyFloat_AsDouble(value);
     if (PyErr_Occurred() != nullptr) throw py::error_already_set();
     column->reals.push_back(number);
-    return true;
-}
-
-bool append_text(PyObject* value, columns::Arena* arena, columns::Column* column) {
-    if (!PyUnicode_Check(value)) return false;
-    Py_ssize_t size = 0;
-    const char* data = PyUnicode_AsUTF8AndSize(value, &size);
-    if (data == nullptr) throw py::error_already_set();
-    column->texts.push_back(arena->copy({data, static_cast<std::size_t>(size)}));
     return true;
 }
 
@@ -139,18 +141,18 @@ bool append_scalar(py::handle value, columns::Arena* arena, columns::Column* col
             }
             column->integers.push_back(PyObject_IsTrue(object) == 1);
             return true;
-        case integer: return append_integer(object, column);
-        case real: return append_real(object, column);
-        case timestamp:
-            if (!PyDateTime_Check(object)) return false;
-            column->integers.push_back(datetime_microseconds(object));
-            return true;
+        case integer: return append_int(object, column);
+        case real: return append_float(object, column);
+        case timestamp: return append_timestamp(object, column);
         case duration:
             if (!PyDelta_Check(object)) return false;
             column->integers.push_back(timedelta_microseconds(object));
             return true;
         case text:
-        case json: return append_text(object, arena, column);
+        case json:
+            if (!PyUnicode_Check(object)) return false;
+            column->texts.push_back(arena->copy(utf8_view(object)));
+            return true;
         case bytes: return append_bytes(object, arena, column);
         default: return false;
     }

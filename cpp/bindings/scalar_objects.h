@@ -19,7 +19,7 @@ void import_datetime();
 pybind11::object scalar_object(const columns::Column& column, std::size_t row);
 
 // Appends to the vector of the column's kind, and changes nothing else. Returns false if the value
-// has another type. A naive datetime is taken as UTC.
+// has another type. A naive datetime is taken as UTC; its text in ISO 8601 may stand for it.
 bool append_scalar(pybind11::handle value, columns::Arena* arena, columns::Column* column);
 
 // Takes over a new reference, or throws Python's current exception if it is null.

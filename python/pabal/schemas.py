@@ -247,14 +247,14 @@ class ProtobufSerializer(SchemaSerializer):
         auto_register: bool = True,
     ) -> None:
         library("google.protobuf", "protobuf")
-        self._type = message_type
+        self.message_type = message_type
         if schema_id is not None or registry is not None:
             self._indexes = _indexes_of(_descriptor(message_type))
         super().__init__(message_type, schema_id, registry, subject, auto_register, None)
 
     def _encode(self, data: Any) -> bytes:
-        if not isinstance(data, self._type):
-            raise TypeError(f"expected a {self._type.__name__}, not {type(data).__name__}")
+        if not isinstance(data, self.message_type):
+            raise TypeError(f"expected a {self.message_type.__name__}, not {type(data).__name__}")
         message: Any = data
         return bytes(message.SerializeToString())
 
