@@ -72,10 +72,7 @@ OwnedFrame decoded_values(const py::str& format, const py::object& schema,
                                       std::vector<bool>(to.schema.size(), true), views,
                                       to.arena.get(), &errors);
     if (errors.empty()) return to;
-    const columns::RowError& error = errors.front();
-    throw py::value_error("value " + std::to_string(error.row) + " cannot be decoded: " +
-                          (error.field.empty() ? "" : "field " + error.field + ": ") +
-                          error.message);
+    throw py::value_error("a value cannot be decoded: " + errors.front().message);
 }
 
 py::tuple pickled_frame(const OwnedFrame& from) {

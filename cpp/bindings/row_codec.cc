@@ -202,7 +202,7 @@ public:
                 return columns::append_null(to);
             }
             const py::object dumped = form.dump ? call_with(form.dump, value) : py::object();
-            append_content(form, dumped ? dumped : value, to);
+            append_content(form, dumped ? py::handle(dumped) : value, to);
             columns::finish_row(to);
         } catch (const py::error_already_set& error) {
             fail(form, error, to);
