@@ -27,6 +27,11 @@ inline void put_word(std::uint64_t value, std::string* out) {
     out->append(as_text(bytes));
 }
 
+// Appends a word whose bytes sort like the number.
+inline void put_sortable(std::int64_t value, std::string* out) {
+    put_word(static_cast<std::uint64_t>(value ^ INT64_MIN), out);
+}
+
 inline void put_sized(std::string_view text, std::string* out) {
     put_unsigned(text.size(), out);
     out->append(text);
@@ -41,6 +46,7 @@ public:
     // Returns true if all bytes were read without a failure.
     bool is_complete() const { return ok_ && rest_.empty(); }
     std::size_t remaining_bytes() const { return rest_.size(); }
+    std::string_view rest() const { return as_text(rest_); }
 
     // Fails unless `condition` holds. Returns `ok()`.
     bool require(bool condition) {
@@ -66,9 +72,10 @@ public:
         return ok_ ? load_big_endian<std::uint64_t>(bytes.data()) : 0;
     }
 
+    std::int64_t get_sortable() { return static_cast<std::int64_t>(get_word()) ^ INT64_MIN; }
+
     std::string_view get_sized() { return as_text(get_bytes(get_unsigned())); }
 
-private:
     ByteView get_bytes(std::uint64_t size) {
         if (!require(size <= rest_.size())) return {};
         const ByteView bytes = rest_.first(size);
@@ -76,6 +83,7 @@ private:
         return bytes;
     }
 
+private:
     ByteView rest_;
     bool ok_ = true;
 };
