@@ -3,8 +3,11 @@
 #pragma once
 
 #include <cstddef>
+#include <string_view>
+#include <vector>
 
 #include "columns/column.h"
+#include "streams/time.h"
 
 namespace pabal::streams {
 
@@ -31,5 +34,42 @@ enum : std::size_t {
 
 // Returns the schema of a frame whose value has these columns.
 columns::Schema with_meta(const columns::Schema& value);
+
+// Returns rows that have no source record, with these keys, times and columns of the value.
+columns::Frame new_rows(columns::Column keys, std::vector<Time> times,
+                        const std::vector<columns::ColumnPtr>& values);
+// Returns the rows with other columns of the value.
+columns::Frame with_values(columns::Frame rows, const std::vector<columns::ColumnPtr>& values);
+// Returns only the columns of the value.
+columns::Frame values_of(const columns::Frame& rows);
+
+inline const std::vector<std::int64_t>& numbers_in(const columns::Frame& rows, std::size_t column) {
+    return rows.columns[column]->integers;
+}
+// Returns a key, headers or a value as in `Record`.
+inline std::string_view bytes_in(const columns::Column& column, std::size_t row) {
+    if (!column.is_valid(row)) return {};
+    return column.texts[row].data() == nullptr ? "" : column.texts[row];
+}
+// Returns a column in which views whose data is null are nulls.
+columns::Column bytes_column(std::vector<std::string_view> views);
+
+// Returns the indexes of the rows for which `keep(row)` is true.
+template <class Keep>
+columns::Rows rows_where(std::size_t row_count, Keep keep) {
+    columns::Rows rows;
+    rows.reserve(row_count);
+    for (std::uint32_t row = 0; row < row_count; ++row) {
+        if (keep(row)) rows.push_back(row);
+    }
+    return rows;
+}
+
+// Returns the rows for which `keep(row)` is true.
+template <class Keep>
+columns::Frame filtered(columns::Frame frame, Keep keep) {
+    const columns::Rows rows = rows_where(frame.row_count, keep);
+    return rows.size() == frame.row_count ? std::move(frame) : take(frame, rows);
+}
 
 }  // namespace pabal::streams

@@ -1,0 +1,62 @@
+#include "streams/keys.h"
+
+#include "streams/rows.h"
+
+namespace pabal::streams {
+
+bool is_record_key(const Key& key) {
+    if (key.size() != 1) return key.empty();
+    const columns::Expression* expression = &key.front().expression;
+    if (expression->function == "cast" && expression->type.kind == columns::Kind::text) {
+        expression = &expression->arguments.front();
+    }
+    return expression->function == "col" && std::get<std::string>(expression->value) == "@key";
+}
+
+std::optional<std::string> plain_column(const columns::Expression& expression) {
+    if (expression.function != "col") return std::nullopt;
+    const auto& name = std::get<std::string>(expression.value);
+    return name.starts_with('@') ? std::nullopt : std::optional(name);
+}
+
+Result<KeyMaker> KeyMaker::of(const Key& key, const Shape& input) {
+    KeyMaker maker;
+    const columns::Schema schema = with_meta(input.schema);
+    for (const auto& [name, expression] : key) {
+        PABAL_TRY_ASSIGN(auto computation,
+                         columns::Computation::of(expression, schema, input.name));
+        maker.schema_.push_back({name, computation.type()});
+        if (!is_record_key(key)) maker.computations_.push_back(std::move(computation));
+    }
+    return maker;
+}
+
+void KeyMaker::reject_nulls(const columns::Column& keys,
+                            std::vector<columns::RowError>* errors) const {
+    if (keys.valid.empty()) return;
+    std::string names;
+    for (std::size_t index = 0; index < computations_.size(); ++index) {
+        names += (index > 0 ? ", " : "") + schema_[index].name;
+    }
+    for (std::uint32_t row = 0; row < keys.size; ++row) {
+        if (!keys.is_valid(row)) errors->push_back({row, names, "its key is null"});
+    }
+}
+
+columns::ColumnPtr KeyMaker::keys(const columns::Frame& rows, bool is_for_join,
+                                  columns::Arena* arena,
+                                  std::vector<columns::RowError>* errors) const {
+    if (computations_.empty()) return rows.columns[meta::key];
+    columns::Frame parts{rows.row_count, {}};
+    for (const auto& one : computations_)
+        parts.columns.push_back(one.evaluate(rows, arena, errors));
+    columns::Column encoded = columns::encode_keys(schema_, parts, arena);
+    for (const columns::ColumnPtr& part : parts.columns) {
+        if (!is_for_join || part->valid.empty()) continue;
+        if (encoded.valid.empty()) encoded.valid.assign(encoded.size, 1);
+        for (std::size_t row = 0; row < encoded.size; ++row) encoded.valid[row] &= part->valid[row];
+    }
+    return share(std::move(encoded));
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,346 @@
+// Checks each kind of step, and derives the columns and the name of its result.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "columns/accumulator.h"
+#include "streams/join_columns.h"
+#include "streams/keys.h"
+#include "streams/program.h"
+#include "streams/rows.h"
+
+namespace pabal::streams {
+namespace {
+
+using columns::Kind;
+
+Error mistake(std::string message) {
+    return {ErrorCode::invalid_request, std::move(message)};
+}
+
+std::string in_units(Duration duration) {
+    const std::int64_t milliseconds = duration.to_milliseconds();
+    for (const auto& [size, unit] :
+         {std::pair{86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1000, "s"}}) {
+        if (milliseconds % size == 0) return fmt::format("{}{}", milliseconds / size, unit);
+    }
+    return fmt::format("{}ms", milliseconds);
+}
+
+std::string names_in(const Key& key) {
+    std::string names;
+    for (const NamedExpression& part : key) names += "-" + part.name;
+    return key.empty() ? "-key" : names;
+}
+
+std::string columns_text(const columns::Schema& schema) {
+    std::string all;
+    for (const columns::Field& field : schema) {
+        all += fmt::format("{}{}: {}", all.empty() ? "" : ", ", field.name, text(field.type));
+    }
+    return all;
+}
+
+// Limits keep sums of times far from an overflow.
+Status check_duration(const char* name, Duration duration, bool may_be_zero) {
+    constexpr Duration century = Duration::seconds(100LL * 366 * 86'400);
+    const Duration least = Duration::milliseconds(may_be_zero ? 0 : 1);
+    if (duration >= least && duration <= century) return {};
+    return mistake(fmt::format("{} must be between {} ms and 100 years, not {} ms", name,
+                               least.to_milliseconds(), duration.to_milliseconds()));
+}
+
+class ShapeOf {
+public:
+    ShapeOf(const Step& step, std::span<const Shape> inputs) : step_(step), inputs_(inputs) {}
+
+    Result<Shape> operator()(const Source& source) const {
+        const Shape shape{source.schema, {}, source.is_table, source.topic};
+        PABAL_TRY(check_duration("idle", source.idle, false));
+        if (!source.time) return shape;
+        PABAL_TRY_ASSIGN(const columns::Type type, type_of(*source.time, shape));
+        if (type.kind == Kind::timestamp || type.kind == Kind::integer) return shape;
+        return mistake(fmt::format(
+            "time={} must be a datetime, or an int of milliseconds since 1970, but it is {}",
+            text(*source.time), text(type)));
+    }
+
+    Result<Shape> operator()(const Select& select) const {
+        Shape shape = input();
+        if (!select.keeps_others) shape.schema.clear();
+        for (const auto& [name, expression] : select.columns) {
+            PABAL_TRY_ASSIGN(const columns::Type type, type_of(expression, input()));
+            if (name == "@branch") continue;
+            const auto same = std::ranges::find(shape.schema, name, &columns::Field::name);
+            if (select.keeps_others && same != shape.schema.end()) {
+                *same = {name, type};
+            } else {
+                shape.schema.push_back({name, type});
+            }
+        }
+        return shape;
+    }
+
+    Result<Shape> operator()(const Filter& filter) const {
+        PABAL_TRY_ASSIGN(const columns::Type type, type_of(filter.condition, input()));
+        if (type.kind == Kind::boolean) return input();
+        return mistake(fmt::format("a condition must be true or false, but {} is {}",
+                                   text(filter.condition), text(type)));
+    }
+
+    Result<Shape> operator()(const Explode& explode) const {
+        PABAL_TRY(require_streams());
+        Shape shape = input();
+        PABAL_TRY_ASSIGN(const auto index, find_field(shape.schema, explode.column, shape.name));
+        const columns::Type list = shape.schema[index].type;
+        if (list.kind != Kind::list) {
+            return mistake(
+                fmt::format("explode needs a list, but '{}' is {}", explode.column, text(list)));
+        }
+        shape.schema[index] = {explode.column, list.fields.front().type};
+        return shape;
+    }
+
+    Result<Shape> operator()(const Merge&) const {
+        PABAL_TRY(require_streams());
+        std::set<std::string> names;
+        for (const Shape& other : inputs_) {
+            const auto is_same = [](const columns::Field& a, const columns::Field& b) {
+                return a.name == b.name && a.type == b.type;
+            };
+            if (!std::ranges::is_permutation(input().schema, other.schema, is_same)) {
+                return mistake(fmt::format(
+                    "merged streams need the same columns, but {} has ({}) and {} has ({}); "
+                    "use select to make them equal",
+                    input().name, columns_text(input().schema), other.name,
+                    columns_text(other.schema)));
+            }
+            names.insert(other.name);
+        }
+        Shape shape{input().schema, {}, false, ""};
+        for (const std::string& name : names)
+            shape.name += (shape.name.empty() ? "" : "-and-") + name;
+        return shape;
+    }
+
+    Result<Shape> operator()(const WithKey& with_key) const {
+        PABAL_TRY(require_streams());
+        return keyed(with_key.key, input());
+    }
+
+    Result<Shape> operator()(const Call& call) const {
+        Shape shape = input();
+        if (call.schema) shape.schema = *call.schema;
+        return shape;
+    }
+
+    Result<Shape> operator()(const ToStream&) const {
+        Shape shape = input();
+        shape.is_table = false;
+        return shape;
+    }
+
+    Result<Shape> operator()(const Aggregate& aggregate) const {
+        const Window& window = aggregate.window;
+        PABAL_TRY_ASSIGN(Shape shape, keyed(aggregate.key, input()));
+        shape.schema = shape.key;
+        shape.is_table = window.kind == Window::Kind::none;
+        shape.name += "-by" + names_in(aggregate.key);
+        if (!shape.is_table || aggregate.fold) PABAL_TRY(require_streams());
+        if (!shape.is_table) {
+            PABAL_TRY_ASSIGN(const std::string suffix, check_window(aggregate));
+            shape.name += suffix;
+            shape.schema.push_back({"window_start", {Kind::timestamp}});
+            shape.schema.push_back({"window_end", {Kind::timestamp}});
+        }
+        if (aggregate.fold) {
+            const columns::Schema& fields = aggregate.fold->schema;
+            shape.schema.insert(shape.schema.end(), fields.begin(), fields.end());
+        }
+        for (const Aggregation& aggregation : aggregate.aggregations) {
+            PABAL_TRY_ASSIGN(const columns::Type type, type_of(aggregation));
+            shape.schema.push_back({aggregation.name, type});
+        }
+        return shape;
+    }
+
+    Result<Shape> operator()(const Unique& unique) const {
+        PABAL_TRY(require_streams());
+        PABAL_TRY(check_duration("within", unique.within, false));
+        PABAL_TRY(keyed(unique.key, input()));
+        Shape shape = input();
+        shape.name += "-unique" + names_in(unique.key);
+        return shape;
+    }
+
+    Result<Shape> operator()(const Process& process) const {
+        PABAL_TRY(require_streams());
+        PABAL_TRY_ASSIGN(Shape shape, keyed(process.key, input()));
+        shape.schema = process.schema;
+        shape.name += "-by" + names_in(process.key) + "-process";
+        return shape;
+    }
+
+    Result<Shape> operator()(const Table& table) const {
+        if (table.history) PABAL_TRY(check_duration("history", *table.history, true));
+        Shape shape = input();
+        shape.is_table = true;
+        return shape;
+    }
+
+    Result<Shape> operator()(const JoinTable& join) const {
+        if (input().is_table || !inputs_[1].is_table) {
+            return mistake(step_.label + " needs a stream on the left and a table on the right");
+        }
+        if (join.kind == JoinKind::full) {
+            return mistake("a stream is joined with a table by how='inner' or 'left', not 'full'");
+        }
+        PABAL_TRY(check_duration("wait", join.wait, true));
+        PABAL_TRY_ASSIGN(Shape shape, keyed(join.key, input()));
+        if (!inputs_[1].key.empty()) PABAL_TRY(check_key_sizes(shape, inputs_[1]));
+        return joined(std::move(shape), join.suffix);
+    }
+
+    Result<Shape> operator()(const JoinStreams& join) const {
+        PABAL_TRY(require_streams());
+        PABAL_TRY(check_duration("within", join.within, true));
+        PABAL_TRY(check_duration("grace", join.grace, true));
+        PABAL_TRY_ASSIGN(Shape shape, keyed(join.left_key, input()));
+        PABAL_TRY_ASSIGN(const Shape right, keyed(join.right_key, inputs_[1]));
+        PABAL_TRY(check_key_sizes(shape, right));
+        return joined(std::move(shape), join.suffix);
+    }
+
+    Result<Shape> operator()(const JoinTables& join) const {
+        if (!input().is_table || !inputs_[1].is_table) {
+            return mistake(step_.label + " needs two tables");
+        }
+        return joined(input(), join.suffix);
+    }
+
+    Result<Shape> operator()(const Sink& sink) const {
+        if (sink.format == columns::Format::json || input().schema.size() == 1) return input();
+        return mistake(fmt::format("{} writes one column, but {} has ({})", step_.label,
+                                   input().name, columns_text(input().schema)));
+    }
+
+    Result<Shape> operator()(const Send&) const { return input(); }
+    Result<Shape> operator()(const Receive&) const { return input(); }
+    Result<Shape> operator()(const Order&) const { return input(); }
+    Result<Shape> operator()(const Retract&) const { return (*this)(ToStream()); }
+
+private:
+    const Shape& input() const { return inputs_.front(); }
+
+    Status require_streams() const {
+        const auto table = std::ranges::find_if(inputs_, &Shape::is_table);
+        if (table == inputs_.end()) return {};
+        return mistake(fmt::format("{} needs a stream, but {} is a table; call to_stream() first",
+                                   step_.label, table->name));
+    }
+
+    static Result<columns::Type> type_of(const columns::Expression& expression,
+                                         const Shape& shape) {
+        PABAL_TRY_ASSIGN(const auto computation,
+                         columns::Computation::of(expression, with_meta(shape.schema), shape.name));
+        return computation.type();
+    }
+
+    Result<columns::Type> type_of(const Aggregation& aggregation) const {
+        columns::Type argument;
+        if (aggregation.argument) {
+            PABAL_TRY_ASSIGN(argument, type_of(*aggregation.argument, input()));
+        }
+        const auto accumulator = columns::Accumulator::of(aggregation.function, argument);
+        if (!accumulator.ok()) {
+            return mistake(fmt::format("cannot compute '{}': {}", aggregation.name,
+                                       accumulator.error().message));
+        }
+        if (input().is_table && !(*accumulator)->can_subtract()) {
+            return mistake(fmt::format(
+                "cannot compute '{}' over the table {}: {}() cannot take back a row that is "
+                "replaced; call to_stream() first to aggregate all updates",
+                aggregation.name, input().name, aggregation.function));
+        }
+        return (*accumulator)->type();
+    }
+
+    static Result<Shape> keyed(const Key& key, Shape shape) {
+        PABAL_TRY_ASSIGN(const KeyMaker maker, KeyMaker::of(key, shape));
+        shape.key = maker.schema();
+        return shape;
+    }
+
+    static Status check_key_sizes(const Shape& left, const Shape& right) {
+        const auto size = [](const Shape& side) {
+            return std::max<std::size_t>(side.key.size(), 1);
+        };
+        if (size(left) == size(right)) return {};
+        return mistake(fmt::format("cannot join {} on ({}) with {}, whose key is ({})", left.name,
+                                   columns_text(left.key), right.name, columns_text(right.key)));
+    }
+
+    // Returns the end of the store's name.
+    static Result<std::string> check_window(const Aggregate& aggregate) {
+        const Window& window = aggregate.window;
+        const bool is_session = window.kind == Window::Kind::session;
+        PABAL_TRY(
+            check_duration(is_session ? "a session's gap" : "a window's size", window.size, false));
+        PABAL_TRY(check_duration("grace", window.grace, true));
+        if (!is_session && window.step == window.size) return "-" + in_units(window.size);
+        if (aggregate.fold) {
+            return mistake(
+                "fold works without a window or in tumbling ones, because its results "
+                "cannot be merged; use agg or process");
+        }
+        if (is_session) return "-session-" + in_units(window.size);
+        PABAL_TRY(check_duration("a window's step", window.step, false));
+        if (window.step > window.size) {
+            return mistake(
+                fmt::format("a window of {} cannot move in steps of {}: rows between "
+                            "windows would be lost",
+                            in_units(window.size), in_units(window.step)));
+        }
+        return "-" + in_units(window.size) + "-every-" + in_units(window.step);
+    }
+
+    Shape joined(Shape shape, const std::string& suffix) const {
+        const Shape& right = inputs_[1];
+        for (const std::size_t index : right_columns(step_.action, input(), right)) {
+            columns::Field field{right.schema[index].name, right.schema[index].type};
+            if (find_field(input().schema, field.name, "").ok()) field.name += suffix;
+            shape.schema.push_back(std::move(field));
+        }
+        shape.name += "-join-" + right.name;
+        return shape;
+    }
+
+    const Step& step_;
+    std::span<const Shape> inputs_;
+};
+
+}  // namespace
+
+Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs) {
+    PABAL_TRY_ASSIGN(Shape shape, std::visit(ShapeOf(step, inputs), step.action));
+    std::set<std::string_view> names;
+    for (const columns::Field& field : shape.schema) {
+        if (field.name.starts_with('@')) {
+            return mistake(
+                fmt::format("{} cannot have a column '{}': names that begin with '@' "
+                            "are reserved",
+                            step.label, field.name));
+        }
+        if (!names.insert(field.name).second) {
+            return mistake(
+                fmt::format("{} would have two columns '{}'; give one of them another "
+                            "name",
+                            step.label, field.name));
+        }
+    }
+    if (!step.name.empty()) shape.name = step.name;
+    return shape;
+}
+
+}  // namespace pabal::streams
