@@ -1,0 +1,355 @@
+// Copies the steps of a program into a plan. Before a step that needs all rows of a key, it adds
+// the steps that bring them to one task, and into a repeatable order if that matters.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "streams/keys.h"
+#include "streams/planning.h"
+
+namespace pabal::streams {
+namespace {
+
+// What is known about where the rows of a node are.
+struct Placement {
+    enum class By {
+        producer,  // All rows of a key are in the partition that the source's producer chose.
+        hash,      // They are in the partition that Kafka's default hash chooses.
+        nothing,
+    };
+    By by = By::nothing;
+    std::set<std::size_t> topics;  // From which the task reads them.
+    bool is_mixed = false;         // Their order depends on how partitions were interleaved.
+    bool is_global = false;
+    std::optional<columns::Format> verbatim;  // The format of "@value", if that is still the row.
+};
+
+std::string topic_name(std::string name) {
+    const auto is_illegal = [](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return !is_letter && !(c >= '0' && c <= '9') && c != '.' && c != '_' && c != '-';
+    };
+    std::ranges::replace_if(name, is_illegal, '_');
+    return name;
+}
+
+class Arranger {
+public:
+    explicit Arranger(const Program& program)
+        : program_(program),
+          is_used_(program.steps.size()),
+          feeds_join_(program.steps.size()),
+          is_eager_(program.steps.size()) {}
+
+    Result<Plan> run() && {
+        std::vector<Shape> shapes;
+        for (const Step& step : program_.steps) {
+            std::vector<Shape> inputs;
+            for (const std::size_t input : step.inputs) inputs.push_back(shapes.at(input));
+            PABAL_TRY_ASSIGN(Shape shape, shape_of(step, inputs));
+            shapes.push_back(std::move(shape));
+        }
+        look_ahead(shapes);
+        std::vector<std::size_t> node_of(program_.steps.size(), none);
+        for (std::size_t index = 0; index < program_.steps.size(); ++index) {
+            if (!is_used_[index]) continue;
+            Step step = program_.steps[index];
+            for (std::size_t& input : step.inputs) input = node_of[input];
+            step.name = shapes[index].name;
+            PABAL_TRY(prepare_inputs(&step, feeds_join_[index]));
+            PABAL_TRY_ASSIGN(node_of[index], add(std::move(step)));
+            Plan::Node& node = plan_.nodes.back();
+            node.shape = shapes[index];
+            node.written = index;
+            node.is_eager = is_one_of<Table>(node.step) ? is_eager_[index] : feeds_join_[index];
+        }
+        if (plan_.nodes.empty()) {
+            return Error{ErrorCode::invalid_request,
+                         program_.id + " does nothing: end a stream with to(topic) or table(name)"};
+        }
+        if (!program_.dead_letters.empty()) plan_.dead_letters = topic(program_.dead_letters);
+        return std::move(plan_);
+    }
+
+private:
+    void look_ahead(const std::vector<Shape>& shapes) {
+        for (std::size_t index = program_.steps.size(); index-- > 0;) {
+            const Step& step = program_.steps[index];
+            if (is_one_of<Sink, Table, Call, Process>(step)) is_used_[index] = true;
+            if (!is_used_[index]) continue;
+            for (const std::size_t input : step.inputs) {
+                is_used_[input] = true;
+                if (feeds_join_[index] && shapes[input].is_table) {
+                    feeds_join_[input] = is_eager_[input] = true;
+                }
+            }
+            if (is_one_of<JoinTable>(step)) feeds_join_[step.inputs[1]] = true;
+        }
+    }
+
+    // Replaces the inputs of a step by the steps that it needs before it.
+    Status prepare_inputs(Step* step, bool feeds_join) {
+        std::vector<std::size_t>& inputs = step->inputs;
+        const Action& action = step->action;
+        PABAL_TRY(check_global_inputs(*step));
+        if (const auto* aggregate = std::get_if<Aggregate>(&action)) {
+            if (plan_.nodes[inputs[0]].shape.is_table) {
+                PABAL_TRY_ASSIGN(inputs[0], add_before(*step, Retract(), inputs[0], "-rows"));
+            }
+            PABAL_TRY_ASSIGN(inputs[0], by_key(*step, {aggregate->key, true}, inputs[0]));
+            if (aggregate->fold || aggregate->window.kind == Window::Kind::session || feeds_join) {
+                return put_in_order(step);
+            }
+        } else if (const auto* process = std::get_if<Process>(&action)) {
+            PABAL_TRY_ASSIGN(inputs[0], by_key(*step, {process->key, true}, inputs[0]));
+            return put_in_order(step);
+        } else if (const auto* unique = std::get_if<Unique>(&action)) {
+            PABAL_TRY_ASSIGN(inputs[0], gathered(*step, unique->key, inputs[0], ""));
+            return put_in_order(step);
+        } else if (is_one_of<Table>(*step)) {
+            if (places_[inputs[0]].is_global) return {};
+            PABAL_TRY_ASSIGN(inputs[0], gathered(*step, {}, inputs[0], ""));
+        } else if (is_one_of<JoinTable, JoinStreams, JoinTables>(*step)) {
+            return prepare_join(step, feeds_join);
+        }
+        return {};
+    }
+
+    Status prepare_join(Step* step, bool feeds_join) {
+        std::size_t& left = step->inputs[0];
+        std::size_t& right = step->inputs[1];
+        if (const auto* join = std::get_if<JoinStreams>(&step->action)) {
+            const WithKey left_key{join->left_key, join->kind == JoinKind::inner, true};
+            const WithKey right_key{join->right_key, join->kind != JoinKind::full, true};
+            PABAL_TRY_ASSIGN(left, by_key(*step, left_key, left, "-left"));
+            PABAL_TRY_ASSIGN(right, by_key(*step, right_key, right, "-right"));
+        } else if (const auto* lookup = std::get_if<JoinTable>(&step->action)) {
+            PABAL_TRY_ASSIGN(right, stored(*step, right, "-table"));
+            if (places_[right].is_global) return {};
+            plan_.nodes[right].is_joined = true;
+            const WithKey key{lookup->key, lookup->kind == JoinKind::inner, true};
+            PABAL_TRY_ASSIGN(left, by_key(*step, key, left));
+        } else {
+            PABAL_TRY_ASSIGN(left, stored(*step, left, "-left"));
+            PABAL_TRY_ASSIGN(right, stored(*step, right, "-right"));
+            if (feeds_join) plan_.nodes[left].is_eager = plan_.nodes[right].is_eager = true;
+        }
+        require_same_partitioning(places_[left], places_[right]);
+        return {};
+    }
+
+    void require_same_partitioning(const Placement& left, const Placement& right) {
+        if (left.topics == right.topics) return;
+        std::set<std::size_t> topics = left.topics;
+        topics.insert(right.topics.begin(), right.topics.end());
+        for (const std::size_t index : topics) {
+            Plan::Topic& joined = plan_.topics[index];
+            joined.needs_default_hash = joined.kind == Plan::Topic::Kind::source;
+        }
+        plan_.joined_topics.emplace_back(topics.begin(), topics.end());
+    }
+
+    // Every thread has all rows of a global table, so each of them would repeat a result.
+    Status check_global_inputs(const Step& step) const {
+        if (is_one_of<Select, Filter, Call, Table>(step)) return {};
+        for (std::size_t side = 0; side < step.inputs.size(); ++side) {
+            if (!places_[step.inputs[side]].is_global) continue;
+            if (side == 1 && is_one_of<JoinTable>(step)) continue;
+            return Error{ErrorCode::invalid_request,
+                         fmt::format("{} cannot read {}: a table with everywhere=True can only be "
+                                     "queried, or joined to a stream",
+                                     step.label, plan_.nodes[step.inputs[side]].shape.name)};
+        }
+        return {};
+    }
+
+    Result<std::size_t> by_key(const Step& user, WithKey with_key, std::size_t input,
+                               const char* suffix = "") {
+        PABAL_TRY_ASSIGN(input, add_before(user, std::move(with_key), input, ""));
+        return gathered(user, {}, input, suffix);
+    }
+
+    // Returns a node that has all rows of a key in one task.
+    Result<std::size_t> gathered(const Step& user, const Key& key, std::size_t input,
+                                 const char* suffix) {
+        if (is_record_key(key) && places_[input].by != Placement::By::nothing) return input;
+        PABAL_TRY_ASSIGN(const std::size_t send, add_before(user, Send{key}, input, suffix));
+        return add_before(user, Receive(), send, suffix);
+    }
+
+    Result<std::size_t> stored(const Step& user, std::size_t input, const char* suffix) {
+        if (is_one_of<Table>(plan_.nodes[input].step)) return input;
+        if (!places_[input].is_global) {
+            PABAL_TRY_ASSIGN(input, gathered(user, {}, input, suffix));
+        }
+        return add_before(user, Table(), input, suffix);
+    }
+
+    Status put_in_order(Step* step) {
+        if (!places_[step->inputs[0]].is_mixed) return {};
+        PABAL_TRY_ASSIGN(step->inputs[0], add_before(*step, Order(), step->inputs[0], "-order"));
+        return {};
+    }
+
+    // Adds a step on behalf of `user`. Its errors and topics bear the name of that step.
+    Result<std::size_t> add_before(const Step& user, Action action, std::size_t input,
+                                   const char* suffix) {
+        Step step{std::move(action), {input}, user.label, user.name + suffix};
+        PABAL_TRY_ASSIGN(Shape shape, shape_of(step, {&plan_.nodes[input].shape, 1}));
+        PABAL_TRY_ASSIGN(const std::size_t index, add(std::move(step)));
+        plan_.nodes[index].shape = std::move(shape);
+        return index;
+    }
+
+    Result<std::size_t> add(Step step) {
+        Plan::Node node{std::move(step)};
+        PABAL_TRY(add_topics(&node));
+        const Placement place = placement_of(node);
+        node.is_verbatim = place.verbatim.has_value();
+        if (auto* table = std::get_if<Table>(&node.step.action); table && place.is_global) {
+            table->history.reset();
+        }
+        const bool has_state =
+            is_one_of<Aggregate, Unique, Process, Table, JoinStreams, Order, Retract>(node.step) ||
+            (is_one_of<JoinTable>(node.step) && !places_[node.step.inputs[1]].is_global);
+        if (has_state) PABAL_TRY(add_store(&node, place.is_global));
+        plan_.nodes.push_back(std::move(node));
+        places_.push_back(place);
+        return plan_.nodes.size() - 1;
+    }
+
+    Status add_topics(Plan::Node* node) {
+        const Action& action = node->step.action;
+        std::string late_topic;
+        if (const auto* source = std::get_if<Source>(&action)) {
+            node->topic = topic(source->topic);
+            plan_.topics[node->topic].kind = Plan::Topic::Kind::source;
+            for (const Plan::Node& other : plan_.nodes) {
+                const auto* same = std::get_if<Source>(&other.step.action);
+                if (!same || other.topic != node->topic || same->is_global == source->is_global)
+                    continue;
+                return Error{
+                    ErrorCode::invalid_request,
+                    source->topic + " cannot be read both with and without everywhere=True"};
+            }
+        } else if (const auto* sink = std::get_if<Sink>(&action)) {
+            node->topic = topic(sink->topic);
+        } else if (is_one_of<Send>(node->step)) {
+            PABAL_TRY_ASSIGN(node->topic,
+                             internal_topic(node->step, Plan::Topic::Kind::repartition));
+        } else if (is_one_of<Receive>(node->step)) {
+            node->topic = plan_.nodes[node->step.inputs[0]].topic;
+        } else if (const auto* aggregate = std::get_if<Aggregate>(&action)) {
+            late_topic = aggregate->window.late_topic;
+        } else if (const auto* join = std::get_if<JoinStreams>(&action)) {
+            late_topic = join->late_topic;
+        }
+        if (!late_topic.empty()) node->late_topic = topic(late_topic);
+        return {};
+    }
+
+    Status add_store(Plan::Node* node, bool is_global) {
+        Plan::Store store{node->step.name, plan_.nodes.size(), none, is_one_of<Table>(node->step)};
+        if (std::ranges::count(plan_.stores, store.name, &Plan::Store::name) > 0) {
+            return name_is_taken(node->step);
+        }
+        if (!is_global) {
+            PABAL_TRY_ASSIGN(store.changelog,
+                             internal_topic(node->step, Plan::Topic::Kind::changelog));
+        }
+        node->store = plan_.stores.size();
+        plan_.stores.push_back(std::move(store));
+        return {};
+    }
+
+    Placement placement_of(const Plan::Node& node) const {
+        const Step& step = node.step;
+        if (const auto* source = std::get_if<Source>(&step.action)) {
+            const auto by = source->repartitions ? Placement::By::nothing : Placement::By::producer;
+            return {by, {node.topic}, false, source->is_global, source->format};
+        }
+        Placement place = places_[step.inputs[0]];
+        if (is_one_of<Receive>(step)) {
+            const Key& key = std::get<Send>(plan_.nodes[step.inputs[0]].step.action).key;
+            const auto by = is_record_key(key) ? Placement::By::hash : Placement::By::nothing;
+            return {by, {node.topic}, true, false, place.verbatim};
+        }
+        for (const std::size_t input : std::span(step.inputs).subspan(1)) {
+            const Placement& other = places_[input];
+            if (other.is_global) continue;
+            if (is_one_of<Merge>(step) && (other.topics != place.topics || other.by != place.by)) {
+                place.by = Placement::By::nothing;
+            }
+            if (other.verbatim != place.verbatim) place.verbatim.reset();
+            place.topics.insert(other.topics.begin(), other.topics.end());
+            place.is_mixed = place.is_mixed || !is_one_of<JoinTable>(step);
+        }
+        if (const auto* with_key = std::get_if<WithKey>(&step.action)) {
+            if (!is_record_key(with_key->key)) place.by = Placement::By::nothing;
+        }
+        if (is_one_of<Order>(step)) place.is_mixed = false;
+        if (!keeps_value(step, place)) place.verbatim.reset();
+        return place;
+    }
+
+    static bool keeps_value(const Step& step, const Placement& input) {
+        if (const auto* select = std::get_if<Select>(&step.action)) {
+            const auto branches =
+                std::ranges::count(select->columns, "@branch", &NamedExpression::name);
+            return select->keeps_others && branches == std::ssize(select->columns);
+        }
+        if (const auto* call = std::get_if<Call>(&step.action)) return !call->schema;
+        if (const auto* sink = std::get_if<Sink>(&step.action))
+            return input.verbatim == sink->format;
+        return is_one_of<Filter, Merge, WithKey, ToStream, Unique, Send, Order>(step);
+    }
+
+    // Returns the index of a topic. A new one is a sink.
+    std::size_t topic(const std::string& name) {
+        const auto found = std::ranges::find(plan_.topics, name, &Plan::Topic::name);
+        const auto index = static_cast<std::size_t>(found - plan_.topics.begin());
+        if (found == plan_.topics.end()) plan_.topics.push_back({name, Plan::Topic::Kind::sink});
+        return index;
+    }
+
+    Result<std::size_t> internal_topic(const Step& step, Plan::Topic::Kind kind) {
+        constexpr std::size_t longest_topic_name = 249;
+        const char* suffix = kind == Plan::Topic::Kind::changelog ? "changelog" : "repartition";
+        const std::string name =
+            topic_name(fmt::format("{}-{}-{}", program_.id, step.name, suffix));
+        if (name.size() > longest_topic_name) {
+            return Error{ErrorCode::invalid_request,
+                         fmt::format("{} needs the topic {}, whose name is too long; give the step "
+                                     "a short name=",
+                                     step.label, name)};
+        }
+        const std::size_t count = plan_.topics.size();
+        if (topic(name) != count) return name_is_taken(step);
+        plan_.topics.back().kind = kind;
+        return count;
+    }
+
+    static Error name_is_taken(const Step& step) {
+        return {ErrorCode::invalid_request,
+                fmt::format("{} and an earlier step both keep their state under the name '{}'; "
+                            "give one of them another name=",
+                            step.label, step.name)};
+    }
+
+    const Program& program_;
+    Plan plan_;
+    std::vector<Placement> places_;  // By node.
+    // By step of the program.
+    std::vector<bool> is_used_;
+    std::vector<bool> feeds_join_;  // Its rows become the versions in which a join looks.
+    std::vector<bool> is_eager_;    // A step that reads it feeds a join.
+};
+
+}  // namespace
+
+Result<Plan> arrange_steps(const Program& program) {
+    return Arranger(program).run();
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,78 @@
+// The descriptions of stores are kept in the cluster, so their wording must not change between
+// releases.
+#include <fmt/core.h>
+
+#include "streams/keys.h"
+#include "streams/planning.h"
+
+namespace pabal::streams {
+namespace {
+
+std::string key_text(const Key& key, const Shape& input) {
+    if (is_record_key(key)) return "the record's key";
+    const auto maker = KeyMaker::of(key, input);
+    std::string all;
+    for (std::size_t index = 0; index < key.size(); ++index) {
+        all += fmt::format("{}{}: {}", index > 0 ? ", " : "", text(key[index].expression),
+                           text(maker->schema()[index].type));
+    }
+    return all;
+}
+
+std::string window_text(const Window& window) {
+    const std::int64_t size = window.size.to_milliseconds();
+    if (window.kind == Window::Kind::none) return "";
+    if (window.kind == Window::Kind::session) return fmt::format(" in sessions of {} ms", size);
+    return fmt::format(" in windows of {} ms every {} ms", size, window.step.to_milliseconds());
+}
+
+}  // namespace
+
+std::string definition_of(const Aggregation& aggregation, const columns::Type& result) {
+    return fmt::format("{}({}): {}", aggregation.function,
+                       aggregation.argument ? text(*aggregation.argument) : "", text(result));
+}
+
+void describe_store(const Plan& plan, Plan::Store* store) {
+    const Plan::Node& node = plan.nodes[store->step];
+    const Shape& input = input_shape(plan, node);
+    const auto add_fields = [&](const columns::Schema& schema, const std::string& prefix = "") {
+        for (const columns::Field& field : schema)
+            store->fields[prefix + field.name] = text(field.type);
+    };
+    const Action& action = node.step.action;
+    if (const auto* aggregate = std::get_if<Aggregate>(&action)) {
+        store->definition = (aggregate->fold ? "a fold by " : "aggregates by ") +
+                            key_text(aggregate->key, input) + window_text(aggregate->window);
+        if (aggregate->fold) add_fields(aggregate->fold->schema);
+        for (const Aggregation& one : aggregate->aggregations) {
+            const std::size_t index = *find_field(node.shape.schema, one.name, "");
+            store->fields[one.name] = definition_of(one, node.shape.schema[index].type);
+        }
+        if (!aggregates_table(plan, node)) return;
+        // A new aggregate would take back rows that it never had.
+        for (const auto& [name, field] : store->fields)
+            store->definition += fmt::format(", {} = {}", name, field);
+    } else if (const auto* unique = std::get_if<Unique>(&action)) {
+        store->definition = "unique rows by " + key_text(unique->key, input);
+    } else if (const auto* process = std::get_if<Process>(&action)) {
+        store->definition = "objects by " + key_text(process->key, input);
+        add_fields(process->state_fields);
+    } else if (const auto* join = std::get_if<JoinStreams>(&action)) {
+        const Shape& right = input_shape(plan, node, 1);
+        store->definition = fmt::format("a join of {} with {}", key_text(join->left_key, input),
+                                        key_text(join->right_key, right));
+        add_fields(input.schema, "left.");
+        add_fields(right.schema, "right.");
+    } else if (const auto* lookup = std::get_if<JoinTable>(&action)) {
+        store->definition = "rows that wait for a table, by " + key_text(lookup->key, input);
+        add_fields(input.schema);
+    } else {
+        store->definition = is_one_of<Table>(node.step)   ? "a table"
+                            : is_one_of<Order>(node.step) ? "rows that wait for other partitions"
+                                                          : "the rows of a grouped table";
+        add_fields(input.schema);
+    }
+}
+
+}  // namespace pabal::streams

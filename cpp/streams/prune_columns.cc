@@ -1,0 +1,132 @@
+// Goes from the sinks to the sources and notes which columns each step reads. Other columns are
+// never decoded, copied or sent. Steps that store whole rows keep every column, so that a changed
+// program finds the ones that it newly reads.
+#include <algorithm>
+
+#include "streams/planning.h"
+#include "streams/rows.h"
+
+namespace pabal::streams {
+namespace {
+
+class Needs {
+public:
+    Needs(Plan* plan, const Plan::Node& node) : plan_(*plan), node_(node) {}
+
+    void operator()(const Source&) {}
+    void operator()(const Select& select) {
+        const columns::Schema schema = with_meta(node_.shape.schema);
+        for (std::size_t index = 0; index < schema.size(); ++index) {
+            if (!node_.needed[index]) continue;
+            const std::string& name = schema[index].name;
+            const auto computed = std::ranges::find(select.columns, name, &NamedExpression::name);
+            need(computed != select.columns.end() ? computed->expression
+                                                  : columns::column_named(name));
+        }
+    }
+    void operator()(const Filter& filter) {
+        pass_on();
+        need(filter.condition);
+    }
+    void operator()(const Explode& explode) {
+        pass_on();
+        need(columns::column_named(explode.column));
+    }
+    void operator()(const Merge&) {
+        const columns::Schema schema = with_meta(node_.shape.schema);
+        for (std::size_t side = 0; side < node_.step.inputs.size(); ++side) {
+            for (std::size_t index = 0; index < schema.size(); ++index) {
+                if (node_.needed[index]) need(columns::column_named(schema[index].name), side);
+            }
+        }
+    }
+    void operator()(const WithKey& with_key) { pass_on_with(with_key.key); }
+    void operator()(const Call&) {
+        pass_on(meta::count);
+        need_value();
+        input()[meta::headers] = true;
+    }
+    void operator()(const ToStream&) { pass_on(); }
+    void operator()(const Aggregate& aggregate) {
+        for (const Aggregation& aggregation : aggregate.aggregations) {
+            if (aggregation.argument) need(*aggregation.argument);
+        }
+        if (aggregate.fold || node_.late_topic != none) need_record();
+        if (aggregates_table(plan_, node_)) input()[meta::deleted] = true;
+    }
+    void operator()(const Unique& unique) { pass_on_with(unique.key); }
+    void operator()(const Process&) { need_record(); }
+    void operator()(const Table&) { need_value(); }
+    void operator()(const JoinTable& join) {
+        pass_on(input().size());
+        if (reads_global_table(node_)) need(join.key);
+    }
+    void operator()(const JoinStreams&) {
+        need_record(0);
+        need_record(1);
+    }
+    void operator()(const JoinTables&) {
+        need_value(0);
+        need_value(1);
+    }
+    void operator()(const Sink&) {
+        input()[meta::headers] = true;
+        if (node_.is_verbatim) {
+            input()[meta::value] = true;
+        } else {
+            need_value();
+        }
+    }
+    void operator()(const Send& send) { pass_on_with(send.key); }
+    void operator()(const Receive&) { pass_on(); }
+    void operator()(const Order&) { pass_on(); }
+    void operator()(const Retract&) { need_value(); }
+
+private:
+    std::vector<bool>& input(std::size_t side = 0) {
+        return plan_.nodes[node_.step.inputs[side]].needed;
+    }
+
+    void pass_on(std::size_t count = SIZE_MAX) {
+        for (std::size_t index = 0; index < std::min(count, node_.needed.size()); ++index) {
+            if (node_.needed[index]) input()[index] = true;
+        }
+    }
+    void pass_on_with(const Key& key) {
+        pass_on();
+        need(key);
+    }
+    void need(const Key& key) {
+        for (const NamedExpression& part : key) need(part.expression);
+    }
+    void need(const columns::Expression& expression, std::size_t side = 0) {
+        const columns::Schema schema = with_meta(input_shape(plan_, node_, side).schema);
+        const auto computation = columns::Computation::of(expression, schema, "");
+        for (const std::size_t index : computation->reads()) input(side)[index] = true;
+    }
+    void need_value(std::size_t side = 0) {
+        std::fill(input(side).begin() + meta::count, input(side).end(), true);
+    }
+    void need_record(std::size_t side = 0) {
+        need_value(side);
+        input(side)[meta::headers] = true;
+    }
+
+    Plan& plan_;
+    const Plan::Node& node_;
+};
+
+}  // namespace
+
+void prune_columns(Plan* plan) {
+    for (Plan::Node& node : plan->nodes) {
+        node.needed.assign(meta::count + node.shape.schema.size(), false);
+        std::fill_n(node.needed.begin(), meta::headers, true);
+        node.needed[meta::deleted] = node.shape.is_table;
+    }
+    for (auto node = plan->nodes.rbegin(); node != plan->nodes.rend(); ++node) {
+        std::visit(Needs(plan, *node), node->step.action);
+    }
+}
+
+}  // namespace pabal::streams
