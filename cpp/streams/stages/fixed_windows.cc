@@ -1,0 +1,254 @@
+// Tumbling and hopping windows. Time is cut into panes, of which each window covers a whole number.
+// A row is added to one pane, however many windows it is in, and a window merges its panes when it
+// closes. The state has an entry 'w' + bucket + key for each key of a pane.
+#include <algorithm>
+#include <numeric>
+#include <set>
+
+#include "streams/stages/groups.h"
+
+namespace pabal::streams {
+namespace {
+
+constexpr std::string_view closing_key = "p";
+
+// Returns the greatest multiple of `unit` that is not above `time`.
+Time rounded_down(Time time, std::int64_t unit) {
+    const std::int64_t rest = time % unit;
+    return time - rest - (rest < 0 ? unit : 0);
+}
+
+// The rows of one pane that count in the same windows. Those that came late for some of the pane's
+// windows are in buckets of their own.
+struct Bucket {
+    Time pane_end = no_time;
+    Time first_end = no_time;  // Of the first window in which they count.
+
+    auto operator<=>(const Bucket&) const = default;
+    std::string prefix() const {
+        std::string bytes = "w";
+        put_sortable(pane_end, &bytes);
+        put_sortable(first_end, &bytes);
+        return bytes;
+    }
+};
+constexpr std::size_t bucket_prefix_bytes = 1 + 2 * sizeof(Time);
+
+class FixedWindowsStage final : public GroupingStage {
+public:
+    explicit FixedWindowsStage(const Setup& setup)
+        : GroupingStage(setup),
+          size_(aggregate_.window.size.to_microseconds()),
+          step_(aggregate_.window.step.to_microseconds()),
+          pane_(std::gcd(size_, step_)),
+          grace_(aggregate_.window.grace.to_microseconds()) {
+        if (const auto stored = state_.get(closing_key)) {
+            PartReader parts(*stored);
+            closed_end_ = parts.get_signed();
+            next_key_ = parts.rest();
+        }
+        find_buckets();
+    }
+
+    void accept(std::size_t, Frame given) override {
+        const Frame rows = with_arguments(std::move(given));
+        const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
+        const std::vector<Time>& seen = numbers_in(rows, meta::seen);
+        const auto& keys = rows.columns[meta::key]->texts;
+        Bucket bucket;
+        bool is_late = false;
+        std::string key;
+        update_entries(rows, [&](std::uint32_t row) -> std::string_view {
+            // Windows that end at or before this are closed.
+            const Time closed = std::max(std::max(seen[row], time()) - grace_, closed_end_);
+            const bool is_in_bucket = times[row] < bucket.pane_end &&
+                                      times[row] >= bucket.pane_end - pane_ &&
+                                      closed < bucket.first_end &&
+                                      bucket.first_end - step_ <= std::max(closed, times[row]);
+            if (!is_in_bucket) {
+                bucket = {rounded_down(times[row], pane_) + pane_,
+                          end_after(std::max(closed, times[row]))};
+                is_late = bucket.first_end > last_end(bucket);
+                key = bucket.prefix();
+                if (!is_late) buckets_.insert(bucket);
+            }
+            if (is_late) {
+                reject_late(rows, row);
+                return {};
+            }
+            if (aggregate_.emits_updates) note_change(bucket, keys[row]);
+            key.resize(bucket_prefix_bytes);
+            return key += keys[row];
+        });
+    }
+
+    Progress advance(std::span<const Progress> inputs) override {
+        const Progress& input = inputs.front();
+        move_time_to(input.time);
+        const Time limit = std::max(input.time, time());
+        const auto is_due = [&] { return !buckets_.empty() && due() <= limit; };
+        if (context_.is_flushing || is_due()) yield_updates();
+        for (std::size_t done = 0; done < rows_per_pass && is_due();) done += 1 + close(next_end());
+        if (!aggregate_.emits_updates) return delayed(input, grace_);
+        return deferral_.behind(delayed(input, size_ + grace_), !changed_.empty());
+    }
+
+    Time due() const override { return shifted(next_end(), grace_); }
+
+private:
+    struct Partial {
+        std::string_view key;
+        std::string_view value;
+        const Bucket* bucket;
+    };
+
+    // Returns the first end of a window that is above `time`.
+    Time end_after(Time time) const { return rounded_down(time - size_, step_) + step_ + size_; }
+    Time last_end(const Bucket& bucket) const {
+        return rounded_down(bucket.pane_end - pane_, step_) + size_;
+    }
+
+    // Returns the end of the next window that has rows.
+    Time next_end() const {
+        const Time open = closed_end_ == no_time ? no_time : end_after(closed_end_);
+        Time next = end_of_time;
+        for (const Bucket& bucket : buckets_) {
+            if (bucket.pane_end >= next || next == open) break;
+            next = std::min(next, std::max(bucket.first_end, open));
+        }
+        return next;
+    }
+
+    std::vector<const Bucket*> buckets_of(Time end) const {
+        std::vector<const Bucket*> all;
+        for (auto one = buckets_.lower_bound({end - size_ + 1});
+             one != buckets_.end() && one->pane_end <= end; ++one) {
+            if (one->first_end <= end) all.push_back(&*one);
+        }
+        return all;
+    }
+
+    void find_buckets() {
+        for (std::optional<Bucket> from = Bucket(); from;) {
+            state_.scan(
+                "w", std::exchange(from, std::nullopt)->prefix(),
+                [&](std::string_view key, std::string_view) {
+                    PartReader parts(key.substr(1));
+                    from = *buckets_.insert({parts.get_sortable(), parts.get_sortable()}).first;
+                    ++from->first_end;
+                    return false;
+                });
+        }
+    }
+
+    // Closes the next keys of a window, and returns how many entries it has read. A window with
+    // many keys takes several calls, with commits between them.
+    std::size_t close(Time end) {
+        const std::vector<const Bucket*> buckets = buckets_of(end);
+        const std::size_t most = std::max<std::size_t>(rows_per_pass / buckets.size(), 16);
+        std::vector<Partial> partials;
+        std::optional<std::string> rest;  // The first key that is left for the next call.
+        for (const Bucket* bucket : buckets) {
+            const std::string prefix = bucket->prefix();
+            const std::size_t full = partials.size() + most;
+            state_.scan(prefix, prefix + next_key_,
+                        [&](std::string_view entry, std::string_view value) {
+                            const std::string_view key = entry.substr(bucket_prefix_bytes);
+                            if (rest && key >= *rest) return false;
+                            if (partials.size() == full) {
+                                rest = key;
+                                return false;
+                            }
+                            partials.push_back({arena()->copy(key), arena()->copy(value), bucket});
+                            return true;
+                        });
+        }
+        if (rest) std::erase_if(partials, [&](const Partial& one) { return one.key >= *rest; });
+        remove_finished(partials, end);
+        if (buckets.size() > 1) std::ranges::stable_sort(partials, {}, &Partial::key);
+        if (!aggregate_.emits_updates) yield_window(partials, end);
+
+        next_key_ = rest.value_or("");
+        if (!rest) closed_end_ = end;
+        while (!rest && !buckets_.empty() && last_end(*buckets_.begin()) <= end)
+            buckets_.erase(buckets_.begin());
+        store_progress(end);
+        return partials.size();
+    }
+
+    void remove_finished(const std::vector<Partial>& partials, Time end) {
+        const Bucket* bucket = nullptr;
+        bool is_finished = false;
+        std::string key;
+        for (const Partial& one : partials) {
+            if (std::exchange(bucket, one.bucket) != one.bucket) {
+                is_finished = last_end(*bucket) == end;
+                key = bucket->prefix();
+            }
+            key.resize(bucket_prefix_bytes);
+            if (is_finished) state_.erase(key += one.key);
+        }
+    }
+
+    void store_progress(Time end) {
+        std::string value;
+        put_signed(closed_end_, &value);
+        state_.put(closing_key, value + next_key_);
+        move_time_to(end + grace_);
+        store_time();
+    }
+
+    // `partials` are sorted by key.
+    void yield_window(const std::vector<Partial>& partials, Time end) {
+        std::vector<std::string_view> keys;
+        columns::Rows groups;
+        for (const Partial& one : partials) {
+            if (keys.empty() || keys.back() != one.key) keys.push_back(one.key);
+            groups.push_back(static_cast<std::uint32_t>(keys.size() - 1));
+        }
+        const std::size_t count = keys.size();
+        reset(count);
+        for (std::size_t index = 0; index < partials.size(); ++index)
+            load(groups[index], partials[index].value);
+        yield_results(std::move(keys),
+                      aggregate_.emits_updates ? latest() : std::vector<Time>(count, end - 1),
+                      {std::vector<Time>(count, end - size_), std::vector<Time>(count, end)});
+    }
+
+    void note_change(const Bucket& bucket, std::string_view key) {
+        for (Time end = bucket.first_end; end <= last_end(bucket); end += step_)
+            changed_[end].emplace(key);
+    }
+
+    void yield_updates() {
+        for (const auto& [end, keys] : std::exchange(changed_, {})) {
+            const std::vector<const Bucket*> buckets = buckets_of(end);
+            std::vector<Partial> partials;
+            for (const std::string& key : keys) {
+                for (const Bucket* bucket : buckets) {
+                    const auto value = state_.get(bucket->prefix() + key);
+                    if (value) partials.push_back({arena()->copy(key), *value, bucket});
+                }
+            }
+            yield_window(partials, end);
+        }
+    }
+
+    const std::int64_t size_;
+    const std::int64_t step_;
+    const std::int64_t pane_;
+    const std::int64_t grace_;
+    std::set<Bucket> buckets_;
+    Time closed_end_ = no_time;  // Of the last window that was closed for all keys.
+    std::string next_key_;       // The keys below it are closed in the window after that.
+    std::map<Time, std::set<std::string>> changed_;  // The keys with an update, by end of window.
+    Deferral deferral_;
+};
+
+}  // namespace
+
+std::unique_ptr<Stage> make_fixed_windows(const Stage::Setup& setup) {
+    return std::make_unique<FixedWindowsStage>(setup);
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,140 @@
+#include "streams/stages/groups.h"
+
+#include <algorithm>
+
+namespace pabal::streams {
+
+GroupingStage::GroupingStage(const Setup& setup)
+    : TimedStage(setup), aggregate_(action<Aggregate>()) {
+    for (const Aggregation& aggregation : aggregate_.aggregations) {
+        columns::Type type;
+        if (aggregation.argument)
+            type = arguments_.emplace_back(computation(*aggregation.argument)).type();
+        accumulators_.push_back(*columns::Accumulator::of(aggregation.function, type));
+        tags_.add(aggregation.name, definition_of(aggregation, accumulators_.back()->type()));
+    }
+}
+
+Frame GroupingStage::with_arguments(Frame rows) {
+    std::vector<columns::RowError> errors;
+    for (const auto& one : arguments_) rows.columns.push_back(one.evaluate(rows, arena(), &errors));
+    return without_failed(std::move(rows), errors);
+}
+
+void GroupingStage::reset(std::size_t group_count) {
+    for (const auto& accumulator : accumulators_) accumulator->reset(group_count);
+    if (aggregate_.fold) folded_.assign(group_count, {});
+    latest_.assign(group_count, no_time);
+}
+
+// A partial result is the greatest timestamp, and then the cells or the state of the fold.
+void GroupingStage::load(std::uint32_t group, std::string_view partial) {
+    if (partial.empty()) return;
+    PartReader parts(partial);
+    latest_[group] = std::max(latest_[group], parts.get_signed());
+    if (aggregate_.fold) {
+        folded_[group].state = parts.rest();
+        return;
+    }
+    tags_.for_each(parts.rest(), [&](std::size_t field, std::string_view cell) {
+        accumulators_[field]->merge(group, cell);
+    });
+}
+
+std::string_view GroupingStage::save(std::uint32_t group) {
+    if (aggregate_.fold && !folded_[group].state) return {};
+    partial_.clear();
+    put_signed(latest_[group], &partial_);
+    if (aggregate_.fold) partial_ += *folded_[group].state;
+    for (std::size_t field = 0; field < accumulators_.size(); ++field) {
+        cell_.clear();
+        accumulators_[field]->save(group, &cell_);
+        tags_.put(field, cell_, &partial_);
+    }
+    return partial_;
+}
+
+void GroupingStage::add(const Frame& rows, const columns::Rows& groups) {
+    const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
+    for (std::size_t row = 0; row < rows.row_count; ++row) {
+        if (groups[row] != columns::no_row)
+            latest_[groups[row]] = std::max(latest_[groups[row]], times[row]);
+    }
+    if (aggregate_.fold) return fold(rows, groups);
+    std::vector<std::int64_t> weights;
+    if (aggregates_table(plan(), node_)) {
+        for (const std::int64_t is_old : numbers_in(rows, meta::deleted))
+            weights.push_back(is_old ? -1 : 1);
+    }
+    columns::Accumulator::Input batch{
+        nullptr, groups, times, numbers_in(rows, meta::partition), numbers_in(rows, meta::offset),
+        weights};
+    std::size_t argument = rows.columns.size() - arguments_.size();
+    for (std::size_t field = 0; field < accumulators_.size(); ++field) {
+        const bool has_argument = aggregate_.aggregations[field].argument.has_value();
+        batch.values = has_argument ? rows.columns[argument++].get() : nullptr;
+        accumulators_[field]->add(batch);
+    }
+}
+
+void GroupingStage::fold(const Frame& rows, const columns::Rows& groups) {
+    columns::Rows kept;
+    columns::Rows group_of_row;
+    columns::Rows row_of_group(folded_.size(), columns::no_row);
+    for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+        if (groups[row] == columns::no_row) continue;
+        kept.push_back(row);
+        group_of_row.push_back(groups[row]);
+        row_of_group[groups[row]] = row;
+    }
+    if (kept.empty() || context_.error) return;
+    const Frame given = take(rows, kept);
+    const Frame keys =
+        decode_keys(node_.shape.key, take(*rows.columns[meta::key], row_of_group), arena());
+    const auto outcome =
+        aggregate_.fold->function->call(given, group_of_row, keys, &folded_, no_time, arena());
+    if (outcome.stop_reason) return stop(*outcome.stop_reason);
+    for (const FunctionError& error : outcome.errors) fail(given, error, input().schema);
+}
+
+void GroupingStage::update_slots(const Frame& rows, const columns::Rows& groups,
+                                 const std::vector<State::Slot*>& slots) {
+    reset(slots.size());
+    for (std::uint32_t group = 0; group < slots.size(); ++group) {
+        State::Entry& entry = slots[group]->second;
+        entry.group = columns::no_row;
+        if (entry.exists) load(group, entry.value);
+    }
+    add(rows, groups);
+    for (std::uint32_t group = 0; group < slots.size(); ++group) {
+        const std::string_view partial = save(group);
+        if (!partial.empty()) state_.put(slots[group], partial);
+    }
+}
+
+std::vector<columns::ColumnPtr> GroupingStage::finish() {
+    std::vector<columns::ColumnPtr> results;
+    for (const auto& accumulator : accumulators_)
+        results.push_back(share(accumulator->finish(arena())));
+    if (!aggregate_.fold) return results;
+    const Fold& fold = *aggregate_.fold;
+    std::vector<std::string_view> states;
+    for (const auto& one : folded_) states.push_back(arena()->copy(one.state.value_or("")));
+    std::vector<columns::RowError> errors;  // A field that an earlier program lacked is null.
+    const std::vector<bool> all(fold.schema.size(), true);
+    return decode_values(fold.format, fold.schema, all, states, arena(), &errors).columns;
+}
+
+void GroupingStage::yield_results(std::vector<std::string_view> keys, std::vector<Time> times,
+                                  std::vector<std::vector<Time>> bounds) {
+    if (keys.empty()) return;
+    columns::Column key_column = column_of(columns::Kind::bytes, std::move(keys));
+    std::vector<columns::ColumnPtr> values =
+        decode_keys(node_.shape.key, key_column, arena()).columns;
+    for (auto& bound : bounds)
+        values.push_back(share(column_of(columns::Kind::timestamp, std::move(bound))));
+    for (columns::ColumnPtr& result : finish()) values.push_back(std::move(result));
+    yield(new_rows(std::move(key_column), std::move(times), values));
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,74 @@
+// The aggregates of the groups that a batch touches, for all kinds of `Aggregate`. A stage loads
+// the stored partial results of its groups, adds the batch and stores the partial results again.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "columns/accumulator.h"
+#include "streams/cells.h"
+#include "streams/stages/stage.h"
+
+namespace pabal::streams {
+
+class GroupingStage : public TimedStage {
+public:
+    explicit GroupingStage(const Setup& setup);
+
+protected:
+    // Returns the rows with the arguments of the aggregates as further columns, without the rows
+    // for which one of them fails.
+    Frame with_arguments(Frame rows);
+
+    void reset(std::size_t group_count);
+    // Merges a result of `save` into a group. Ignores an empty one.
+    void load(std::uint32_t group, std::string_view partial);
+    // `rows` come from `with_arguments`. Those whose group is `no_row` are skipped.
+    void add(const Frame& rows, const columns::Rows& groups);
+    // Returns the partial result of a group, valid until the next call; empty if it has none.
+    std::string_view save(std::uint32_t group);
+    // Returns the greatest timestamp in each group.
+    const std::vector<Time>& latest() const { return latest_; }
+
+    // Adds each row to the entry with the key `key_of(row)`, and skips it if that is empty.
+    template <class KeyOf>
+    void update_entries(const Frame& rows, KeyOf key_of) {
+        std::vector<State::Slot*> slots;
+        columns::Rows groups(rows.row_count, columns::no_row);
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+            const std::string_view key = key_of(row);
+            if (key.empty()) continue;
+            State::Slot* slot = state_.slot(key);
+            std::uint32_t& group = slot->second.group;
+            if (group == columns::no_row) {
+                group = static_cast<std::uint32_t>(slots.size());
+                slots.push_back(slot);
+            }
+            groups[row] = group;
+        }
+        update_slots(rows, groups, slots);
+    }
+
+    // Yields a row for each group. `bounds` has the starts and the ends of windows, or nothing.
+    void yield_results(std::vector<std::string_view> keys, std::vector<Time> times,
+                       std::vector<std::vector<Time>> bounds = {});
+
+    const Aggregate& aggregate_;
+
+private:
+    void update_slots(const Frame& rows, const columns::Rows& groups,
+                      const std::vector<State::Slot*>& slots);
+    void fold(const Frame& rows, const columns::Rows& groups);
+    std::vector<columns::ColumnPtr> finish();
+
+    std::vector<columns::Computation> arguments_;
+    std::vector<std::unique_ptr<columns::Accumulator>> accumulators_;
+    CellTags tags_;
+    std::vector<KeyedFunction::KeyState> folded_;  // By group, instead of the accumulators.
+    std::vector<Time> latest_;
+    std::string partial_;
+    std::string cell_;
+};
+
+}  // namespace pabal::streams

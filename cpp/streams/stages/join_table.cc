@@ -1,0 +1,115 @@
+// Joins a stream with what a table said at the time of each row. A row waits until the table has
+// passed its time or is at its end. After a start, rows wait for the table's end in any case,
+// because a table is not always written in the order of its timestamps.
+#include <algorithm>
+
+#include "streams/join_columns.h"
+#include "streams/keys.h"
+#include "streams/stages/held_rows.h"
+#include "streams/stages/table.h"
+
+namespace pabal::streams {
+namespace {
+
+class JoinTableStage final : public Stage {
+public:
+    explicit JoinTableStage(const Setup& setup)
+        : Stage(setup),
+          join_(action<JoinTable>()),
+          table_(static_cast<TableStage&>(*setup.inputs[1])),
+          right_columns_(right_columns(node_.step.action, input(0), input(1))),
+          right_layout_(table_.layout(wanted_on_right())) {
+        if (reads_global_table(node_)) {
+            maker_ = *KeyMaker::of(join_.key, input());
+            return;
+        }
+        const columns::Schema schema = with_meta(input().schema);
+        held_.emplace(
+            setup.state, schema,
+            std::vector<bool>(node_.needed.begin(), node_.needed.begin() + std::ssize(schema)));
+        table_.join_reached(this, no_time);
+    }
+
+    void accept(std::size_t side, Frame rows) override {
+        if (side == 1) return;
+        if (held_) return held_->add(std::move(rows));
+        std::vector<columns::RowError> errors;
+        rows.columns.push_back(maker_.keys(rows, true, arena(), &errors));
+        if (join_.kind == JoinKind::inner) maker_.reject_nulls(*rows.columns.back(), &errors);
+        rows = without_failed(std::move(rows), errors);
+        const columns::ColumnPtr keys = std::move(rows.columns.back());
+        rows.columns.pop_back();
+        look_up(std::move(rows), *keys);
+    }
+
+    Progress advance(std::span<const Progress> inputs) override {
+        const Progress& stream = inputs[0];
+        if (!held_) return stream;
+        const Progress& table = table_.own_progress();
+        const Time limit = limit_of(stream, table);
+        Frame rows = held_->release(limit, arena());
+        if (rows.row_count > 0) {
+            const columns::ColumnPtr keys = rows.columns[meta::key];
+            look_up(std::move(rows), *keys);
+        }
+        if (held_->earliest() < limit) context_.has_more = true;
+        is_waiting_ = !table.was_at_end || (!held_->empty() && table.reach != end_of_time);
+        const Progress progress = held_->behind(stream);
+        // The end of a run keeps the versions that the next run may need.
+        if (progress.time != end_of_time) table_.join_reached(this, progress.time);
+        return progress;
+    }
+
+    Time due() const override { return held_ ? shifted(held_->earliest(), 1) : end_of_time; }
+    bool is_waiting() const override { return is_waiting_; }
+
+private:
+    std::vector<bool> wanted_on_right() const {
+        std::vector<bool> wanted(input(1).schema.size());
+        std::size_t output = meta::count + input(0).schema.size();
+        for (const std::size_t index : right_columns_) wanted[index] = node_.needed[output++];
+        return wanted;
+    }
+
+    // Returns the "@seen" below which rows can be looked up.
+    Time limit_of(const Progress& stream, const Progress& table) const {
+        if (!table.was_at_end) return no_time;
+        const std::int64_t wait = join_.wait.to_microseconds();
+        if (wait == 0) return table.reach;
+        return shifted(std::max(table.time, std::min(table.reach, stream.time)), -wait);
+    }
+
+    void look_up(Frame rows, const columns::Column& keys) {
+        const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
+        const std::vector<Time>& seen = numbers_in(rows, meta::seen);
+        RowReader reader(&right_layout_);
+        const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
+            TableStage::Version version;
+            if (keys.is_valid(row))
+                version = table_.as_of(keys.texts[row], times[row], seen[row], arena());
+            if (!version.exists && join_.kind == JoinKind::inner) return false;
+            reader.read_row(version.cells);
+            return true;
+        });
+        if (kept.size() < rows.row_count) rows = take(rows, kept);
+        const Frame right = std::move(reader).finish();
+        for (const std::size_t index : right_columns_) rows.columns.push_back(right.columns[index]);
+        yield(std::move(rows));
+    }
+
+    const JoinTable& join_;
+    TableStage& table_;
+    const std::vector<std::size_t> right_columns_;
+    const RowLayout right_layout_;
+    KeyMaker maker_;                // For a global table, which needs no repartitioning.
+    std::optional<HeldRows> held_;  // For the others.
+    bool is_waiting_ = true;
+};
+
+}  // namespace
+
+std::unique_ptr<Stage> make_join_table(const Stage::Setup& setup) {
+    return std::make_unique<JoinTableStage>(setup);
+}
+
+}  // namespace pabal::streams

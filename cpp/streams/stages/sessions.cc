@@ -1,0 +1,205 @@
+// Session windows. The state has an entry 'r' + key with the open sessions of each key, and one
+// timer for the key. The timer is not moved when a session grows: it fires early and is set again.
+#include <algorithm>
+
+#include "streams/disjoint_sets.h"
+#include "streams/stages/groups.h"
+#include "streams/timers.h"
+
+namespace pabal::streams {
+namespace {
+
+struct Session {
+    Time first = 0;
+    Time last = 0;
+    bool is_changed = false;  // Its update was not yielded yet.
+    std::string_view partial;
+    std::size_t group = 0;  // In the current batch.
+};
+
+struct KeySessions {
+    State::Slot* slot = nullptr;
+    Time timer = end_of_time;
+    std::vector<Session> sessions;
+    std::size_t closed_count = 0;  // The first sessions, which no row of the batch can join.
+
+    std::string_view key() const { return std::string_view(slot->first).substr(1); }
+};
+
+class SessionsStage final : public GroupingStage {
+public:
+    explicit SessionsStage(const Setup& setup)
+        : GroupingStage(setup),
+          gap_(aggregate_.window.size.to_microseconds()),
+          delay_(gap_ + aggregate_.window.grace.to_microseconds()),
+          timers_(setup.state) {}
+
+    void accept(std::size_t, Frame given) override {
+        const Frame rows = with_arguments(std::move(given));
+        std::vector<KeySessions> keys;
+        DisjointSets merged;
+        std::vector<std::string_view> stored;  // By group.
+        columns::Rows groups(rows.row_count, columns::no_row);
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+            const Time at = numbers_in(rows, meta::timestamp)[row];
+            const Time now = std::max(numbers_in(rows, meta::seen)[row], time());
+            if (at + delay_ < now) {
+                reject_late(rows, row);
+                continue;
+            }
+            State::Slot* slot = state_.slot("r" + std::string(rows.columns[meta::key]->texts[row]));
+            if (slot->second.group == columns::no_row) {
+                slot->second.group = static_cast<std::uint32_t>(keys.size());
+                for (Session& session : keys.emplace_back(read(slot)).sessions) {
+                    session.group = merged.add();
+                    stored.resize(session.group);
+                    stored.push_back(session.partial);
+                }
+            }
+            groups[row] =
+                static_cast<std::uint32_t>(place(at, now, &keys[slot->second.group], &merged));
+        }
+
+        reset(merged.size());
+        const auto root = [&](std::size_t group) {
+            return static_cast<std::uint32_t>(merged.find(group));
+        };
+        for (std::size_t group = 0; group < stored.size(); ++group)
+            load(root(group), stored[group]);
+        for (std::uint32_t& group : groups) group = group == columns::no_row ? group : root(group);
+        add(rows, groups);
+        for (KeySessions& key : keys) {
+            key.slot->second.group = columns::no_row;
+            for (Session& session : key.sessions)
+                session.partial = arena()->copy(save(root(session.group)));
+            write(&key);
+        }
+        has_updates_ = has_updates_ || (aggregate_.emits_updates && !keys.empty());
+    }
+
+    Progress advance(std::span<const Progress> inputs) override {
+        move_time_to(inputs.front().time);
+        const Time limit = std::max(inputs.front().time, time());
+        Results results;
+        for (const std::string& key : timers_.take_due(limit, rows_per_pass))
+            close(key, limit, &results);
+        if (context_.is_flushing && std::exchange(has_updates_, false)) collect_updates(&results);
+        yield_sessions(std::move(results));
+        return deferral_.behind(delayed(inputs.front(), delay_), has_updates_);
+    }
+
+    Time due() const override { return timers_.next(); }
+
+private:
+    using Results = std::vector<std::pair<std::string_view, Session>>;
+
+    Time closes_at(const Session& session) const { return session.last + delay_ + 1; }
+
+    // Adds a row to the sessions of its key, merges those that it connects, and returns its group.
+    std::size_t place(Time at, Time now, KeySessions* key, DisjointSets* merged) const {
+        std::vector<Session>& sessions = key->sessions;
+        while (key->closed_count < sessions.size() &&
+               closes_at(sessions[key->closed_count]) <= now) {
+            ++key->closed_count;
+        }
+        Session joined{at, at, true, {}, none};
+        const auto absorb = [&](const Session& other) {
+            if (closes_at(other) <= now || at < other.first - gap_ || at > other.last + gap_)
+                return false;
+            if (joined.group == none) joined.group = other.group;
+            merged->unite(joined.group, other.group);
+            joined.first = std::min(joined.first, other.first);
+            joined.last = std::max(joined.last, other.last);
+            return true;
+        };
+        const auto open = sessions.begin() + static_cast<std::ptrdiff_t>(key->closed_count);
+        sessions.erase(std::remove_if(open, sessions.end(), absorb), sessions.end());
+        if (joined.group == none) joined.group = merged->add();
+        sessions.insert(std::ranges::upper_bound(sessions, joined.last, {}, &Session::last),
+                        joined);
+        return joined.group;
+    }
+
+    void close(const std::string& name, Time limit, Results* results) {
+        KeySessions key = read(state_.slot("r" + name));
+        key.timer = end_of_time;
+        std::erase_if(key.sessions, [&](const Session& session) {
+            if (closes_at(session) > limit) return false;
+            if (!aggregate_.emits_updates || session.is_changed)
+                results->emplace_back(key.key(), session);
+            return true;
+        });
+        write(&key);
+        store_time();
+    }
+
+    void collect_updates(Results* results) {
+        for (State::Slot* slot : state_.changes()) {
+            if (!slot->first.starts_with('r')) continue;
+            KeySessions key = read(slot);
+            for (Session& session : key.sessions) {
+                if (std::exchange(session.is_changed, false))
+                    results->emplace_back(key.key(), session);
+            }
+            write(&key);
+        }
+    }
+
+    void yield_sessions(Results results) {
+        std::ranges::stable_sort(results, {}, [](const auto& one) { return one.second.last; });
+        reset(results.size());
+        std::vector<std::string_view> keys;
+        std::vector<Time> starts;
+        for (const auto& [key, session] : results) {
+            load(static_cast<std::uint32_t>(keys.size()), session.partial);
+            keys.push_back(key);
+            starts.push_back(session.first);
+        }
+        yield_results(std::move(keys), latest(), {std::move(starts), latest()});
+    }
+
+    KeySessions read(State::Slot* slot) {
+        KeySessions key{slot};
+        if (!slot->second.exists) return key;
+        PartReader parts(arena()->copy(slot->second.value));
+        key.timer = parts.get_signed();
+        while (parts.remaining_bytes() > 0) {
+            key.sessions.push_back({parts.get_signed(), parts.get_signed(), parts.get_signed() != 0,
+                                    parts.get_sized()});
+        }
+        return key;
+    }
+
+    // The sessions are sorted by their ends.
+    void write(KeySessions* key) {
+        if (key->sessions.empty()) return state_.erase(key->slot);
+        const Time earliest = closes_at(key->sessions.front());
+        if (earliest < key->timer) {
+            if (key->timer != end_of_time) timers_.cancel(key->timer, key->key());
+            timers_.set(key->timer = earliest, key->key());
+        }
+        std::string value;
+        put_signed(key->timer, &value);
+        for (const Session& session : key->sessions) {
+            put_signed(session.first, &value);
+            put_signed(session.last, &value);
+            put_signed(session.is_changed, &value);
+            put_sized(session.partial, &value);
+        }
+        state_.put(key->slot, value);
+    }
+
+    const std::int64_t gap_;
+    const std::int64_t delay_;  // The gap and the grace.
+    Timers timers_;
+    bool has_updates_ = false;
+    Deferral deferral_;
+};
+
+}  // namespace
+
+std::unique_ptr<Stage> make_sessions(const Stage::Setup& setup) {
+    return std::make_unique<SessionsStage>(setup);
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,205 @@
+#include "streams/stages/stage.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "record/partitioner.h"
+
+namespace pabal::streams {
+namespace {
+
+constexpr std::string_view time_key = "c";
+constexpr std::size_t longest_error_header = 8 << 10;
+
+// Returns the headers of the record, followed by those of Kafka Streams' dead letters (KIP-1034).
+std::string dead_letter_headers(std::string_view original, const Failure& failure) {
+    const bool has_record = !failure.topic.empty();
+    const std::pair<std::string_view, std::string> added[] = {
+        {"__streams.errors.exception", failure.exception},
+        {"__streams.errors.message", text(failure)},
+        {"__streams.errors.stacktrace", failure.trace},
+        {"__streams.errors.topic", failure.topic},
+        {"__streams.errors.partition", has_record ? std::to_string(failure.partition) : ""},
+        {"__streams.errors.offset", has_record ? std::to_string(failure.offset) : ""},
+    };
+    PartReader parts(original);
+    std::string headers;
+    put_signed(parts.get_signed() + std::ssize(added), &headers);
+    headers += parts.rest();
+    for (const auto& [name, value] : added) {
+        for (const auto part : {name, std::string_view(value).substr(0, longest_error_header)}) {
+            put_signed(std::ssize(part), &headers);
+            headers += part;
+        }
+    }
+    return headers;
+}
+
+}  // namespace
+
+std::string text(const Failure& failure) {
+    std::string all = failure.step + " failed";
+    if (!failure.topic.empty()) {
+        all += fmt::format(" for {}-{} at offset {}", failure.topic, failure.partition,
+                           failure.offset);
+    }
+    const bool names_field = failure.message.starts_with("field ");
+    if (!failure.field.empty() && !names_field) all += ", field " + failure.field;
+    return all + ": " + failure.message;
+}
+
+void TaskContext::write(std::size_t topic, std::span<const Record> written) {
+    if (written.empty() || error) return;
+    has_written = true;
+    options.write(topic, written);
+}
+
+std::int32_t TaskContext::partition_for(std::size_t topic, std::string_view key) const {
+    const std::int32_t count = layout.partitions[topic];
+    if (key.data() == nullptr || count == 1) return id.partition % count;
+    return record::partition_for_key(as_bytes(key), count).value();
+}
+
+Stage::Stage(const Setup& setup)
+    : context_(*setup.context), node_(*setup.node), schema_(with_meta(node_.shape.schema)) {}
+
+columns::Computation Stage::computation(const columns::Expression& expression) const {
+    return *columns::Computation::of(expression, with_meta(input().schema), "");
+}
+
+Frame Stage::only_needed(Frame rows) const {
+    rows.columns.resize(schema_.size());
+    for (std::size_t index = 0; index < schema_.size(); ++index) {
+        if (!node_.needed[index]) rows.columns[index].reset();
+    }
+    return rows;
+}
+
+void Stage::yield(Frame rows) {
+    if (rows.row_count == 0) return;
+    rows = only_needed(std::move(rows));
+    for (std::size_t index = 0; index < schema_.size(); ++index) {
+        if (!node_.needed[index] || rows.columns[index]) continue;
+        rows.columns[index] = share(columns::nulls(schema_[index].type, rows.row_count));
+    }
+    counts_.rows += rows.row_count;
+    output_.push_back(std::move(rows));
+}
+
+Frame Stage::take_output() {
+    std::vector<Frame> frames = std::exchange(output_, {});
+    if (frames.empty()) return {};
+    return frames.size() == 1 ? std::move(frames.front()) : columns::concatenate(frames);
+}
+
+void Stage::stop(std::string reason) {
+    if (!context_.error) context_.error = std::move(reason);
+}
+
+Frame Stage::without_failed(Frame rows, const std::vector<columns::RowError>& errors,
+                            std::size_t side) {
+    if (errors.empty()) return rows;
+    const columns::Schema& schema =
+        node_.step.inputs.empty() ? node_.shape.schema : input(side).schema;
+    std::vector<bool> has_failed(rows.row_count);
+    for (const columns::RowError& error : errors) {
+        if (!has_failed[error.row]) fail(rows, {error, "ValueError", ""}, schema);
+        has_failed[error.row] = true;
+    }
+    return filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; });
+}
+
+void Stage::fail(const Frame& rows, const FunctionError& error, const columns::Schema& schema) {
+    if (context_.error) return;
+    ++counts_.failed;
+    Failure failure{node_.step.label, "",         -1, -1, error.field, error.message,
+                    error.exception,  error.trace};
+    if (const columns::Column& topics = *rows.columns[meta::topic]; topics.is_valid(error.row)) {
+        failure.topic = topics.texts[error.row];
+        failure.partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[error.row]);
+        failure.offset = numbers_in(rows, meta::offset)[error.row];
+    }
+    if (plan().on_failure && !plan().on_failure(failure)) return stop(text(failure));
+    if (plan().dead_letters == none) return;
+
+    Record letter = record_of(rows, error.row, schema);
+    std::string headers = dead_letter_headers(letter.headers, failure);
+    if (letter.key.size() + letter.value.size() + headers.size() >
+        context_.options.max_record_bytes) {
+        letter.key = letter.value = {};  // The headers still say where the record is.
+        headers = dead_letter_headers("", failure);
+    }
+    letter.headers = headers;
+    letter.partition = context_.partition_for(plan().dead_letters, letter.key);
+    context_.write(plan().dead_letters, {&letter, 1});
+}
+
+void Stage::reject_late(const Frame& rows, std::uint32_t row, std::size_t side) {
+    ++counts_.late;
+    if (node_.late_topic == none) return;
+    Record late = record_of(rows, row, input(side).schema);
+    late.partition = context_.partition_for(node_.late_topic, late.key);
+    context_.write(node_.late_topic, {&late, 1});
+}
+
+// Returns the source record of a row while the task still has it, or else the row as JSON. Its
+// timestamp is the current time, so that retention does not delete it at once.
+Record Stage::record_of(const Frame& rows, std::uint32_t row, const columns::Schema& schema) {
+    const std::int64_t offset = numbers_in(rows, meta::offset)[row];
+    const auto source = std::ranges::lower_bound(context_.records, offset, {}, &Record::offset);
+    const bool has_source =
+        source != context_.records.end() && source->offset == offset &&
+        numbers_in(rows, meta::partition)[row] == context_.source.partition &&
+        rows.columns[meta::topic]->texts[row] == plan().topics[context_.source.topic].name;
+    Record record;
+    if (has_source) {
+        record = *source;
+    } else {
+        Frame values = take(values_of(rows), {&row, 1});
+        values.columns.resize(schema.size());
+        record.key = bytes_in(*rows.columns[meta::key], row);
+        record.value = encode_values(columns::Format::json, schema, values, arena()).front();
+        if (const auto& headers = rows.columns[meta::headers]) record.headers = headers->texts[row];
+    }
+    record.timestamp = context_.now / 1000;
+    return record;
+}
+
+bool InputStage::has_no_partition() const {
+    return context_.id.partition >= context_.layout.partitions[node_.topic];
+}
+
+Progress InputStage::progress_without_partition() const {
+    const bool is_finished = context_.options.stops_at_end;
+    return {is_finished ? end_of_time : no_time, end_of_time, true, !is_finished, context_.now};
+}
+
+TimedStage::TimedStage(const Setup& setup) : Stage(setup), state_(*setup.state) {
+    if (const auto stored = state_.get(time_key)) time_ = PartReader(*stored).get_signed();
+}
+
+void TimedStage::move_time_to(Time time) {
+    if (time != end_of_time) time_ = std::max(time_, time);
+}
+
+void TimedStage::store_time() {
+    std::string value;
+    put_signed(time_, &value);
+    state_.put(time_key, value);
+}
+
+Progress TimedStage::delayed(Progress input, std::int64_t delay) const {
+    const Time next = due();
+    // Results that are still to come are complete only when the time goes on.
+    if (next != end_of_time) input.is_idle = false;
+    if (next != end_of_time && next <= input.time) {
+        context_.has_more = true;
+        input = input.held_at(shifted(next, -1));
+    }
+    input.time = shifted(input.time, -delay);
+    if (input.reach != end_of_time) input.reach = input.time;
+    return input;
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,169 @@
+// A step of a plan at work in one task. The task makes passes over its stages, in the order of the
+// plan. In a pass, each stage accepts the rows that its inputs have yielded, and then advances to
+// their time.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "columns/arena.h"
+#include "streams/planning.h"
+#include "streams/progress.h"
+#include "streams/rows.h"
+#include "streams/state.h"
+#include "streams/task.h"
+
+namespace pabal::streams {
+
+using columns::Frame;
+
+// The most rows that a stage takes from its state in one pass.
+inline constexpr std::size_t rows_per_pass = 8192;
+
+// What the stages of a task share.
+struct TaskContext {
+    const Layout& layout;
+    const TaskId id;
+    const Task::Options options;
+    const Time started;
+
+    // These belong to the current pass.
+    Time now = no_time;  // The wall time.
+    bool is_flushing = false;
+    bool has_more = false;  // A stage needs another pass.
+    columns::Arena arena;
+    TaskInput source;  // Of `records`.
+    std::span<const Record> records;
+
+    bool has_written = false;  // Since the last commit.
+    std::optional<std::string> error;
+
+    void write(std::size_t topic, std::span<const Record> written);
+    // Returns the partition of a topic for a record with this key, which may be null.
+    std::int32_t partition_for(std::size_t topic, std::string_view key) const;
+};
+
+class Stage {
+public:
+    struct Setup {
+        TaskContext* context;
+        const Plan::Node* node;
+        State* state;                // Null unless the node has a store.
+        std::vector<Stage*> inputs;  // Empty for a stage that reads a topic.
+    };
+
+    explicit Stage(const Setup& setup);
+    virtual ~Stage() = default;
+
+    // `side` is the index of the input. There is at least one row.
+    virtual void accept(std::size_t side, Frame rows) = 0;
+    // Returns the progress of its own rows.
+    virtual Progress advance(std::span<const Progress> inputs) { return inputs.front(); }
+    // Returns true if a flush would write something other than the changelog.
+    virtual bool wants_flush() const { return false; }
+    // Returns the time that its input has to reach for its next result.
+    virtual Time due() const { return end_of_time; }
+    // Returns true while its first input should be paused.
+    virtual bool is_waiting() const { return false; }
+
+    // Returns the rows of this pass, with exactly the columns that later steps need.
+    Frame take_output();
+    const TaskStatus::Step& counts() const { return counts_; }
+
+protected:
+    const Plan& plan() const { return *context_.layout.plan; }
+    const Shape& input(std::size_t side = 0) const { return input_shape(plan(), node_, side); }
+    columns::Arena* arena() { return &context_.arena; }
+    template <class Kind>
+    const Kind& action() const {
+        return std::get<Kind>(node_.step.action);
+    }
+    columns::Computation computation(const columns::Expression& expression) const;
+
+    // Drops the columns that no later step reads.
+    Frame only_needed(Frame rows) const;
+    // A needed column that the rows lack is filled with nulls.
+    void yield(Frame rows);
+    // Reports the rows of `errors` as failed, and returns the others. `rows` have the shape of
+    // the input `side`; further columns at their end are carried along.
+    Frame without_failed(Frame rows, const std::vector<columns::RowError>& errors,
+                         std::size_t side = 0);
+    void fail(const Frame& rows, const FunctionError& error, const columns::Schema& schema);
+    // Counts a late row, and writes it to the step's topic for late rows if there is one.
+    void reject_late(const Frame& rows, std::uint32_t row, std::size_t side = 0);
+    void stop(std::string reason);
+
+    TaskContext& context_;
+    const Plan::Node& node_;
+    TaskStatus::Step counts_;
+
+private:
+    Record record_of(const Frame& rows, std::uint32_t row, const columns::Schema& schema);
+
+    std::vector<Frame> output_;
+    const columns::Schema schema_;
+};
+
+// A stage that reads a topic.
+class InputStage : public Stage {
+public:
+    using Stage::Stage;
+
+    void accept(std::size_t, Frame) final {}
+    // These are those of `Task`.
+    virtual void read(std::int32_t partition, std::span<const Record> records) = 0;
+    virtual void reached_end(std::int32_t /*partition*/, Time /*at*/,
+                             bool /*has_open_transaction*/) {}
+    virtual void finish(std::int32_t /*partition*/) {}
+    virtual std::string checkpoint(std::int32_t /*partition*/) const { return ""; }
+    virtual void resume(std::int32_t /*partition*/, std::string_view /*checkpoint*/) {}
+    virtual void describe(std::vector<TaskStatus::Lane>* lanes) const = 0;
+
+protected:
+    // Returns true if the topic has fewer partitions than the part has tasks, and none for this
+    // one.
+    bool has_no_partition() const;
+    Progress progress_without_partition() const;
+};
+
+// A stage whose results depend on event time. It keeps the time in its state.
+class TimedStage : public Stage {
+public:
+    explicit TimedStage(const Setup& setup);
+
+protected:
+    // Returns the time up to which results are final. It is never `end_of_time`.
+    Time time() const { return time_; }
+    void move_time_to(Time time);
+    // Called with each final result, so that a restart does not accept rows that belong to it.
+    void store_time();
+    // Returns the progress of results that come `delay` after their own time.
+    Progress delayed(Progress input, std::int64_t delay) const;
+
+    State& state_;
+
+private:
+    Time time_ = no_time;
+};
+
+// Each kind of stage has a file of its own.
+std::unique_ptr<Stage> make_aggregate(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_fixed_windows(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_join_streams(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_join_table(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_join_tables(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_order(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_process(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_repartition(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_retract(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_sessions(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_sink(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_source(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_stateless(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_unique_rows(const Stage::Setup& setup);
+
+}  // namespace pabal::streams

@@ -1,0 +1,231 @@
+// The steps that compute their rows from the current batch alone.
+#include <algorithm>
+
+#include "streams/keys.h"
+#include "streams/stages/stage.h"
+
+namespace pabal::streams {
+namespace {
+
+// Returns for each column of `to` its index in `from`, or `none`.
+std::vector<std::size_t> same_names(const Shape& to, const Shape& from) {
+    const columns::Schema schema = with_meta(from.schema);
+    std::vector<std::size_t> indexes;
+    for (const columns::Field& field : with_meta(to.schema)) {
+        const auto found = std::ranges::find(schema, field.name, &columns::Field::name);
+        indexes.push_back(found == schema.end() ? none
+                                                : static_cast<std::size_t>(found - schema.begin()));
+    }
+    return indexes;
+}
+
+Frame rearranged(const Frame& rows, const std::vector<std::size_t>& indexes) {
+    Frame result{rows.row_count, {}};
+    for (const std::size_t index : indexes) {
+        result.columns.push_back(index == none ? nullptr : rows.columns[index]);
+    }
+    return result;
+}
+
+template <class IsDeleted>
+void mark_deleted(Frame* rows, IsDeleted is_deleted) {
+    std::vector<std::int64_t> deleted = numbers_in(*rows, meta::deleted);
+    for (std::uint32_t row = 0; row < rows->row_count; ++row) deleted[row] |= is_deleted(row);
+    rows->columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
+}
+
+// The columns of a deletion are null, which must not keep it from arriving.
+void ignore_errors_of_deletions(const Frame& rows, std::vector<columns::RowError>* errors) {
+    std::erase_if(*errors, [&](const columns::RowError& error) {
+        return numbers_in(rows, meta::deleted)[error.row] != 0;
+    });
+}
+
+class SelectStage final : public Stage {
+public:
+    explicit SelectStage(const Setup& setup)
+        : Stage(setup), sources_(same_names(node_.shape, input())) {
+        const columns::Schema schema = with_meta(node_.shape.schema);
+        for (const auto& [name, expression] : action<Select>().columns) {
+            const std::size_t index = *find_field(schema, name, "");
+            sources_[index] = none;
+            if (!node_.needed[index]) continue;
+            // Computed columns are appended to the input.
+            sources_[index] = meta::count + input().schema.size() + computations_.size();
+            computations_.push_back(computation(expression));
+        }
+    }
+
+    void accept(std::size_t, Frame rows) override {
+        std::vector<columns::RowError> errors;
+        for (const auto& one : computations_)
+            rows.columns.push_back(one.evaluate(rows, arena(), &errors));
+        if (input().is_table) ignore_errors_of_deletions(rows, &errors);
+        yield(rearranged(without_failed(std::move(rows), errors), sources_));
+    }
+
+private:
+    std::vector<std::size_t> sources_;
+    std::vector<columns::Computation> computations_;
+};
+
+class FilterStage final : public Stage {
+public:
+    using Stage::Stage;
+
+    void accept(std::size_t, Frame rows) override {
+        std::vector<columns::RowError> errors;
+        rows.columns.push_back(condition_.evaluate(rows, arena(), &errors));
+        if (input().is_table) ignore_errors_of_deletions(rows, &errors);
+        rows = without_failed(std::move(rows), errors);
+        const columns::ColumnPtr condition = rows.columns.back();
+        const auto is_met = [&](std::uint32_t row) {
+            return condition->is_valid(row) && condition->integers[row] != 0;
+        };
+        if (input().is_table) {
+            mark_deleted(&rows, [&](std::uint32_t row) { return !is_met(row); });
+            return yield(std::move(rows));
+        }
+        yield(filtered(only_needed(std::move(rows)), is_met));
+    }
+
+private:
+    const columns::Computation condition_ = computation(action<Filter>().condition);
+};
+
+class ExplodeStage final : public Stage {
+public:
+    using Stage::Stage;
+
+    void accept(std::size_t, Frame rows) override {
+        const columns::ColumnPtr lists = std::move(rows.columns[column_]);
+        columns::Rows sources;
+        columns::Rows items;
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+            for (auto item = lists->offsets[row]; item < lists->offsets[row + 1]; ++item) {
+                sources.push_back(row);
+                items.push_back(item);
+            }
+        }
+        Frame result = take(only_needed(std::move(rows)), sources);
+        result.columns[column_] = share(take(lists->children.front(), items));
+        yield(std::move(result));
+    }
+
+private:
+    const std::size_t column_ =
+        meta::count + *find_field(input().schema, action<Explode>().column, "");
+};
+
+class MergeStage final : public Stage {
+public:
+    explicit MergeStage(const Setup& setup) : Stage(setup) {
+        for (std::size_t side = 0; side < setup.inputs.size(); ++side) {
+            sources_.push_back(same_names(node_.shape, input(side)));
+        }
+    }
+
+    void accept(std::size_t side, Frame rows) override { yield(rearranged(rows, sources_[side])); }
+    Progress advance(std::span<const Progress> inputs) override {
+        return watermark_.combine(inputs);
+    }
+
+private:
+    std::vector<std::vector<std::size_t>> sources_;  // By side.
+    Watermark watermark_{plan().beat};
+};
+
+class WithKeyStage final : public Stage {
+public:
+    using Stage::Stage;
+
+    void accept(std::size_t, Frame rows) override {
+        const WithKey& with_key = action<WithKey>();
+        std::vector<columns::RowError> errors;
+        const columns::ColumnPtr keys = maker_.keys(rows, with_key.is_for_join, arena(), &errors);
+        if (with_key.rejects_nulls) maker_.reject_nulls(*keys, &errors);
+        rows.columns[meta::key] = keys;
+        yield(without_failed(std::move(rows), errors));
+    }
+
+private:
+    const KeyMaker maker_ = *KeyMaker::of(action<WithKey>().key, input());
+};
+
+class ToStreamStage final : public Stage {
+public:
+    using Stage::Stage;
+
+    void accept(std::size_t, Frame rows) override {
+        if (!input().is_table) return yield(std::move(rows));
+        const columns::ColumnPtr deleted = rows.columns[meta::deleted];
+        yield(filtered(only_needed(std::move(rows)),
+                       [&](std::uint32_t row) { return deleted->integers[row] == 0; }));
+    }
+};
+
+class CallStage final : public Stage {
+public:
+    using Stage::Stage;
+
+    void accept(std::size_t, Frame rows) override {
+        if (input().is_table) return call_for_table(std::move(rows));
+        const Function::Outcome outcome = call(rows);
+        yield(results(rows, outcome.sources, outcome.values));
+    }
+
+private:
+    Function::Outcome call(const Frame& rows) {
+        if (context_.error || rows.row_count == 0) return {};
+        Function::Outcome outcome = action<Call>().function->call(rows, arena());
+        if (outcome.stop_reason) {
+            stop(*outcome.stop_reason);
+            return {};
+        }
+        for (const FunctionError& error : outcome.errors) fail(rows, error, input().schema);
+        return outcome;
+    }
+
+    Frame results(const Frame& rows, const columns::Rows& sources, const Frame& values) const {
+        const bool has_values = action<Call>().schema.has_value();
+        Frame kept = only_needed(has_values ? with_values(rows, {}) : rows);
+        const bool keeps_all = sources.size() == rows.row_count &&
+                               std::ranges::adjacent_find(sources) == sources.end();
+        if (!keeps_all) kept = take(kept, sources);
+        return has_values ? with_values(std::move(kept), values.columns) : kept;
+    }
+
+    // Each update gives one update. That of a row which failed is left out.
+    void call_for_table(Frame rows) {
+        const columns::Rows present = rows_where(rows.row_count, [&](std::uint32_t row) {
+            return numbers_in(rows, meta::deleted)[row] == 0;
+        });
+        const Function::Outcome outcome = call(take(rows, present));
+        columns::Rows result_of(rows.row_count, columns::no_row);
+        for (std::uint32_t result = 0; result < outcome.sources.size(); ++result) {
+            result_of[present[outcome.sources[result]]] = result;
+        }
+        std::vector<bool> has_failed(rows.row_count);
+        for (const FunctionError& error : outcome.errors) has_failed[present[error.row]] = true;
+        mark_deleted(&rows, [&](std::uint32_t row) { return result_of[row] == columns::no_row; });
+        if (action<Call>().schema)
+            rows = with_values(std::move(rows), take(outcome.values, result_of).columns);
+        yield(filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; }));
+    }
+};
+
+}  // namespace
+
+std::unique_ptr<Stage> make_stateless(const Stage::Setup& setup) {
+    const Step& step = setup.node->step;
+    if (is_one_of<Select>(step)) return std::make_unique<SelectStage>(setup);
+    if (is_one_of<Filter>(step)) return std::make_unique<FilterStage>(setup);
+    if (is_one_of<Explode>(step)) return std::make_unique<ExplodeStage>(setup);
+    if (is_one_of<Merge>(step)) return std::make_unique<MergeStage>(setup);
+    if (is_one_of<WithKey>(step)) return std::make_unique<WithKeyStage>(setup);
+    if (is_one_of<ToStream>(step)) return std::make_unique<ToStreamStage>(setup);
+    ASSERT(is_one_of<Call>(step), "every step has a stage");
+    return std::make_unique<CallStage>(setup);
+}
+
+}  // namespace pabal::streams

@@ -1,0 +1,62 @@
+// A table. The state has an entry 'r' + key with the newest version of each key. If a join looks up
+// rows as of their time, the versions that were replaced are kept as 'v' + key + time, newest
+// first. Timers remove those, and the deletions, when no row can need them any more.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "streams/cells.h"
+#include "streams/stages/stage.h"
+#include "streams/timers.h"
+
+namespace pabal::streams {
+
+class TableStage final : public Stage {
+public:
+    struct Version {
+        Time time = no_time;
+        bool exists = false;
+        std::string_view cells;  // For `layout`.
+    };
+
+    explicit TableStage(const Setup& setup);
+
+    void accept(std::size_t side, Frame rows) override;
+    Progress advance(std::span<const Progress> inputs) override;
+
+    // Returns a layout that reads these columns of the value.
+    RowLayout layout(const std::vector<bool>& wanted) const { return {node_.shape.schema, wanted}; }
+    // The cells of these results are valid until the table's next pass.
+    Version newest(std::string_view key);
+    // Returns the version for a row of a stream with this timestamp and "@seen".
+    Version as_of(std::string_view key, Time time, Time seen, columns::Arena* arena);
+    // Returns the progress of the stored rows, which is ahead of that of the yielded updates.
+    const Progress& own_progress() const { return own_progress_; }
+    // Tells the table that a join has no further rows whose "@seen" is below `time`.
+    void join_reached(const Stage* join, Time time) { joins_[join] = time; }
+
+    TableRows get_committed(std::string_view key, columns::Arena* arena);
+    TableRows scan_committed(std::string_view from, std::size_t limit, columns::Arena* arena);
+
+private:
+    const std::string& newest_key(std::string_view key);
+    void keep_version(std::string_view key, std::string_view version, Time replaced_at);
+    void remove_expired();
+    void yield_changes();
+
+    State& state_;
+    const std::optional<Duration> history_;
+    const RowLayout layout_;
+    Timers timers_;
+    std::map<const Stage*, Time> joins_;  // Only the smallest time is used.
+    Time latest_ = no_time;
+    std::vector<State::Slot*>
+        changed_;  // Since the last flush, unless updates are passed on at once.
+    Progress own_progress_;
+    Deferral deferral_;
+    std::string key_;
+};
+
+}  // namespace pabal::streams

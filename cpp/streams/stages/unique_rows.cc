@@ -1,0 +1,77 @@
+// Keeps the first row of each key for a while. The state has an entry 'r' + key with the timestamp
+// of that row, and a timer that removes it.
+#include <algorithm>
+
+#include "streams/keys.h"
+#include "streams/stages/stage.h"
+#include "streams/timers.h"
+
+namespace pabal::streams {
+namespace {
+
+class UniqueStage final : public TimedStage {
+public:
+    explicit UniqueStage(const Setup& setup)
+        : TimedStage(setup),
+          maker_(*KeyMaker::of(action<Unique>().key, input())),
+          within_(action<Unique>().within.to_microseconds()),
+          timers_(setup.state) {}
+
+    void accept(std::size_t, Frame rows) override {
+        std::vector<columns::RowError> errors;
+        rows.columns.push_back(maker_.keys(rows, false, arena(), &errors));
+        maker_.reject_nulls(*rows.columns.back(), &errors);
+        rows = without_failed(std::move(rows), errors);
+        const columns::Rows firsts = rows_where(rows.row_count, [&](std::uint32_t row) {
+            return is_first(rows.columns.back()->texts[row], numbers_in(rows, meta::timestamp)[row],
+                            numbers_in(rows, meta::seen)[row]);
+        });
+        yield(take(only_needed(std::move(rows)), firsts));
+    }
+
+    Progress advance(std::span<const Progress> inputs) override {
+        // The end of a run forgets nothing, so that the next run still knows the keys.
+        move_time_to(inputs.front().time);
+        for (const std::string& key : timers_.take_due(time(), rows_per_pass)) {
+            State::Slot* slot = state_.slot("r" + key);
+            if (!slot->second.exists) continue;
+            // A changed program may keep keys for longer.
+            if (const Time expiry = expiry_of(*slot); expiry > time()) {
+                timers_.set(expiry, key);
+            } else {
+                state_.erase(slot);
+            }
+        }
+        if (timers_.is_due(time())) context_.has_more = true;
+        return inputs.front();
+    }
+
+private:
+    Time expiry_of(const State::Slot& slot) const {
+        return PartReader(slot.second.value).get_signed() + within_;
+    }
+
+    bool is_first(std::string_view key, Time at, Time seen) {
+        key_ = "r";
+        State::Slot* slot = state_.slot(key_ += key);
+        if (slot->second.exists && expiry_of(*slot) > seen) return false;
+        if (!slot->second.exists) timers_.set(at + within_, key);
+        std::string value;
+        put_signed(at, &value);
+        state_.put(slot, value);
+        return true;
+    }
+
+    const KeyMaker maker_;
+    const std::int64_t within_;
+    Timers timers_;
+    std::string key_;
+};
+
+}  // namespace
+
+std::unique_ptr<Stage> make_unique_rows(const Stage::Setup& setup) {
+    return std::make_unique<UniqueStage>(setup);
+}
+
+}  // namespace pabal::streams
