@@ -32,7 +32,7 @@ enum class Role {
 
 struct TaskReport {
     struct Input {
-        std::size_t topic = 0;  // Of the plan: an input if the task is active, else a changelog.
+        std::size_t topic = 0;  // Of the plan: an input, or a changelog that is being read.
         std::int32_t partition = 0;
         // Each is -1 while it is unknown.
         std::int64_t position = -1;
@@ -45,7 +45,7 @@ struct TaskReport {
     std::size_t thread = 0;
     Role role = Role::restoring;
     std::vector<Input> inputs;
-    streams::TaskStatus status;  // Empty unless it is active.
+    streams::TaskStatus status;  // Empty while it reads changelogs.
 };
 
 // Counts since the instance started.

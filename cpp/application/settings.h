@@ -28,6 +28,9 @@ struct Settings {
     // For fetched records, records to send, and state in memory, including the store's.
     std::size_t memory_bytes = std::size_t{512} << 20;
     std::size_t max_record_bytes = 1'000'000;
+    // The delete.retention.ms of the changelogs. Saved state that is older may have missed
+    // deletions, and is rebuilt.
+    Duration tombstone_retention = Duration::seconds(86'400);
     record::Compression compression = record::Compression::none;
     // Where a source without a committed offset begins: `log_start`, `log_end`, or `no_reset`,
     // which makes that an error.

@@ -1,0 +1,114 @@
+// A task that runs, with its inputs and its saved state. It feeds the task, keeps the positions to
+// commit, and knows which part of the changelogs the task's state covers. Owned by a worker.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "application/context.h"
+#include "application/reader.h"
+#include "application/saved_partition.h"
+#include "application/writer.h"
+#include "streams/task.h"
+
+namespace pabal::application {
+
+// What a task needs to start, once its saved state is up to date.
+struct Start {
+    streams::TaskId id;
+    // By input. The metadata is the task's checkpoint.
+    std::vector<client::CommittedPosition> positions;
+    // By input: where a global task has caught up, or where a source ends; otherwise -1.
+    std::vector<std::int64_t> ends;
+    std::vector<Mark> marks;  // By store of the part; for a global task, by input.
+};
+
+// Returns the saved state of each store of a task. Each thread has its own copy of a global one.
+std::vector<SavedPartition> saved_state_of(const Context& context, streams::TaskId id,
+                                           std::size_t thread);
+
+class ActiveTask {
+public:
+    // Everything in here must outlive the task.
+    struct Surroundings {
+        const Context* context;
+        io::Clock* clock;
+        std::size_t thread;
+        Reader* reader;
+        Writer* writer;
+        Totals* totals;
+        std::function<streams::Task*(std::size_t part)> global;
+        // Returns true if this is the one thread that writes the dead letters of global tasks.
+        std::function<bool()> speaks_for_globals;
+    };
+
+    ActiveTask(Surroundings surroundings, Start start);
+    ~ActiveTask();
+
+    streams::Task& task() { return task_; }
+    // Processes one batch of each input. Returns true if there may be more to do.
+    bool work();
+    // Makes the next `work` let time go on, even if nothing was read.
+    void beat() { is_advancing_ = true; }
+    // Drops the fetched records, which `work` did not want. They are fetched again when it does.
+    void shed();
+    // Returns false for a global task until it has committed all records that it found at its
+    // start.
+    bool has_caught_up() const { return has_caught_up_; }
+    // Errors are fatal.
+    Status status() const;
+
+    bool needs_commit() const;
+    // Flushes the task, and appends the positions that have to be committed with its records.
+    void flush(std::vector<client::CommittedPosition>* positions);
+    void committed();
+    bool is_saved() const { return is_saved_; }
+    // Only allowed right after `committed`.
+    Status save();
+    // Only allowed right after `save`.
+    void evict() {
+        if (has_positions_) task_.evict();
+    }
+
+    // Appends the committed positions in repartition topics.
+    void list_consumed(std::vector<client::CommittedPosition>* positions) const;
+    TaskReport report() const;
+
+private:
+    struct Input {
+        std::size_t topic = 0;
+        Reader::Partition partition;
+        client::CommittedPosition committed;
+        client::CommittedPosition flushed;
+        std::int64_t position = -1;  // After the processed records; -1 while it is looked up.
+        std::int64_t end = -1;
+        bool has_moved = false;  // Since the last commit.
+        bool is_finished = false;
+    };
+
+    streams::Task::Options task_options();
+    void write(std::size_t topic, std::span<const streams::Record> records);
+    bool find_positions();
+    void note_catching_up();
+    bool read(std::size_t index);
+    void process(std::size_t index, std::span<const streams::Record> records);
+    std::size_t place_of(std::size_t store) const;
+
+    const Surroundings around_;
+    const streams::TaskId id_;
+    const streams::Plan::Part& part_;
+    std::vector<SavedPartition> saved_;                    // By store of the part.
+    std::vector<Mark> marks_;                              // As in `Start`, at the last commit.
+    std::map<std::size_t, Writer::Receipt> last_written_;  // By topic, since the last commit.
+    std::vector<Input> inputs_;
+    std::size_t batch_size_;  // In records.
+    bool has_positions_ = false;
+    bool has_caught_up_ = !part_.is_global;
+    bool is_advancing_ = true;
+    bool is_saved_ = true;
+    streams::Task task_;
+};
+
+}  // namespace pabal::application

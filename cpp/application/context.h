@@ -1,0 +1,48 @@
+// What the shards of one instance share. The instance owns it; only the board changes.
+#pragma once
+
+#include <algorithm>
+#include <string>
+
+#include "application/board.h"
+#include "application/settings.h"
+#include "base/uuid.h"
+#include "client/named_partition.h"
+#include "io/store.h"
+#include "streams/plan.h"
+
+namespace pabal::application {
+
+// How `Settings::memory_bytes` is divided.
+struct Budget {
+    explicit Budget(const Settings& settings)
+        : store_bytes(settings.memory_bytes / 4),
+          task_bytes((settings.memory_bytes - store_bytes) / settings.thread_count / 4),
+          restored_bytes(task_bytes),
+          fetched_bytes(std::min<std::size_t>(task_bytes / 4, 32 << 20)),
+          unsent_bytes(fetched_bytes) {}
+
+    std::size_t store_bytes;
+    // The others are for each thread. The rest is for the copies of changed state that a commit and
+    // a save make, and for the batch that is being processed.
+    std::size_t task_bytes;
+    std::size_t restored_bytes;  // Read from changelogs, and not in the store yet.
+    std::size_t fetched_bytes;
+    std::size_t unsent_bytes;
+};
+
+struct Context {
+    const streams::Layout layout;
+    const Settings settings;
+    const Uuid process;
+    io::Store* const store;  // Null if the program has no state.
+    Board* const board;
+    const Budget budget{settings};
+
+    const streams::Plan& plan() const { return *layout.plan; }
+    client::NamedPartition named(std::size_t topic, std::int32_t partition) const {
+        return {plan().topics[topic].name, PartitionIndex(partition)};
+    }
+};
+
+}  // namespace pabal::application

@@ -1,0 +1,428 @@
+#include "application/restorer.h"
+
+#include <algorithm>
+
+#include "application/errors.h"
+#include "base/probe.h"
+
+namespace pabal::application {
+namespace {
+
+// A lookup that has to wait, as for an open transaction, lets new tasks join it after this time.
+constexpr Duration lookup_timeout = Duration::seconds(5);
+constexpr Duration standby_write_interval = Duration::seconds(1);
+// A standby that lacks no more records than this can take over within moments.
+constexpr std::int64_t warm_lag = 10'000;
+// What a record takes in a batch and while it is sorted, besides its key and value.
+constexpr std::size_t bytes_per_change = 160;
+
+}  // namespace
+
+Restorer::Restorer(io::Ports* ports, const Context* context, std::size_t thread, Totals* totals,
+                   std::function<void()> changed)
+    : ports_(*ports),
+      context_(*context),
+      thread_(thread),
+      totals_(*totals),
+      changed_(std::move(changed)),
+      reader_(ports, ports->random.fork("changelogs"), context, client::Assigned::no_reset,
+              changed_),
+      tasks_(&ports->clock) {
+    tasks_.start(keep_looking_up());
+}
+
+void Restorer::follow(const TaskSet& standby, const TaskSet& starting) {
+    std::erase_if(followers_, [&](const auto& entry) {
+        const bool stays = standby.contains(entry.first) || starting.contains(entry.first);
+        if (!stays) drop(entry.second.get());
+        return !stays;
+    });
+    for (const TaskSet* tasks : {&standby, &starting}) {
+        for (const TaskId id : *tasks) {
+            auto& follower = followers_[id];
+            if (!follower) follower = std::make_shared<Follower>(Follower{.id = id});
+            if (follower->is_starting == starting.contains(id)) continue;
+            follower->is_starting = !follower->is_starting;
+            follower->start.reset();
+            ++follower->version;
+        }
+    }
+    progress_.notify_all();
+}
+
+void Restorer::drop(Follower* follower) {
+    for (const Copy& copy : std::exchange(follower->copies, {})) {
+        reader_.remove(copy.partition);
+        unwritten_bytes_ -= copy.batch_bytes;
+    }
+    follower->is_open = follower->is_starting = false;
+    ++follower->version;
+}
+
+void Restorer::forget_positions() {
+    for (const auto& [id, follower] : followers_) {
+        if (context_.plan().parts[id.part].is_global) continue;
+        follower->start.reset();
+        ++follower->version;
+    }
+    progress_.notify_all();
+}
+
+// --- Lookups
+
+io::Task<void> Restorer::keep_looking_up() {
+    const auto needs_lookup = [](const auto& entry) {
+        return !entry.second->is_open || (entry.second->is_starting && !entry.second->start);
+    };
+    for (int failures = 0; !is_stopping_ && status_.ok();) {
+        const bool needs_ends = context_.settings.stops_at_end && !source_ends_;
+        if (!needs_ends && std::ranges::none_of(followers_, needs_lookup)) {
+            co_await progress_.wait(&ports_.clock);
+            continue;
+        }
+        const Status found = co_await look_up();
+        if (!found.ok() && is_fatal(found.error().code)) status_ = found;
+        changed_();
+        failures = found.ok() ? 0 : failures + 1;
+        if (failures == 0) continue;
+        co_await reader_.consumer().brokers().wait_to_retry(failures, Instant::never());
+    }
+}
+
+io::Task<Status> Restorer::look_up() {
+    if (context_.settings.stops_at_end && !source_ends_) {
+        std::vector<client::NamedPartition> sources;
+        for (std::size_t topic = 0; topic < context_.plan().topics.size(); ++topic) {
+            if (context_.plan().topics[topic].kind != streams::Plan::Topic::Kind::source) continue;
+            for (std::int32_t index = 0; index < context_.layout.partitions[topic]; ++index) {
+                sources.push_back(context_.named(topic, index));
+            }
+        }
+        auto ends = co_await list_ends(std::move(sources), false);
+        if (!ends.ok()) co_return ends.error();
+        source_ends_ = std::move(*ends);
+    }
+    Followers closed;
+    for (const auto& [id, follower] : followers_) {
+        if (!follower->is_open) closed.push_back(follower);
+    }
+    const Status opened = co_await open(std::move(closed));
+    Followers starting;
+    for (const auto& [id, follower] : followers_) {
+        if (follower->is_open && follower->is_starting && !follower->start) {
+            starting.push_back(follower);
+        }
+    }
+    const Status fetched = co_await fetch_positions(std::move(starting));
+    co_return opened.ok() ? fetched : opened;
+}
+
+// Returns the partitions whose records make up the saved state of these tasks.
+std::vector<client::NamedPartition> Restorer::copied_by(const Followers& followers) const {
+    std::vector<client::NamedPartition> partitions;
+    for (const auto& follower : followers) {
+        const streams::Plan::Part& part = context_.plan().parts[follower->id.part];
+        if (part.is_global) {
+            for (const auto& input : streams::inputs_of(context_.layout, follower->id)) {
+                partitions.push_back(context_.named(input.topic, input.partition));
+            }
+            continue;
+        }
+        for (const std::size_t store : part.stores) {
+            const std::size_t changelog = context_.plan().stores[store].changelog;
+            partitions.push_back(context_.named(changelog, follower->id.partition));
+        }
+    }
+    return partitions;
+}
+
+io::Task<Result<Restorer::Offsets>> Restorer::list_ends(
+    std::vector<client::NamedPartition> partitions, bool includes_open) {
+    Offsets ends;
+    if (partitions.empty()) co_return ends;
+    std::ranges::sort(partitions);
+    std::vector<client::Consumer::OffsetQuery> queries;
+    std::vector<std::string> topics;
+    for (const client::NamedPartition& partition : partitions) {
+        queries.push_back({partition, client::Assigned::log_end});
+        if (topics.empty() || topics.back() != partition.topic) topics.push_back(partition.topic);
+    }
+    client::Consumer& consumer = reader_.consumer();
+    const Instant deadline = ports_.clock.now() + lookup_timeout;
+    auto refreshed = co_await consumer.brokers().refresh(std::move(topics), deadline);
+    if (!refreshed.ok()) co_return refreshed.error();
+    auto offsets =
+        co_await consumer.list_offsets(std::move(queries), lookup_timeout, includes_open);
+    if (!offsets.ok()) co_return offsets.error();
+    for (std::size_t index = 0; index < partitions.size(); ++index) {
+        const std::string& topic = partitions[index].topic;
+        const TopicId id = consumer.brokers().topic_id(topic);
+        // The instance will soon fail with the reason. Until then the saved state is kept.
+        if (topic_ids_.try_emplace(topic, id).first->second != id) {
+            co_return Error{ErrorCode::unknown_topic_id, ""};
+        }
+        ends[partitions[index]] = (*offsets)[index];
+    }
+    co_return ends;
+}
+
+io::Task<Status> Restorer::open(Followers followers) {
+    std::vector<client::NamedPartition> partitions = copied_by(followers);
+    // The last write for one of them may still be running.
+    while (is_releasing()) co_await progress_.wait(&ports_.clock);
+    const auto ends = co_await list_ends(std::move(partitions), true);
+    if (!ends.ok()) co_return ends.error();
+    for (const auto& follower : followers) {
+        const auto current = followers_.find(follower->id);
+        if (current == followers_.end() || current->second != follower) continue;
+        const bool is_global = context_.plan().parts[follower->id.part].is_global;
+        fail(is_global ? open_global(follower.get(), *ends) : open(follower.get(), *ends));
+        follower->is_open = true;
+    }
+    co_return status_;
+}
+
+IoStatus Restorer::open(Follower* follower, const Offsets& ends) {
+    const WallTime now = ports_.clock.wall_now();
+    const std::vector<std::size_t>& stores = context_.plan().parts[follower->id.part].stores;
+    for (SavedPartition& saved : saved_state_of(context_, follower->id, thread_)) {
+        const std::size_t topic = context_.plan().stores[stores[follower->copies.size()]].changelog;
+        const client::NamedPartition name = context_.named(topic, follower->id.partition);
+        const TopicId id = topic_ids_.at(name.topic);
+        PABAL_TRY_ASSIGN(std::vector<Mark> marks, saved.marks());
+        if (marks.empty() ||
+            !marks[0].fits(id, ends.at(name), now, context_.settings.tombstone_retention)) {
+            PABAL_TRY(saved.wipe());
+            marks = {{id, 0, now}};
+        } else if (marks[0].offset + 1 < ends.at(name)) {
+            REACHED("restore-reads-only-the-tail");
+        }
+        const Reader::Partition partition =
+            reader_.add({name, marks[0].offset, -1, "", id}, client::Assigned::no_reset);
+        follower->copies.push_back({topic, std::move(saved), partition, marks[0], ends.at(name)});
+    }
+    return {};
+}
+
+// A global task has no changelogs. It starts at once, and reads its sources from the marks on.
+IoStatus Restorer::open_global(Follower* follower, const Offsets& ends) {
+    const WallTime now = ports_.clock.wall_now();
+    const std::vector<client::NamedPartition> inputs = copied_by({followers_.at(follower->id)});
+    std::vector<SavedPartition> stores = saved_state_of(context_, follower->id, thread_);
+    std::vector<Mark> marks;
+    bool fits = !stores.empty();
+    for (std::size_t place = 0; place < stores.size(); ++place) {
+        PABAL_TRY_ASSIGN(const std::vector<Mark> own, stores[place].marks());
+        if (place == 0) marks = own;
+        fits = fits && own == marks && marks.size() == inputs.size();
+    }
+    for (std::size_t index = 0; index < inputs.size() && fits; ++index) {
+        fits = marks[index].fits(topic_ids_.at(inputs[index].topic), ends.at(inputs[index]), now,
+                                 context_.settings.tombstone_retention);
+    }
+    if (!fits) {
+        for (SavedPartition& saved : stores) PABAL_TRY(saved.wipe());
+        marks.clear();
+        for (const auto& input : inputs) marks.push_back({topic_ids_.at(input.topic), -1, now});
+    }
+    Start& start = follower->start.emplace(Start{.id = follower->id, .marks = marks});
+    for (std::size_t index = 0; index < inputs.size(); ++index) {
+        const Mark& mark = marks[index];
+        start.positions.push_back({inputs[index], mark.offset, -1, mark.checkpoint, mark.topic_id});
+        start.ends.push_back(ends.at(inputs[index]));
+    }
+    return {};
+}
+
+// The positions are stable: no transaction that could change them is open. The changelogs are
+// listed afterwards, and up to the high watermark, because the markers of the last commit may not
+// have reached them yet. Invariant: each-input-has-one-effect.
+io::Task<Status> Restorer::fetch_positions(Followers followers) {
+    if (followers.empty()) co_return Status();
+    std::vector<std::uint64_t> versions;
+    std::vector<client::NamedPartition> inputs;
+    for (const auto& follower : followers) {
+        versions.push_back(follower->version);
+        for (const auto& input : streams::inputs_of(context_.layout, follower->id)) {
+            inputs.push_back(context_.named(input.topic, input.partition));
+        }
+    }
+    auto committed =
+        co_await reader_.consumer().group().committed(std::move(inputs), lookup_timeout);
+    if (!committed.ok()) co_return committed.error();
+    std::vector<client::NamedPartition> changelogs = copied_by(followers);
+    const auto ends = co_await list_ends(std::move(changelogs), true);
+    if (!ends.ok()) co_return ends.error();
+    for (std::size_t index = 0; index < followers.size(); ++index) {
+        Follower& follower = *followers[index];
+        if (follower.version != versions[index]) continue;
+        Start& start = follower.start.emplace(Start{.id = follower.id});
+        for (const auto& input : streams::inputs_of(context_.layout, follower.id)) {
+            const client::NamedPartition name = context_.named(input.topic, input.partition);
+            start.positions.push_back(*std::ranges::lower_bound(
+                *committed, name, {}, &client::CommittedPosition::partition));
+            const bool has_end = source_ends_ && source_ends_->contains(name);
+            start.ends.push_back(has_end ? source_ends_->at(name) : -1);
+        }
+        for (Copy& copy : follower.copies) {
+            copy.end = ends->at(context_.named(copy.topic, follower.id.partition));
+            if (SABOTAGED("task-starts-before-it-is-restored")) copy.end = 0;
+        }
+    }
+    co_return Status();
+}
+
+// --- Copying
+
+bool Restorer::work() {
+    if (followers_.empty()) return false;
+    bool has_read = false;
+    for (const auto& [id, follower] : followers_) {
+        bool is_close = follower->is_open;
+        for (Copy& copy : follower->copies) {
+            has_read = read(&copy) || has_read;
+            const std::int64_t stable = copy.partition->last_stable_offset;
+            is_close =
+                is_close && (stable < 0 ? copy.end : stable) - copy.partition->position <= warm_lag;
+        }
+        follower->is_warm = follower->is_warm || is_close;
+    }
+    // `read` has dealt with positions that are out of range.
+    const Status fetched = reader_.take_error();
+    if (!fetched.ok() && is_fatal(fetched.error().code)) status_ = fetched;
+    const std::size_t before = unwritten_bytes_;
+    if (writing_.empty()) start_writing();
+    return has_read || unwritten_bytes_ < before;
+}
+
+bool Restorer::read(Copy* copy) {
+    const Reader::Partition& partition = copy->partition;
+    const bool is_out_of_range =
+        partition->position < 0 && partition->reset_to == client::Assigned::no_reset;
+    if (is_out_of_range && writing_.empty()) {
+        fail(copy->saved.wipe());
+        unwritten_bytes_ -= std::exchange(copy->batch_bytes, 0);
+        copy->batch = {};
+        copy->mark = {copy->mark.topic_id, 0, ports_.clock.wall_now()};
+        reader_.seek(partition, -1);
+    }
+    if (const auto at = reader_.take_end(partition)) copy->mark.as_of = *at;
+    // The other half is for the batches that are being written.
+    if (partition->ready.empty() || unwritten_bytes_ >= context_.budget.restored_bytes / 2)
+        return false;
+    const auto records = reader_.take(partition, Reader::most_records);
+    std::size_t bytes = 0;
+    for (const streams::Record& record : records) {
+        copy->saved.set(&copy->batch, record.key, record.value);
+        bytes += record.key.size() + record.value.size() + bytes_per_change;
+    }
+    copy->batch_bytes += bytes;
+    unwritten_bytes_ += bytes;
+    totals_.restored_count += records.size();
+    return true;
+}
+
+// Large batches are much cheaper for each record, so a batch is written only when it has to be.
+void Restorer::start_writing() {
+    const Instant now = ports_.clock.now();
+    std::size_t largest_bytes = SIZE_MAX;
+    if (unwritten_bytes_ >= context_.budget.restored_bytes / 2) {
+        largest_bytes = 0;
+        for (const auto& [id, follower] : followers_) {
+            for (const Copy& copy : follower->copies) {
+                largest_bytes = std::max(largest_bytes, copy.batch_bytes);
+            }
+        }
+    }
+    std::vector<io::StoreBatch> batches;
+    for (const auto& [id, follower] : followers_) {
+        for (Copy& copy : follower->copies) {
+            const std::int64_t position = copy.partition->position;
+            const bool is_due =
+                follower->start ||
+                (follower->is_warm && now - copy.written_at >= standby_write_interval);
+            const bool must_write =
+                (is_due && position >= copy.end) || copy.batch_bytes >= largest_bytes;
+            if (position <= copy.mark.offset || !must_write) continue;
+            copy.mark.offset = position;
+            copy.written_at = now;
+            copy.saved.set_marks(&copy.batch, {copy.mark});
+            batches.push_back(std::exchange(copy.batch, {}));
+            unwritten_bytes_ -= std::exchange(copy.batch_bytes, 0);
+            if (!std::exchange(follower->is_writing, true)) writing_.push_back(follower);
+        }
+    }
+    if (!batches.empty()) tasks_.start(write(std::move(batches)));
+}
+
+io::Task<void> Restorer::write(std::vector<io::StoreBatch> batches) {
+    IoStatus written;
+    std::function<void()> work = [&] {
+        for (const io::StoreBatch& batch : std::exchange(batches, {})) {
+            if (written.ok()) written = context_.store->write(batch, io::Durability::logged);
+        }
+    };
+    co_await ports_.disk.run(std::move(work));
+    fail(written);
+    for (const auto& follower : std::exchange(writing_, {})) follower->is_writing = false;
+    progress_.notify_all();
+    changed_();
+}
+
+void Restorer::fail(const IoStatus& status) {
+    if (!status.ok() && status_.ok()) status_ = store_failure(status.error());
+}
+
+std::vector<Start> Restorer::take_ready(bool is_global) {
+    std::vector<Start> ready;
+    const auto is_complete = [](const Copy& copy) {
+        return copy.mark.offset >= copy.end && copy.batch.empty();
+    };
+    std::erase_if(followers_, [&](const auto& entry) {
+        Follower& follower = *entry.second;
+        if (context_.plan().parts[follower.id.part].is_global != is_global) return false;
+        if (!follower.start || follower.is_writing || !status_.ok()) return false;
+        if (!std::ranges::all_of(follower.copies, is_complete)) return false;
+        ready.push_back(std::move(*follower.start));
+        for (const Copy& copy : follower.copies) {
+            ready.back().marks.push_back(
+                {copy.mark.topic_id, copy.mark.offset, ports_.clock.wall_now()});
+        }
+        drop(&follower);
+        return true;
+    });
+    return ready;
+}
+
+bool Restorer::is_releasing() const {
+    return !std::ranges::all_of(writing_, [](const auto& follower) { return follower->is_open; });
+}
+
+TaskSet Restorer::warm() const {
+    TaskSet tasks;
+    for (const auto& [id, follower] : followers_) {
+        if (follower->is_warm) tasks.insert(id);
+    }
+    return tasks;
+}
+
+void Restorer::report(std::vector<TaskReport>* reports) const {
+    for (const auto& [id, follower] : followers_) {
+        reports->push_back({id, thread_, follower->is_starting ? Role::restoring : Role::standby});
+        for (const Copy& copy : follower->copies) {
+            reports->back().inputs.push_back(
+                {copy.topic, id.partition, copy.partition->position, copy.mark.offset,
+                 std::max(copy.end, copy.partition->last_stable_offset)});
+        }
+    }
+}
+
+io::Task<void> Restorer::stop() {
+    is_stopping_ = true;
+    follow({}, {});
+    reader_.consumer().brokers().close();
+    co_await tasks_.ended();
+    co_await reader_.stop();
+}
+
+}  // namespace pabal::application

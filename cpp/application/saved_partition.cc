@@ -1,0 +1,98 @@
+#include "application/saved_partition.h"
+
+#include "application/errors.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace pabal::application {
+
+bool Mark::fits(TopicId id, std::int64_t end_offset, WallTime now, Duration retention) const {
+    if (topic_id != id || offset > end_offset) return false;
+    // The last record of a partition is never cleaned away. Mostly it is a transaction's marker.
+    if (offset + 1 >= end_offset) return true;
+    return now.milliseconds - as_of.milliseconds < retention.to_milliseconds();
+}
+
+// The marks come right before the state, so that a batch covers no keys of other partitions.
+SavedPartition::SavedPartition(io::Store* store, const std::string& name, std::int32_t partition)
+    : store_(store),
+      marks_key_(name + '\0' + std::to_string(partition) + '\0'),
+      prefix_(marks_key_ + '\0') {}
+
+std::string SavedPartition::key_of(std::string_view key) const {
+    std::string whole;
+    whole.reserve(prefix_.size() + key.size());
+    whole.append(prefix_).append(key);
+    return whole;
+}
+
+std::optional<std::string> SavedPartition::get(std::string_view key) {
+    auto value = store_->get(key_of(key));
+    if (value.ok()) return std::move(*value);
+    if (status_.ok()) status_ = value.error();
+    return std::nullopt;
+}
+
+void SavedPartition::scan(std::string_view prefix, std::string_view from, const Visit& visit) {
+    const IoStatus scanned = store_->scan(
+        key_of(prefix),
+        [&](std::string_view key, std::string_view value) {
+            return visit(key.substr(prefix_.size()), value);
+        },
+        key_of(from));
+    if (status_.ok()) status_ = scanned;
+}
+
+IoResult<std::vector<Mark>> SavedPartition::marks() const {
+    PABAL_TRY_ASSIGN(const auto value, store_->get(marks_key_));
+    std::vector<Mark> marks;
+    if (!value) return marks;
+    wire::Reader in(Bytes::copy_of(*value));
+    while (in.ok() && in.remaining() > 0) {
+        Mark mark{TopicId(in.uuid("topic_id")), in.int64("offset"), {in.int64("as_of")}, ""};
+        Bytes checkpoint;
+        in.bytes(checkpoint, "checkpoint");
+        mark.checkpoint = checkpoint.text();
+        marks.push_back(std::move(mark));
+    }
+    if (!in.ok()) return IoError{EINVAL, "cannot read the store: " + in.status().error().message};
+    return marks;
+}
+
+void SavedPartition::set(io::StoreBatch* batch, std::string_view key,
+                         std::string_view value) const {
+    if (value.data() == nullptr) {
+        batch->remove(key_of(key));
+    } else {
+        batch->put(key_of(key), std::string(value));
+    }
+}
+
+void SavedPartition::set_marks(io::StoreBatch* batch, const std::vector<Mark>& marks) const {
+    wire::Writer out;
+    for (const Mark& mark : marks) {
+        out.uuid(mark.topic_id.value());
+        out.int64(mark.offset);
+        out.int64(mark.as_of.milliseconds);
+        out.bytes(Bytes::copy_of(mark.checkpoint));
+    }
+    batch->put(marks_key_, std::string(out.take_bytes().text()));
+}
+
+IoStatus SavedPartition::wipe() {
+    // Removed ranges slow all later reads down, so none is added without need.
+    PABAL_TRY_ASSIGN(const auto marks, store_->get(marks_key_));
+    if (!marks) return {};
+    io::StoreBatch batch;
+    batch.remove_range(marks_key_, marks_key_ + '\1');
+    return store_->write(batch, io::Durability::logged);
+}
+
+Error store_failure(const IoError& error) {
+    const char* way_out = error.errno_value == 0
+                              ? "; start again to rebuild the state from the changelogs"
+                              : "; nothing committed is lost, start again when the disk works";
+    return fatal(error.message + way_out);
+}
+
+}  // namespace pabal::application

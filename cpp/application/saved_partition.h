@@ -1,0 +1,67 @@
+// One partition of one store of a program, within the instance's Store. It always holds committed
+// state, together with a mark that says how much of its topics that state covers. Only the thread
+// that has the task writes it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/result.h"
+#include "base/time.h"
+#include "io/store.h"
+#include "streams/saved_state.h"
+
+namespace pabal::application {
+
+// How far saved state covers a partition: its changelog, or a source of a global table.
+struct Mark {
+    TopicId topic_id;
+    std::int64_t offset = -1;  // Of the next record; -1 if nothing was read.
+    // Each deletion from `offset` on was written after this time, or concerns no saved key.
+    WallTime as_of;
+    std::string checkpoint;  // Of a global task.
+
+    bool operator==(const Mark&) const = default;
+    // Returns false if the state cannot be brought up to date from a partition with this topic id
+    // and end offset: it was recreated or truncated, or may have lost tombstones since.
+    bool fits(TopicId id, std::int64_t end_offset, WallTime now, Duration retention) const;
+};
+
+class SavedPartition final : public streams::SavedState {
+public:
+    SavedPartition(io::Store* store, const std::string& name, std::int32_t partition);
+
+    std::optional<std::string> get(std::string_view key) override;
+    void scan(std::string_view prefix, std::string_view from, const Visit& visit) override;
+    // Returns the first error of those two.
+    const IoStatus& status() const { return status_; }
+
+    // Returns no marks if nothing is saved.
+    IoResult<std::vector<Mark>> marks() const;
+
+    // These add changes to a batch, which has to end with `set_marks`.
+
+    // A null value removes the key.
+    void set(io::StoreBatch* batch, std::string_view key, std::string_view value) const;
+    void set_marks(io::StoreBatch* batch, const std::vector<Mark>& marks) const;
+
+    // Removes the state and its marks.
+    IoStatus wipe();
+
+private:
+    std::string key_of(std::string_view key) const;
+
+    io::Store* store_;
+    std::string marks_key_;
+    std::string prefix_;
+    IoStatus status_;
+};
+
+// Returns the error with which an application ends when its store has failed.
+Error store_failure(const IoError& error);
+
+}  // namespace pabal::application

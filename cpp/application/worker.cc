@@ -1,0 +1,418 @@
+#include "application/worker.h"
+
+#include <algorithm>
+
+#include "application/errors.h"
+#include "application/purge.h"
+#include "application/table_queries.h"
+#include "base/probe.h"
+#include "client/retry.h"
+#include "io/gate.h"
+
+namespace pabal::application {
+namespace {
+
+// After this time, a turn begins no further task, so that the event loop can send and fetch.
+constexpr Duration turn_time = Duration::milliseconds(5);
+constexpr Duration report_interval = Duration::milliseconds(100);
+// A restart reads the changelog records of this time again.
+constexpr Duration save_interval = Duration::seconds(5);
+constexpr Duration purge_interval = Duration::seconds(30);
+constexpr Duration first_pause = Duration::milliseconds(20);
+constexpr Duration longest_pause = Duration::seconds(2);
+
+Error tasks_lost() {
+    return {ErrorCode::unknown_member_id, "the instance was removed from its group"};
+}
+
+}  // namespace
+
+Worker::Worker(io::Ports* ports, const Context* context, std::size_t thread,
+               std::function<void(Progress)> progressed)
+    : ports_(*ports),
+      clock_(ports->clock),
+      context_(*context),
+      thread_(thread),
+      progressed_(std::move(progressed)),
+      random_(ports->random.fork("worker")),
+      background_(&clock_) {
+    for (std::size_t part = 0; part < context_.plan().parts.size(); ++part) {
+        if (context_.plan().parts[part].is_global) global_ids_.insert({part, 0});
+    }
+}
+
+io::Task<Status> Worker::run() {
+    using client::Assigned;
+    const std::function<void()> changed = [this] { wake(); };
+    // A position that is out of range never skips records that still exist.
+    const bool may_reset = context_.settings.reset_to != Assigned::no_reset;
+    inputs_ =
+        std::make_unique<Reader>(&ports_, random_.fork("inputs"), &context_,
+                                 may_reset ? Assigned::log_start : Assigned::no_reset, changed);
+    global_inputs_ = std::make_unique<Reader>(&ports_, random_.fork("globals"), &context_,
+                                              Assigned::log_start, changed);
+    restorer_ = std::make_unique<Restorer>(&ports_, &context_, thread_, &report_.totals, changed);
+    co_await replace_writer();
+    next_save_ = clock_.now() + save_interval;
+    next_purge_ = clock_.now() + purge_interval;
+
+    Status status;
+    while (!is_stopping_) {
+        status = co_await turn();
+        if (status.ok()) continue;
+        if (is_stopping_ || is_fatal(status.error().code)) break;
+        REACHED("tasks-go-back-to-their-commit");
+        ++report_.totals.abort_count;
+        report_.last_abort = std::exchange(status, Status()).error().message;
+        drop_tasks();
+        co_await replace_writer();
+        const Duration pause =
+            client::retry_backoff(first_pause, longest_pause, ++failure_count_, &random_);
+        io::Sleep sleep(clock_, clock_.now() + pause);
+        co_await sleep;
+        follow_missing();
+    }
+    if (status.ok() && !tasks_.empty()) {
+        status = co_await commit();
+        if (status.ok()) status = save();
+    }
+    post_report();
+    drop_tasks();
+    co_await restorer_->stop();
+    if (!status.ok()) co_await abort_transaction();
+    co_await writer_->stop();
+    inputs_->consumer().brokers().close();
+    co_await background_.ended();
+    co_await inputs_->stop();
+    co_await global_inputs_->stop();
+    inputs_.reset();
+    global_inputs_.reset();
+    restorer_.reset();
+    writer_.reset();
+    co_return status.ok() || is_fatal(status.error().code) ? status : Status();
+}
+
+void Worker::obey(Orders orders) {
+    orders_ = std::move(orders);
+    wake();
+}
+
+void Worker::stop() {
+    is_stopping_ = true;
+    wake();
+}
+
+void Worker::interrupt() {
+    stop();
+    if (writer_) writer_->interrupt();
+    if (inputs_) inputs_->consumer().brokers().close();
+}
+
+void Worker::wake() {
+    is_woken_ = true;
+    woken_.notify_all();
+}
+
+// Does a bounded amount of work, and then gives way to the event loop or waits for an event.
+io::Task<Status> Worker::turn() {
+    is_woken_ = false;
+    Status status;
+    if (applied_.number != orders_.number) status = co_await apply_orders();
+    if (!status.ok()) co_return status;
+    bool has_worked = restorer_->work();
+    if (writer_->is_ready()) {
+        start_ready_tasks();
+        has_worked = process() || has_worked;
+    }
+    status = check();
+    if (status.ok()) status = co_await commit_if_due();
+    if (!status.ok()) co_return status;
+    purge_if_due();
+    const Instant now = clock_.now();
+    if (now >= next_report_) post_report();
+    tell_progress();
+    if (has_worked || is_woken_) {
+        io::Turn others(clock_);
+        co_await others;
+    } else {
+        Instant due = next_report_;
+        for (const Instant next : {next_beat_, next_commit_}) {
+            if (next > now) due = std::min(due, next);
+        }
+        co_await woken_.wait(&clock_, due);
+    }
+    co_return Status();
+}
+
+Status Worker::check() {
+    for (const auto& [id, task] : tasks_) PABAL_TRY(task->status());
+    PABAL_TRY(restorer_->status());
+    for (Reader* reader : {inputs_.get(), global_inputs_.get()}) {
+        const Status fetched = reader->take_error();
+        if (!fetched.ok()) return fatal(fetched.error().message);
+    }
+    return writer_->status();
+}
+
+// --- Tasks
+
+io::Task<Status> Worker::apply_orders() {
+    const Orders orders = orders_;
+    const auto is_revoked = [&](const auto& entry) {
+        return !global_ids_.contains(entry.first) && !orders.active.contains(entry.first);
+    };
+    if (orders.term != applied_.term) {
+        restorer_->forget_positions();
+        const bool has_tasks = !std::ranges::all_of(
+            tasks_, [&](const auto& entry) { return global_ids_.contains(entry.first); });
+        if (has_tasks) {
+            applied_ = orders;
+            co_return tasks_lost();
+        }
+    }
+    if (std::ranges::any_of(tasks_, is_revoked)) {
+        Status status = co_await commit();
+        if (status.ok()) status = save();
+        if (!status.ok()) co_return status;
+        REACHED("task-is-handed-over");
+        std::erase_if(tasks_, is_revoked);
+    }
+    applied_ = orders;
+    follow_missing();
+    next_report_ = Instant();
+    co_return Status();
+}
+
+// Has the restorer prepare the tasks that should run and do not.
+void Worker::follow_missing() {
+    TaskSet missing = applied_.active;
+    if (applied_.number > 0) missing.insert(global_ids_.begin(), global_ids_.end());
+    std::erase_if(missing, [&](TaskId id) { return tasks_.contains(id); });
+    restorer_->follow(applied_.standby, missing);
+}
+
+void Worker::start_ready_tasks() {
+    const auto global = [this](std::size_t part) { return &tasks_.at({part, 0})->task(); };
+    const auto speaks = [this] { return applied_.speaks_for_globals; };
+    for (const bool is_global : {true, false}) {
+        if (!is_global && !are_globals_ready()) return;
+        for (Start& start : restorer_->take_ready(is_global)) {
+            Reader* reader = is_global ? global_inputs_.get() : inputs_.get();
+            const ActiveTask::Surroundings surroundings{&context_, &clock_,       thread_,
+                                                        reader,    writer_.get(), &report_.totals,
+                                                        global,    speaks};
+            const TaskId id = start.id;
+            tasks_[id] = std::make_unique<ActiveTask>(surroundings, std::move(start));
+            next_report_ = Instant();
+        }
+    }
+}
+
+bool Worker::are_globals_ready() const {
+    return std::ranges::all_of(global_ids_, [&](TaskId id) {
+        const auto found = tasks_.find(id);
+        return found != tasks_.end() && found->second->has_caught_up();
+    });
+}
+
+// Gives each task a turn, as far as time and memory allow. Returns true if there may be more to do.
+bool Worker::process() {
+    const Instant began = clock_.now();
+    if (began >= next_beat_) {
+        next_beat_ = began + std::min(context_.plan().beat, report_interval);
+        for (const auto& [id, task] : tasks_) task->beat();
+    }
+    bool has_worked = false;
+    auto next = tasks_.lower_bound(next_task_);
+    for (std::size_t count = 0; count < tasks_.size(); ++count, ++next) {
+        if (writer_->is_full()) return false;
+        if (next == tasks_.end()) next = tasks_.begin();
+        next_task_ = {next->first.part, next->first.partition + 1};
+        if (!next->second->work()) continue;
+        has_worked = true;
+        if (clock_.now() - began >= turn_time) break;
+    }
+    // Inputs that wait must not take the memory from those that they wait for.
+    if (!has_worked && (inputs_->is_full() || global_inputs_->is_full())) {
+        for (const auto& [id, task] : tasks_) task->shed();
+    }
+    return has_worked;
+}
+
+void Worker::drop_tasks() {
+    // The others refer to the global ones.
+    std::erase_if(tasks_, [&](const auto& entry) { return !global_ids_.contains(entry.first); });
+    tasks_.clear();
+    restorer_->forget_positions();
+}
+
+Answer Worker::answer(TaskId task, const Query& query) {
+    const auto found = tasks_.find(task);
+    if (found == tasks_.end() || !found->second->has_caught_up()) {
+        const bool is_coming = orders_.active.contains(task) || global_ids_.contains(task);
+        return {is_coming && !is_stopping_ ? Answer::Kind::restoring : Answer::Kind::elsewhere};
+    }
+    Answer answer = query_table(&found->second->task(), query);
+    if (found->second->status().ok()) return answer;
+    wake();
+    return {Answer::Kind::elsewhere};
+}
+
+// --- Commits
+
+io::Task<Status> Worker::commit_if_due() {
+    const Instant now = clock_.now();
+    const bool is_short_of_memory = task_bytes() > context_.budget.task_bytes + evicted_bytes_;
+    if (now < next_commit_ && !is_short_of_memory) co_return Status();
+    const auto any_task = [&](auto is_so) {
+        return std::ranges::any_of(tasks_, [&](const auto& entry) { return is_so(*entry.second); });
+    };
+    const bool must_save =
+        is_short_of_memory ||
+        (now >= next_save_ && any_task([](const ActiveTask& task) { return !task.is_saved(); }));
+    if (!must_save && !any_task([](const ActiveTask& task) { return task.needs_commit(); })) {
+        co_return Status();
+    }
+    Status status = co_await commit();
+    if (status.ok() && must_save) status = save();
+    if (status.ok() && is_short_of_memory) {
+        REACHED("state-is-evicted");
+        for (const auto& [id, task] : tasks_) task->evict();
+        evicted_bytes_ = task_bytes();
+    }
+    co_return status;
+}
+
+io::Task<Status> Worker::commit() {
+    const Instant began = clock_.now();
+    const bool is_exactly_once = context_.settings.is_exactly_once;
+    std::vector<client::CommittedPosition> positions;
+    for (const auto& [id, task] : tasks_) task->flush(&positions);
+    Status status = check();
+    if (!status.ok()) co_return status;
+    if (context_.board->is_abandoned()) co_return tasks_lost();
+    const bool has_positions = !positions.empty();
+    // Within a transaction, the positions need not wait for the records.
+    if (!is_exactly_once) status = co_await writer_->delivered();
+    if (status.ok() && has_positions) status = co_await commit_positions(std::move(positions));
+    if (status.ok() && is_exactly_once) status = co_await writer_->delivered();
+    if (status.ok() && is_exactly_once) {
+        const Duration limit = context_.settings.transaction_timeout;
+        status = co_await writer_->producer().end_transaction(true, limit);
+    }
+    if (!status.ok()) {
+        // A refused record says more than the transaction that failed because of it.
+        const Status written = writer_->status();
+        co_return !written.ok() && is_fatal(written.error().code) ? written : status;
+    }
+    for (const auto& [id, task] : tasks_) task->committed();
+    failure_count_ = 0;
+    next_report_ = Instant();
+    if (!has_positions && global_ids_.empty()) co_return Status();
+    next_commit_ = clock_.now() + context_.settings.commit_interval;
+    report_.totals.commit_count += has_positions;
+    report_.totals.commit_time = report_.totals.commit_time + (clock_.now() - began);
+    co_return Status();
+}
+
+// The instance lists this thread's tasks whenever it joins, so within a term they are its own in
+// every generation. A commit that meets a new generation is therefore repeated in that one.
+io::Task<Status> Worker::commit_positions(std::vector<client::CommittedPosition> positions) {
+    const Duration limit = context_.settings.transaction_timeout;
+    const Instant deadline = clock_.now() + limit;
+    for (;;) {
+        // Invariant: each-input-has-one-effect.
+        const bool is_fenced = !SABOTAGED("removed-instance-commits");
+        if (is_fenced && orders_.term != applied_.term) co_return tasks_lost();
+        Status status;
+        if (context_.settings.is_exactly_once) {
+            client::GroupPositions sent{context_.plan().id};
+            if (is_fenced) sent = {context_.plan().id, orders_.member_id, orders_.generation};
+            sent.follows_generations = true;
+            for (const client::CommittedPosition& one : positions) {
+                sent.positions.push_back({one.partition.topic, one.partition.partition,
+                                          Offset(one.offset), LeaderEpoch(one.leader_epoch),
+                                          one.metadata});
+            }
+            status = co_await writer_->producer().send_positions(std::move(sent), limit);
+        } else {
+            client::GroupMembership& group = inputs_->consumer().group();
+            group.commit_as(orders_.member_id, orders_.generation);
+            std::vector<client::CommittedPosition> sent = positions;
+            status = co_await group.commit(std::move(sent), limit);
+        }
+        const ErrorCode code = status.ok() ? ErrorCode::none : status.error().code;
+        const bool is_rebalancing =
+            code == ErrorCode::illegal_generation || code == ErrorCode::rebalance_in_progress;
+        if (!is_rebalancing || clock_.now() >= deadline) co_return status;
+        REACHED("commit-meets-a-new-generation");
+        io::Sleep pause(clock_, clock_.now() + first_pause);
+        co_await pause;
+    }
+}
+
+Status Worker::save() {
+    next_save_ = clock_.now() + save_interval;
+    for (const auto& [id, task] : tasks_) PABAL_TRY(task->save());
+    return {};
+}
+
+std::size_t Worker::task_bytes() const {
+    std::size_t bytes = 0;
+    for (const auto& [id, task] : tasks_) bytes += task->task().memory_bytes();
+    return bytes;
+}
+
+io::Task<void> Worker::replace_writer() {
+    if (writer_) co_await writer_->stop();
+    writer_ = std::make_unique<Writer>(&ports_, Prng(random_.next()), &context_, thread_,
+                                       [this] { wake(); });
+    if (context_.board->is_abandoned()) writer_->interrupt();
+}
+
+// Tries to end the open transaction, which would hold up the readers of its topics.
+io::Task<void> Worker::abort_transaction() {
+    if (!context_.settings.is_exactly_once) co_return;
+    co_await replace_writer();
+    const Instant deadline = clock_.now() + longest_pause;
+    while (!writer_->is_ready() && writer_->status().ok() && clock_.now() < deadline) {
+        co_await woken_.wait(&clock_, deadline);
+    }
+}
+
+void Worker::purge_if_due() {
+    if (clock_.now() < next_purge_) return;
+    next_purge_ = clock_.now() + purge_interval;
+    std::vector<client::CommittedPosition> consumed;
+    for (const auto& [id, task] : tasks_) task->list_consumed(&consumed);
+    background_.start(purge(&inputs_->consumer().brokers(), std::move(consumed)));
+}
+
+// --- Reports
+
+void Worker::tell_progress() {
+    if (restorer_->is_releasing()) return;
+    Progress progress{applied_.number, restorer_->warm()};
+    progress.is_running =
+        tasks_.size() == applied_.active.size() + global_ids_.size() && are_globals_ready();
+    progress.is_finished = progress.is_running && context_.settings.stops_at_end &&
+                           std::ranges::all_of(applied_.active, [&](TaskId id) {
+                               return tasks_.at(id)->task().is_finished();
+                           });
+    if (progress == progress_) return;
+    progress_ = progress;
+    post_report();
+    progressed_(std::move(progress));
+}
+
+void Worker::post_report() {
+    next_report_ = clock_.now() + report_interval;
+    std::vector<TaskReport> tasks;
+    for (const auto& [id, task] : tasks_) tasks.push_back(task->report());
+    restorer_->report(&tasks);
+    report_.memory_bytes = task_bytes() + inputs_->fetched_bytes() +
+                           global_inputs_->fetched_bytes() + restorer_->memory_bytes();
+    context_.board->post(thread_, report_, std::move(tasks), clock_.now());
+}
+
+}  // namespace pabal::application
