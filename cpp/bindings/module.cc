@@ -31,6 +31,8 @@ PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
     pabal::bindings::bind_rows(module);
     pabal::bindings::bind_consumer(module);
     pabal::bindings::bind_producer(module);
+    pabal::bindings::bind_plan(module);
+    pabal::bindings::bind_driver(module);
 }
 #undef PyInit__core
 

@@ -15,6 +15,8 @@ void bind_frame(pybind11::module_& module);
 void bind_rows(pybind11::module_& module);
 void bind_consumer(pybind11::module_& module);
 void bind_producer(pybind11::module_& module);
+void bind_plan(pybind11::module_& module);
+void bind_driver(pybind11::module_& module);
 
 // Casts a function with other parameters than PyCFunction for use in a PyMethodDef.
 template <class Function>

@@ -8,6 +8,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_topic_factory``           creates more such topics, with a name if the test needs one
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
 ``pabal_worker``                  runs connectors for one test
+``pabal_streams``                 runs a `pabal.Streams` without a broker, on virtual time
 ``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
 ``pabal_async_topic_factory``     the same as a coroutine, for async tests
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
     from pabal.cluster import Cluster, Security, Topic
     from pabal.cluster.broker import Isolation
     from pabal.connect.worker import Worker
+    from pabal.streams import TestDriver
 
 __all__ = [
     "AsyncClusterFactory",
@@ -53,6 +55,7 @@ __all__ = [
     "pabal_cluster",
     "pabal_cluster_factory",
     "pabal_secure_cluster",
+    "pabal_streams",
     "pabal_topic",
     "pabal_topic_factory",
     "pabal_worker",
@@ -406,6 +409,17 @@ def pabal_worker(pabal_cluster: Cluster, pabal_topic_factory: TopicFactory) -> I
     yield worker
     pabal_cluster.start()  # The test may have killed brokers.
     worker._erase()
+
+
+@pytest.fixture
+def pabal_streams() -> type[TestDriver]:
+    """Runs a program in memory: ``pabal_streams(shop, partitions=3)``.
+
+    See `pabal.streams.TestDriver`.
+    """
+    from pabal.streams import TestDriver
+
+    return TestDriver
 
 
 @pytest.fixture

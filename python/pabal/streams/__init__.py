@@ -1,5 +1,75 @@
-"""Stream processing: programs that read topics, transform their records and write topics."""
+"""Stream processing: programs that read topics, transform their records and write topics.
 
+A program is a `Streams`. docs/streams.md is the manual.
+
+>>> import pabal
+>>> from pabal.streams import col
+>>> text = pabal.Streams("text")
+>>> lines = text.stream("lines", str)
+>>> words = lines.select(word=col("value").str.split(" ")).explode("word")
+>>> words.group_by("word").agg(count=col("word").count()).to("counts")
+>>> text.apply(lines=["tea tea"])["counts"]
+[{'word': 'tea', 'count': 2}]
+"""
+
+from pabal.streams.changes import IncompatibleProgramError, StateChange
+from pabal.streams.context import Context
+from pabal.streams.expression_functions import (
+    coalesce,
+    col,
+    concat_str,
+    lit,
+    max_horizontal,
+    min_horizontal,
+    record,
+    struct,
+    when,
+)
+
+# Not in `__all__`, so that `import *` does not hide Python's own.
+from pabal.streams.expression_functions import len as len
+from pabal.streams.expressions import Expr
+from pabal.streams.failures import FailedRecordError, Failure
+from pabal.streams.flow import Flow
+from pabal.streams.grouped import Grouped, Windowed
 from pabal.streams.program import Streams
+from pabal.streams.running import Running
+from pabal.streams.settings import StreamsSettings
+from pabal.streams.stream import Stream
+from pabal.streams.table import Table
+from pabal.streams.testing import OutputRecord, TestClock, TestDriver, TestTable
+from pabal.streams.windows import Window, hopping, session, tumbling
 
-__all__ = ["Streams"]
+__all__ = [
+    "Context",
+    "Expr",
+    "FailedRecordError",
+    "Failure",
+    "Flow",
+    "Grouped",
+    "IncompatibleProgramError",
+    "OutputRecord",
+    "Running",
+    "StateChange",
+    "Stream",
+    "Streams",
+    "StreamsSettings",
+    "Table",
+    "TestClock",
+    "TestDriver",
+    "TestTable",
+    "Window",
+    "Windowed",
+    "coalesce",
+    "col",
+    "concat_str",
+    "hopping",
+    "lit",
+    "max_horizontal",
+    "min_horizontal",
+    "record",
+    "session",
+    "struct",
+    "tumbling",
+    "when",
+]

@@ -2,32 +2,333 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, Literal
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _core
+from pabal.arguments import flag, topic_name
+from pabal.duration import Duration
+from pabal.serializers import Deserializer
+from pabal.streams import applying, description, drawing, functions, running
+from pabal.streams.expressions import Expr, column_or_literal
+from pabal.streams.failures import FailureHandler, OnError
+from pabal.streams.flow import HISTORY, stored
+from pabal.streams.node import Node, checked_name
+from pabal.streams.row_types import RowType, row_type
+from pabal.streams.settings import checked_settings
+from pabal.streams.steps import Step, Steps
+from pabal.streams.stream import Stream
+from pabal.streams.table import Table
+from pabal.streams.windows import microseconds
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from pabal.cluster import Cluster
+    from pabal.streams.column_types import Format
+    from pabal.streams.settings import StreamsSettings
 
 __all__ = ["Streams"]
 
+T = TypeVar("T")
+
 
 class Streams:
-    """A stream processing program."""
+    """A program that reads topics, transforms their records and writes topics.
+
+    It draws its plan in a notebook, and prints it as text. See docs/streams.md.
+
+    Parameters
+    ----------
+    id : str
+        Names its consumer group, its internal topics and its state.
+    dead_letters : str, optional
+        The topic for records that a step cannot handle, with the reason in their headers.
+    on_error : {"skip", "stop"} or callable, optional
+        By default such a record is logged, counted and skipped. A callable gets the `Failure`, and
+        stops the program by returning False.
+    servers : str or Cluster, optional
+        The default of `start`, `run` and `Flow.head`.
+    **settings
+        See `StreamsSettings`. Those of `start` and `run` take precedence.
+
+    Examples
+    --------
+    >>> import pabal
+    >>> from pabal.streams import col
+    >>> shop = pabal.Streams("shop")
+    >>> shop.stream("amounts", int).filter(col("value") >= 1000).to("large")
+    >>> shop.apply(amounts=[30, 4000])["large"]
+    [4000]
+    """
 
     def __init__(
         self,
         id: str,
         *,
         dead_letters: str | None = None,
-        on_error: Literal["skip", "stop"] | Callable[[_core.Failure], object] | None = None,
-        servers: str | None = None,
-        **settings: Any,
+        on_error: OnError | None = None,
+        servers: str | Sequence[str] | Cluster | None = None,
+        **settings: Unpack[StreamsSettings],
     ) -> None:
-        self.id = id
-        self.dead_letters = dead_letters
+        if not callable(on_error) and on_error not in (None, "skip", "stop"):
+            raise ValueError(f"on_error must be 'skip', 'stop' or a function, not {on_error!r}")
+        checked_settings(settings)
+        self.id = checked_name(id, "id")
+        self.dead_letters = None if dead_letters is None else topic_name(dead_letters)
         self.on_error = on_error
         self.servers = servers
-        self.settings = settings
+        self.settings: StreamsSettings = settings
+        self._steps = Steps()
+        self._source_types: dict[str, RowType] = {}
+        self._table_formats: dict[str, Format] = {}
+        self._started_with = self.settings
+
+    def stream(
+        self,
+        topic: str,
+        kind: type[T],
+        *,
+        time: Expr | str | None = None,
+        idle: Duration = 1,
+        deserializer: Deserializer | None = None,
+        repartition: bool = False,
+    ) -> Stream[T]:
+        """Read a topic as a stream, in which each record is a row.
+
+        Parameters
+        ----------
+        topic : str
+            It has to exist when the program starts.
+        kind : type
+            A dataclass, TypedDict or pydantic model for values in JSON: its fields are the columns.
+            ``str``, ``bytes``, ``int``, ``float`` and ``dict`` give the single column ``value``.
+        time : str or expression, optional
+            When the event happened: a datetime, or milliseconds since 1970. By default the
+            record's timestamp.
+        idle : timedelta or float
+            A partition that was read to its end and is silent for this long no longer keeps
+            windows open. Raise it for a source that delivers in bursts.
+        deserializer : callable, optional
+            Turns the bytes of a value into a ``kind``, e.g. a `pabal.schemas.AvroDeserializer`.
+        repartition : bool
+            Set it if the keys were not partitioned by Kafka's default hash, as by librdkafka.
+
+        Examples
+        --------
+        >>> from dataclasses import dataclass
+        >>> @dataclass
+        ... class Order:
+        ...     item: str
+        ...     amount: int
+        >>> Streams("shop").stream("orders", Order)
+        <pabal.streams.Stream orders (item: str, amount: int)>
+        """
+        return Stream(self._source(topic, kind, time, idle, deserializer, repartition))
+
+    def table(
+        self,
+        topic: str,
+        kind: type[T],
+        *,
+        everywhere: bool = False,
+        history: Duration | None = HISTORY,
+        name: str | None = None,
+        time: Expr | str | None = None,
+        idle: Duration = 1,
+        deserializer: Deserializer | None = None,
+        repartition: bool = False,
+    ) -> Table[T]:
+        """Read a topic as a table of the newest value of each key. No value deletes the key.
+
+        Parameters
+        ----------
+        everywhere : bool
+            Each instance keeps the whole table, so that a join needs no repartitioning.
+        history : timedelta, float or None
+            How long a replaced row is kept, for joins with rows of its time. With None, timestamps
+            do not matter: the last record wins, and a join sees the newest row.
+        name : str, optional
+            For queries; by default that of the topic.
+        topic, kind, time, idle, deserializer, repartition
+            As in `stream`.
+
+        Examples
+        --------
+        >>> Streams("shop").table("prices", float)
+        <pabal.streams.Table prices (value: float)>
+        """
+        table = {"is_table": True, "is_global": flag(everywhere, "everywhere")}
+        source = self._source(topic, kind, time, idle, deserializer, repartition, **table)
+        return Table(stored(source, topic if name is None else name, history))
+
+    def start(
+        self,
+        servers: str | Sequence[str] | Cluster | None = None,
+        **settings: Unpack[StreamsSettings],
+    ) -> running.Running:
+        """Run the program in the background, until the result is stopped or its ``with`` ends.
+
+        Examples
+        --------
+        >>> amounts = cluster.create_topic("amounts")
+        >>> shop = Streams("shop")
+        >>> shop.stream("amounts", int).to("copy")
+        >>> with shop.start(cluster) as running:
+        ...     "amounts" in cluster.topics()
+        True
+        """
+        return running.start(self, self._starting(servers, settings), **self._started_with)
+
+    def run(
+        self,
+        servers: str | Sequence[str] | Cluster | None = None,
+        *,
+        until: Literal["end"] | None = None,
+        **settings: Unpack[StreamsSettings],
+    ) -> None:
+        """Run the program until SIGTERM or Ctrl-C.
+
+        With ``until="end"`` it reads what the topics hold, closes all windows and returns.
+
+        Examples
+        --------
+        >>> producer.send("amounts", b"30").result().offset
+        0
+        >>> shop = Streams("shop")
+        >>> amounts = shop.stream("amounts", int).peek(print)
+        >>> shop.run(cluster, until="end")
+        30
+        """
+        running.run(self, self._starting(servers, settings), until=until, **self._started_with)
+
+    def apply(
+        self,
+        inputs: Mapping[str, Any] | None = None,
+        /,
+        *,
+        key: Mapping[str, str | Sequence[str]] | None = None,
+        at: Mapping[str, str] | None = None,
+        **more: Any,
+    ) -> dict[str, Any]:
+        """Run the program on data in memory, without a broker, and close all windows.
+
+        Parameters
+        ----------
+        inputs, **more
+            For each source, a frame of polars, pandas or pyarrow, or a list of rows. Rows are read
+            in their order, so sort them by time: one whose window has closed gives a warning.
+        key : mapping, optional
+            For a source, the column that holds its records' keys. A table needs one.
+        at : mapping, optional
+            For a source without ``time=``, the column that holds its records' timestamps. By
+            default the rows of a stream are from now, and those of a table have always been there.
+
+        Returns
+        -------
+        dict
+            The rows of each topic that is written and of each named table, in a frame or list like
+            the first input. Of a table these are its final rows.
+
+        Examples
+        --------
+        >>> import polars
+        >>> from pabal.streams import col
+        >>> text = Streams("text")
+        >>> words = text.stream("words", str)
+        >>> words.group_by(word="value").agg(n=col("value").count()).to("counts")
+        >>> text.apply(words=polars.DataFrame({"value": ["tea", "tea"]}))["counts"].rows()
+        [('tea', 2)]
+        """
+        return applying.apply(self, {**(inputs or {}), **more}, key or {}, at or {})
 
     def plan(self) -> _core.Plan:
-        """Return the program as the engine runs it."""
-        raise NotImplementedError
+        """Return the program as the engine runs it. Raises a ValueError if it cannot run."""
+        return self._plan(self._steps.ordered(), FailureHandler(self.id, self.on_error))
+
+    def describe(self) -> str:
+        """Return the plan as text: its parts, their steps, repartition topics and state.
+
+        Examples
+        --------
+        >>> shop = Streams("shop")
+        >>> shop.stream("amounts", int).to("copy")
+        >>> print(shop.describe())
+        shop: 1 part, 0 repartition topics, 0 stores
+        part 0
+           0  from(amounts)
+           1  to(copy)
+        """
+        return description.describe(self.plan()) if self._steps.ordered() else repr(self)
+
+    def __str__(self) -> str:
+        return self.describe()
+
+    def __repr__(self) -> str:
+        return f"<pabal.Streams {self.id}: {description.counted(self._steps.ordered(), 'step')}>"
+
+    def _repr_svg_(self) -> str | None:
+        return drawing.draw(self.plan()) if self._steps.ordered() else None
+
+    def _plan(
+        self, steps: Mapping[Step, list[int]], on_failure: Callable[[_core.Failure], bool]
+    ) -> _core.Plan:
+        if not steps:
+            raise ValueError(
+                f"the program {self.id} has no result; end a stream with to(topic) or table(name)"
+            )
+        dead_letters = self.dead_letters or ""
+        return _core.make_plan(self.id, [*steps], [*steps.values()], dead_letters, on_failure)
+
+    def _source(
+        self,
+        topic: str,
+        kind: object,
+        time: Expr | str | None,
+        idle: Duration,
+        deserializer: Deserializer | None,
+        repartition: bool,
+        *,
+        is_table: bool = False,
+        is_global: bool = False,
+    ) -> Node:
+        if time is not None and deserializer is not None:
+            raise ValueError(
+                "time= cannot be combined with deserializer=, because time is read before any "
+                "function runs; let the producer set the records' timestamps"
+            )
+        rows = row_type(kind)
+        read = rows if deserializer is None else row_type(bytes)
+        options = {
+            "topic": topic_name(topic),
+            "schema": read.schema,
+            "format": read.format,
+            "time": None if time is None else column_or_literal(time),
+            "idle": microseconds(idle, "idle"),
+            "is_table": is_table,
+            "is_global": is_global,
+            "repartitions": flag(repartition, "repartition"),
+        }
+        step = self._steps.add(Step("source", f"from({topic})", options=options))
+        self._source_types[topic] = read
+        node = Node(self, step, read, read.format)
+        if deserializer is None:
+            return node
+        return node.call(functions.deserializer_call(deserializer, rows))
+
+    def _starting(
+        self, servers: str | Sequence[str] | Cluster | None, settings: StreamsSettings
+    ) -> str | Sequence[str] | Cluster:
+        """Remember where the program runs, for `Flow.head`, and return the servers."""
+        self._started_with = {**self.settings, **settings}
+        if servers is not None:
+            self.servers = servers
+        return "localhost:9092" if self.servers is None else self.servers
+
+    # The modules of streams, tables and groups return each other's classes through these two.
+
+    def _stream(self, node: Node) -> Stream[Any]:
+        return Stream(node)
+
+    def _table(self, node: Node) -> Table[Any]:
+        return Table(node)

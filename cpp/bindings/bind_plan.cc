@@ -1,0 +1,177 @@
+// Checks the steps of a stream processing program and plans it. Python can read the plan.
+#include <pybind11/stl.h>
+
+#include <array>
+
+#include "bindings/column_types.h"
+#include "bindings/locked.h"
+#include "bindings/module.h"
+#include "bindings/step_object.h"
+#include "streams/plan.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+using streams::Failure;
+using streams::Layout;
+using streams::Plan;
+using streams::Shape;
+
+template <class T>
+T or_value_error(Result<T> result) {
+    if (!result) throw py::value_error(result.error().message);
+    return std::move(*result);
+}
+
+// pybind11 cannot hold a constant. The class `_core.Plan` changes nothing.
+std::shared_ptr<Plan> plan_object(const std::shared_ptr<const Plan>& plan) {
+    return std::const_pointer_cast<Plan>(plan);
+}
+
+// Returns the getter of an index, which gives None for `streams::none`.
+template <class T>
+auto index_or_none(std::size_t T::*index) {
+    return [index](const T& owner) {
+        return owner.*index == streams::none ? std::nullopt : std::optional(owner.*index);
+    };
+}
+
+// Returns the getter of a field that only the failure of a source record has.
+template <class T>
+auto of_source_record(T Failure::*field) {
+    return [field](const Failure& failure) {
+        return failure.topic.empty() ? std::nullopt : std::optional(failure.*field);
+    };
+}
+
+// Returns the getter of a text that may quote a record, and so may be any bytes.
+auto lenient_text(std::string (*text_of)(const Failure&)) {
+    return [text_of](const Failure& failure) -> py::object {
+        return py::bytes(text_of(failure)).attr("decode")("utf-8", "replace");
+    };
+}
+
+std::function<bool(const Failure&)> failure_handler(py::object on_failure) {
+    return [handler = shared_object(std::move(on_failure))](const Failure& failure) {
+        const Locked locked;
+        try {
+            return (*handler)(Failure(failure)).ptr() != Py_False;
+        } catch (py::error_already_set& error) {
+            error.discard_as_unraisable(*handler);
+            return false;
+        }
+    };
+}
+
+std::shared_ptr<Plan> plan_program(std::string id, const py::list& steps,
+                                   std::vector<std::vector<std::size_t>> inputs,
+                                   std::string dead_letters, py::object on_failure) {
+    streams::Program program{
+        std::move(id), {}, std::move(dead_letters), failure_handler(std::move(on_failure))};
+    for (std::size_t index = 0; index < steps.size(); ++index) {
+        program.steps.push_back(step_from(steps[index]));
+        program.steps.back().inputs = std::move(inputs.at(index));
+    }
+    return plan_object(or_value_error(streams::make_plan(std::move(program))));
+}
+
+Shape shape_of_step(py::handle given, const std::vector<Shape>& inputs) {
+    streams::Step step = step_from(given);
+    for (std::size_t input = 0; input < inputs.size(); ++input) step.inputs.push_back(input);
+    return or_value_error(streams::shape_of(step, inputs));
+}
+
+void bind_failure(py::module_& module) {
+    py::class_<Failure>(module, "Failure", py::is_final(),
+                        "A record that a step could not handle. `on_error` gets one.")
+        .def_readonly("step", &Failure::step, "The step, e.g. ``map(invoice)``.")
+        .def_property_readonly("topic", of_source_record(&Failure::topic),
+                               "None if the row has no source record, as a window's result.")
+        .def_property_readonly("partition", of_source_record(&Failure::partition))
+        .def_property_readonly("offset", of_source_record(&Failure::offset))
+        .def_readonly("field", &Failure::field, "Empty if no single field is at fault.")
+        .def_property_readonly("message", lenient_text([](const Failure& f) { return f.message; }))
+        .def_readonly("exception", &Failure::exception, "The class that a function raised.")
+        .def_property_readonly("trace", lenient_text([](const Failure& f) { return f.trace; }))
+        .def("__repr__", lenient_text(&streams::text));
+}
+
+void bind_parts_of_plan(py::module_& module) {
+    py::class_<Shape>(module, "Shape", py::is_final())
+        .def_property_readonly("schema", [](const Shape& s) { return schema_object(s.schema); })
+        .def_property_readonly("key", [](const Shape& s) { return schema_object(s.key); })
+        .def_readonly("is_table", &Shape::is_table)
+        .def_readonly("name", &Shape::name);
+
+    py::class_<Plan::Topic>(module, "PlanTopic", py::is_final())
+        .def_readonly("name", &Plan::Topic::name)
+        .def_property_readonly(
+            "kind",
+            [](const Plan::Topic& topic) {
+                static constexpr std::array names = {"source", "sink", "repartition", "changelog"};
+                return names.at(static_cast<std::size_t>(topic.kind));
+            })
+        .def_readonly("needs_default_hash", &Plan::Topic::needs_default_hash);
+
+    py::class_<Plan::Store>(module, "PlanStore", py::is_final())
+        .def_readonly("name", &Plan::Store::name)
+        .def_readonly("step", &Plan::Store::step)
+        .def_property_readonly("changelog", index_or_none(&Plan::Store::changelog))
+        .def_readonly("is_queryable", &Plan::Store::is_queryable)
+        .def_readonly("definition", &Plan::Store::definition)
+        .def_readonly("fields", &Plan::Store::fields);
+
+    py::class_<Plan::Node>(module, "PlanNode", py::is_final())
+        .def_property_readonly("kind", [](const Plan::Node& n) { return kind_of(n.step.action); })
+        .def_property_readonly("label", [](const Plan::Node& n) { return n.step.label; })
+        .def_property_readonly("inputs", [](const Plan::Node& n) { return n.step.inputs; })
+        .def_readonly("shape", &Plan::Node::shape)
+        .def_property_readonly("written", index_or_none(&Plan::Node::written))
+        .def_readonly("part", &Plan::Node::part)
+        .def_property_readonly("topic", index_or_none(&Plan::Node::topic))
+        .def_property_readonly("late_topic", index_or_none(&Plan::Node::late_topic))
+        .def_property_readonly("store", index_or_none(&Plan::Node::store));
+
+    py::class_<Plan::Part>(module, "PlanPart", py::is_final())
+        .def_readonly("nodes", &Plan::Part::nodes)
+        .def_readonly("topics", &Plan::Part::topics)
+        .def_readonly("stores", &Plan::Part::stores)
+        .def_readonly("is_global", &Plan::Part::is_global)
+        .def_readonly("calls_functions", &Plan::Part::calls_functions);
+}
+
+}  // namespace
+
+void bind_plan(py::module_& module) {
+    bind_failure(module);
+    bind_parts_of_plan(module);
+
+    py::class_<Plan, std::shared_ptr<Plan>>(module, "Plan", py::is_final())
+        .def_readonly("id", &Plan::id)
+        .def_readonly("nodes", &Plan::nodes)
+        .def_readonly("topics", &Plan::topics)
+        .def_readonly("stores", &Plan::stores)
+        .def_readonly("parts", &Plan::parts)
+        .def_readonly("joined_topics", &Plan::joined_topics)
+        .def_property_readonly("dead_letters", index_or_none(&Plan::dead_letters))
+        .def_readonly("fingerprint", &Plan::fingerprint);
+
+    py::class_<Layout>(module, "Layout", py::is_final())
+        .def_property_readonly("plan", [](const Layout& l) { return plan_object(l.plan); })
+        .def_readonly("partitions", &Layout::partitions)
+        .def_readonly("tasks", &Layout::tasks);
+
+    module.def("shape_of", &shape_of_step, py::arg("step"), py::arg("inputs"));
+    module.def("make_plan", &plan_program, py::arg("id"), py::arg("steps"), py::arg("inputs"),
+               py::arg("dead_letters"), py::arg("on_failure"));
+    module.def(
+        "lay_out",
+        [](std::shared_ptr<Plan> plan, const std::map<std::string, std::int32_t>& existing) {
+            return or_value_error(streams::lay_out(std::move(plan), existing));
+        },
+        py::arg("plan").none(false), py::arg("existing"));
+}
+
+}  // namespace pabal::bindings

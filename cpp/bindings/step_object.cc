@@ -1,0 +1,160 @@
+#include "bindings/step_object.h"
+
+#include <array>
+#include <string>
+
+#include "bindings/column_types.h"
+#include "bindings/expression_object.h"
+#include "bindings/python_functions.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+class StepOptions {
+public:
+    explicit StepOptions(py::handle step) : options_(step.attr("options")) {}
+
+    py::object operator[](const char* name) const { return options_[name]; }
+    bool has(const char* name) const { return !(*this)[name].is_none(); }
+    bool flag(const char* name) const { return (*this)[name].cast<bool>(); }
+    std::string text(const char* name) const { return (*this)[name].cast<std::string>(); }
+
+    Duration duration(const char* name) const {
+        return Duration::microseconds((*this)[name].cast<std::int64_t>());
+    }
+
+    std::vector<streams::NamedExpression> expressions(const char* name) const {
+        std::vector<streams::NamedExpression> named;
+        for (const py::handle pair : (*this)[name]) {
+            named.push_back(
+                {pair[py::int_(0)].cast<std::string>(), expression_from(pair[py::int_(1)])});
+        }
+        return named;
+    }
+
+    streams::JoinKind join_kind() const {
+        const std::string how = text("how");
+        if (how == "inner") return streams::JoinKind::inner;
+        return how == "left" ? streams::JoinKind::left : streams::JoinKind::full;
+    }
+
+private:
+    py::dict options_;
+};
+
+streams::Source source_action(const StepOptions& options) {
+    streams::Source source;
+    source.topic = options.text("topic");
+    source.schema = schema_from(options["schema"]);
+    source.format = format_from(options["format"]);
+    if (options.has("time")) source.time = expression_from(options["time"]);
+    source.idle = options.duration("idle");
+    source.is_table = options.flag("is_table");
+    source.is_global = options.flag("is_global");
+    source.repartitions = options.flag("repartitions");
+    return source;
+}
+
+streams::Call call_action(py::handle call) {
+    streams::Call action{function_from(call), std::nullopt};
+    if (const py::object result = call.attr("result"); !result.is_none()) {
+        action.schema = schema_from(result.attr("schema"));
+    }
+    return action;
+}
+
+streams::Aggregate aggregate_action(const StepOptions& options, py::handle fold) {
+    using Kind = streams::Window::Kind;
+    streams::Aggregate aggregate;
+    aggregate.key = options.expressions("key");
+    if (options.has("window")) {
+        aggregate.window = {options.text("window") == "session" ? Kind::session : Kind::fixed,
+                            options.duration("size"), options.duration("step"),
+                            options.duration("grace"), options.text("late_topic")};
+        aggregate.emits_updates = options.flag("emits_updates");
+    }
+    for (const py::handle given : options["aggregations"]) {
+        streams::Aggregation& aggregation = aggregate.aggregations.emplace_back();
+        aggregation.name = given.attr("name").cast<std::string>();
+        aggregation.function = given.attr("function").cast<std::string>();
+        if (const py::object argument = given.attr("argument"); !argument.is_none()) {
+            aggregation.argument = expression_from(argument);
+        }
+    }
+    if (!fold.is_none()) {
+        const py::object result = fold.attr("result");
+        aggregate.fold = {keyed_function_from(fold), schema_from(result.attr("schema")),
+                          format_from(result.attr("format"))};
+    }
+    return aggregate;
+}
+
+streams::Action action_from(py::handle step) {
+    const auto kind = step.attr("kind").cast<std::string>();
+    const py::object call = step.attr("call");
+    const StepOptions options(step);
+    if (kind == "source") return source_action(options);
+    if (kind == "select") {
+        return streams::Select{options.expressions("columns"), options.flag("keeps_others")};
+    }
+    if (kind == "filter") return streams::Filter{expression_from(options["condition"])};
+    if (kind == "explode") return streams::Explode{options.text("column")};
+    if (kind == "merge") return streams::Merge{};
+    if (kind == "with_key") return streams::WithKey{options.expressions("key")};
+    if (kind == "call") return call_action(call);
+    if (kind == "to_stream") return streams::ToStream{};
+    if (kind == "aggregate") return aggregate_action(options, call);
+    if (kind == "unique") {
+        return streams::Unique{options.expressions("key"), options.duration("within")};
+    }
+    if (kind == "process") {
+        return streams::Process{options.expressions("key"), keyed_function_from(call),
+                                schema_from(call.attr("result").attr("schema")),
+                                schema_from(call.attr("state_fields"))};
+    }
+    if (kind == "table") {
+        if (!options.has("history")) return streams::Table{std::nullopt};
+        return streams::Table{options.duration("history")};
+    }
+    if (kind == "join_table") {
+        return streams::JoinTable{options.expressions("key"), options.join_kind(),
+                                  options.duration("wait"), options.text("suffix")};
+    }
+    if (kind == "join_streams") {
+        return streams::JoinStreams{options.expressions("left_key"),
+                                    options.expressions("right_key"),
+                                    options.join_kind(),
+                                    options.duration("within"),
+                                    options.duration("grace"),
+                                    options.text("late_topic"),
+                                    options.text("suffix")};
+    }
+    if (kind == "join_tables") {
+        return streams::JoinTables{options.join_kind(), options.text("suffix")};
+    }
+    if (kind == "sink") return streams::Sink{options.text("topic"), format_from(options["format"])};
+    throw py::value_error("unknown kind of step: " + kind);
+}
+
+}  // namespace
+
+streams::Step step_from(py::handle step) {
+    return {action_from(step),
+            {},
+            step.attr("label").cast<std::string>(),
+            step.attr("name").cast<std::string>()};
+}
+
+std::string_view kind_of(const streams::Action& action) {
+    // In the order of the variant.
+    static constexpr std::array names = {
+        "source",      "select",    "filter", "explode", "merge", "with_key",   "call",
+        "to_stream",   "aggregate", "unique", "process", "table", "join_table", "join_streams",
+        "join_tables", "sink",      "send",   "receive", "order", "retract"};
+    static_assert(names.size() == std::variant_size_v<streams::Action>);
+    return names[action.index()];
+}
+
+}  // namespace pabal::bindings

@@ -1,0 +1,39 @@
+"""Finds out whether code runs for the second time, as a cell of a notebook does."""
+
+from __future__ import annotations
+
+import inspect
+import linecache
+import sys
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Run:
+    """One execution of a notebook's cell, or of a top-level statement of other code."""
+
+    place: object  # Equal for all executions of the cell or statement.
+    execution: object
+    is_cell: bool = False
+
+    def repeats(self, earlier: Run) -> bool:
+        """Return whether this is another execution of the same code."""
+        return self.place == earlier.place and self.execution != earlier.execution
+
+
+def current_run() -> Run:
+    """Return the execution that the caller is a part of. A loop is one execution."""
+    frame = inspect.currentframe()
+    while frame is not None and frame.f_code.co_name != "<module>":
+        frame = frame.f_back
+    # All statements of the interactive interpreter have the same file and line.
+    if frame is None or frame.f_code.co_filename == "<stdin>":
+        return Run(None, None)
+    file = frame.f_code.co_filename
+    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    if shell is None or frame.f_globals is not shell.user_global_ns:
+        return Run((file, frame.f_lineno), frame)
+    # JupyterLab and VS Code identify a cell, even if it was edited. Elsewhere its text has to do.
+    request = getattr(shell, "parent_header", None) or {}
+    cell = request.get("metadata", {}).get("cellId") or tuple(linecache.getlines(file))
+    return Run(cell, shell.execution_count, is_cell=True)

@@ -1,0 +1,81 @@
+"""A plan as text."""
+
+from __future__ import annotations
+
+from collections.abc import Sized
+from typing import NamedTuple
+
+from pabal import _core
+
+LATENCY = "Each repartition adds one commit interval to the latency."
+
+
+class Caption(NamedTuple):
+    """What the text and the picture of a plan say about one step."""
+
+    title: str
+    store: str  # Empty if the step has no state.
+    late_topic: str
+
+
+def captions(plan: _core.Plan) -> list[Caption]:
+    """Return the caption of each node."""
+    topics, stores = plan.topics, plan.stores
+    titles = {"send": "send({})", "receive": "receive({})", "order": "order by time"}
+
+    def topic(index: int | None) -> str:
+        return "" if index is None else topics[index].name
+
+    return [
+        Caption(
+            titles[node.kind].format(topic(node.topic)) if node.kind in titles else node.label,
+            "" if node.store is None else stores[node.store].name,
+            topic(node.late_topic),
+        )
+        for node in plan.nodes
+    ]
+
+
+def counted(things: Sized, noun: str) -> str:
+    """Return e.g. "2 parts"."""
+    return f"{len(things)} {noun}{'' if len(things) == 1 else 's'}"
+
+
+def summary(plan: _core.Plan) -> list[str]:
+    """Return the lines above the steps."""
+    topics = plan.topics
+    repartitions = [topic for topic in topics if topic.kind == "repartition"]
+    things = {"part": plan.parts, "repartition topic": repartitions, "store": plan.stores}
+    lines = [f"{plan.id}: " + ", ".join(counted(each, noun) for noun, each in things.items())]
+    if repartitions:
+        lines.append(LATENCY)
+    if plan.dead_letters is not None:
+        lines.append(f"Records that fail go to {topics[plan.dead_letters].name}.")
+    return lines
+
+
+def part_title(index: int, part: _core.PlanPart) -> str:
+    """Return the heading of a part."""
+    return f"part {index}, everywhere" if part.is_global else f"part {index}"
+
+
+def describe(plan: _core.Plan) -> str:
+    """Return a line for each step. It lists its inputs unless it reads the line above."""
+    nodes, texts = plan.nodes, captions(plan)
+    numbers = {node: n for n, node in enumerate(node for part in plan.parts for node in part.nodes)}
+    lines = summary(plan)
+    for index, part in enumerate(plan.parts):
+        lines.append(part_title(index, part))
+        for node in part.nodes:
+            title, store, late_topic = texts[node]
+            inputs = [] if nodes[node].kind == "receive" else nodes[node].inputs
+            reads = [numbers[source] for source in inputs]
+            words = [f"{numbers[node]:4}", title]
+            if reads and reads != [numbers[node] - 1]:
+                words.append(f"<- {', '.join(map(str, reads))}")
+            if store:
+                words.append(f"[store {store}]")
+            if late_topic:
+                words.append(f"[late rows to {late_topic}]")
+            lines.append("  ".join(words))
+    return "\n".join(lines)

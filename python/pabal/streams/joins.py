@@ -1,0 +1,81 @@
+"""Turns the arguments of `join` into one of the engine's three joins."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal, get_args
+
+from pabal.arguments import text
+from pabal.duration import Duration
+from pabal.streams.expression_functions import record
+from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
+from pabal.streams.windows import microseconds
+
+How = Literal["inner", "left", "full"]
+
+
+@dataclass(frozen=True)
+class Join:
+    """The arguments that all joins have."""
+
+    left: Node
+    right: Node
+    how: How
+    suffix: str
+    name: str | None
+
+    def __post_init__(self) -> None:
+        if self.how not in get_args(How):
+            raise ValueError(f"how must be 'inner', 'left' or 'full', not {self.how!r}")
+        text(self.suffix, "suffix")
+
+    def of_streams(
+        self, left_on: Exprs, right_on: Exprs, within: Duration, grace: Duration, late: str | None
+    ) -> Node:
+        """Add the join of two streams."""
+        return self._step(
+            "join_streams",
+            left_key=_key(left_on),
+            right_key=_key(right_on),
+            within=microseconds(within, "within"),
+            grace=microseconds(grace, "grace"),
+            late_topic=late_topic(late),
+        )
+
+    def with_table(self, left_on: Exprs, right_on: Exprs, wait: Duration) -> Node:
+        """Add the join of a stream with a table."""
+        _require_own_key(self.right, right_on)
+        return self._step("join_table", key=_key(left_on), wait=microseconds(wait, "wait"))
+
+    def of_tables(self, on: Exprs) -> Node:
+        """Add the join of two tables."""
+        _require_own_key(self.left, on)
+        _require_own_key(self.right, on)
+        return self._step("join_tables")
+
+    def _step(self, kind: str, **options: object) -> Node:
+        label = f"join({self.right.step.shape.name})"
+        options.update(how=self.how, suffix=self.suffix)
+        return self.left.then(
+            kind, label, self.right, name=self.name, call=None, rows=None, **options
+        )
+
+
+def _key(on: Exprs) -> Columns:
+    return key_of() if on is None else key_of(on)
+
+
+def _require_own_key(table: Node, on: Exprs) -> None:
+    """Refuse to look up the rows of a table by anything but its key."""
+    shape = table.step.shape
+    given = [repr(part) for _, part in _key(on)]
+    names = [field.name for field in shape.key]
+    if given in ([repr(record.key)], [repr(record.key_bytes)]):
+        return
+    if not names or given != [repr(part) for _, part in key_of(names)]:
+        key = f"({', '.join(names)})" if names else "that of its records"
+        raise ValueError(
+            f"the table {shape.name} can only be joined by its key, which is {key}, not by "
+            f"{', '.join(given)}; leave that out, or make a table with another key by "
+            "to_stream().with_key(...).table(...)"
+        )

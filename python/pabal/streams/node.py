@@ -1,0 +1,115 @@
+"""A place in a program at which further steps can be added."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from pabal.arguments import text, topic_name
+from pabal.errors import InvalidTopicError
+from pabal.streams.expression_functions import record
+from pabal.streams.expression_outputs import named_expressions
+from pabal.streams.expressions import Expr, IntoExpr
+from pabal.streams.row_types import RowType, untyped
+from pabal.streams.steps import Step
+
+if TYPE_CHECKING:
+    from pabal.streams.column_types import Format
+    from pabal.streams.functions import Call
+    from pabal.streams.keyed_functions import KeyedCall
+    from pabal.streams.program import Streams
+
+Columns = Sequence[tuple[str, Expr]]
+Exprs = IntoExpr | Iterable[IntoExpr]
+Row = dict[str, Any]
+
+# The steps that yield rows of the type that they get.
+_KEEP_TYPE = frozenset(("filter", "merge", "with_key", "call", "to_stream", "unique", "table"))
+
+
+@dataclass(frozen=True)
+class Node:
+    """A step, with what only Python knows about its rows: their class and their format."""
+
+    program: Streams
+    step: Step
+    rows: RowType
+    format: Format
+
+    @property
+    def names(self) -> list[str]:
+        """The names of the columns."""
+        return [field.name for field in self.step.shape.schema]
+
+    def then(
+        self,
+        kind: str,
+        label: str,
+        *others: Node,
+        name: str | None = None,
+        call: Call | KeyedCall | None = None,
+        rows: RowType | None = None,
+        **options: object,
+    ) -> Node:
+        """Check and add a step that reads this one and ``others``, and yields ``rows``."""
+        if any(other.program is not self.program for other in others):
+            raise ValueError(
+                f"{label} combines two programs; take both inputs from the same pabal.Streams"
+            )
+        inputs = tuple(node.step for node in (self, *others))
+        state = "" if name is None else checked_name(name, "name")
+        step = self.program._steps.add(Step(kind, label, inputs, options, state, call))
+        if rows is not None:
+            return Node(self.program, step, rows, rows.format)
+        schema = step.shape.schema
+        if kind in _KEEP_TYPE and schema == self.step.shape.schema:
+            return Node(self.program, step, self.rows, self.format)
+        is_one_value = [field.name for field in schema] == ["value"]
+        return Node(self.program, step, untyped(schema), self.format if is_one_value else "json")
+
+    def select(self, verb: str, columns: Columns, *, keeps_others: bool = False) -> Node:
+        """Add a step that computes columns."""
+        label = labelled(verb, (name for name, _ in columns))
+        return self.then("select", label, columns=columns, keeps_others=keeps_others)
+
+    def call(self, call: Call) -> Node:
+        """Add a step that calls a function."""
+        return self.then("call", call.label, call=call, rows=call.result)
+
+    def keep(self) -> Node:
+        """Keep the step in the program, even if no other step reads it."""
+        self.program._steps.add_end(self.step)
+        return self
+
+
+def labelled(verb: str, arguments: Iterable[str], most: int = 60) -> str:
+    """Return the name of a step in errors and plans, such as ``select(id, amount)``."""
+    listed = ", ".join(arguments)
+    return f"{verb}({listed if len(listed) <= most else listed[: most - 3] + '...'})"
+
+
+def key_of(*exprs: Exprs, **named: IntoExpr) -> Columns:
+    """Return the columns of a key; by default the key that the record has."""
+    for given in (*exprs, *named.values()):
+        if callable(given):
+            raise TypeError(
+                "a key is made of columns or expressions, not of a function; "
+                "compute a column with map first"
+            )
+    return named_expressions(*exprs, **named) or [("key", record.key_bytes)]
+
+
+def checked_name(name: object, what: str) -> str:
+    """Return ``name`` if it can be a part of the names of topics."""
+    try:
+        return topic_name(text(name, what))
+    except InvalidTopicError:
+        raise ValueError(
+            f"invalid {what} {name!r}: it names topics, so use letters, digits, '.', '_' and '-'"
+        ) from None
+
+
+def late_topic(late: str | None) -> str:
+    """Return the argument ``late`` as the engine takes it."""
+    return "" if late is None else topic_name(late)

@@ -1,0 +1,101 @@
+"""The steps of a program as it is written. ``cpp/bindings/step_object.cc`` reads them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, NamedTuple
+from weakref import WeakValueDictionary
+
+from pabal import _core
+from pabal.streams.cells import Run, current_run
+
+if TYPE_CHECKING:
+    from pabal.streams.functions import Call
+    from pabal.streams.keyed_functions import KeyedCall
+
+
+@dataclass(eq=False)
+class Step:
+    """A step that the engine has checked; see ``cpp/streams/program.h``. It never changes."""
+
+    kind: str
+    label: str
+    inputs: tuple[Step, ...] = ()
+    options: Mapping[str, Any] = field(default_factory=dict)
+    name: str = ""  # Of its state; the engine derives one if this is empty.
+    call: Call | KeyedCall | None = None
+    shape: _core.Shape = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.shape = _core.shape_of(self, [step.shape for step in self.inputs])
+
+
+class _End(NamedTuple):
+    """A step that has an effect of its own: a sink, a named table or a `peek`."""
+
+    step: Step
+    run: Run
+
+    @property
+    def target(self) -> tuple[str, str]:
+        """The kind and the topic, name or label."""
+        return self.step.kind, self.step.name or self.step.label
+
+
+class Steps:
+    """The ends of a program. It consists of them and of the steps that they read."""
+
+    def __init__(self) -> None:
+        self._ends: list[_End] = []
+        self._by_definition: WeakValueDictionary[object, Step] = WeakValueDictionary()
+
+    def add(self, step: Step) -> Step:
+        """Return ``step``, or an equal one that was written before, whose state it shares."""
+        run = current_run()
+        if run.is_cell:
+            self._ends = [end for end in self._ends if not run.repeats(end.run)]
+        definition = (step.kind, repr(step.options), step.name, *map(id, (step.call, *step.inputs)))
+        return self._by_definition.setdefault(definition, step)
+
+    def add_end(self, step: Step) -> None:
+        """Keep a step of `add` in the program, in place of the one that it is a new version of."""
+        new = _End(step, current_run())
+        kept = []
+        for old in self._ends:
+            if old.target != new.target:
+                kept.append(old)
+            elif step.kind != "table":
+                # Several branches may write to one topic.
+                if not new.run.repeats(old.run) and old != new:
+                    kept.append(old)
+            elif old.step is not step and not _may_redefine(new.run, old.run):
+                raise ValueError(f"two tables are named {step.name!r}; give one another name")
+        self._ends = [*kept, new]
+
+    def ordered(self, *ends: Step) -> dict[Step, list[int]]:
+        """Return the steps that ``ends`` need, by default all, with the indexes of their inputs."""
+        tables = {end.step.name: end.step for end in self._ends if end.step.kind == "table"}
+        inputs: dict[Step, list[int]] = {}
+        indexes: dict[Step, int] = {}
+        visiting: set[Step] = set()
+
+        def visit(step: Step) -> int:
+            # A step of a cell that was not run again reads the new version of a table.
+            newest = tables.get(step.name, step) if step.kind == "table" else step
+            if newest not in visiting:
+                step = newest
+            if step not in indexes:
+                visiting.add(step)
+                inputs[step] = [visit(source) for source in step.inputs]
+                visiting.discard(step)
+                indexes[step] = len(indexes)
+            return indexes[step]
+
+        for end in ends or [end.step for end in self._ends]:
+            visit(end)
+        return inputs
+
+
+def _may_redefine(new: Run, old: Run) -> bool:
+    return new.repeats(old) or (new.is_cell and new != old)

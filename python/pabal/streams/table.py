@@ -1,0 +1,107 @@
+"""`Table`: the newest row of each key."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from pabal.streams import functions
+from pabal.streams.expressions import IntoExpr
+from pabal.streams.flow import Flow
+from pabal.streams.joins import How, Join
+from pabal.streams.node import Exprs, Row
+
+if TYPE_CHECKING:
+    from pabal.streams.stream import Stream
+
+__all__ = ["Table"]
+
+T = TypeVar("T")
+U = TypeVar("U")
+
+
+class Table(Flow[T]):
+    """The newest row of each key. `Streams.table`, `Grouped.agg` and `Stream.table` return one.
+
+    Its steps apply to each update. It also has those of `Flow`.
+
+    Examples
+    --------
+    >>> from pabal.streams import Streams
+    >>> Streams("shop").table("prices", float)
+    <pabal.streams.Table prices (value: float)>
+    """
+
+    def select(self, *exprs: Exprs, **named: IntoExpr) -> Table[Row]:
+        """Compute the columns of each row, like `Stream.select`."""
+        return Table(self._select(exprs, named))
+
+    def with_columns(self, *exprs: Exprs, **named: IntoExpr) -> Table[Row]:
+        """Add or replace columns, like `Stream.with_columns`."""
+        return Table(self._with_columns(exprs, named))
+
+    def drop(self, *columns: str | Iterable[str]) -> Table[Row]:
+        """Remove columns, like `Stream.drop`."""
+        return Table(self._drop(columns))
+
+    def rename(self, mapping: Mapping[str, str]) -> Table[Row]:
+        """Rename columns, like `Stream.rename`."""
+        return Table(self._rename(mapping))
+
+    def typed(self, kind: type[U]) -> Table[U]:
+        """Declare the class of the rows, like `Stream.typed`."""
+        return Table(self._typed(kind))
+
+    def map(self, function: Callable[[T], U], *, returns: object = None) -> Table[U]:
+        """Call a function for each new row, like `Stream.map`. It does not see deletions."""
+        return Table(
+            self._node.call(functions.map_call(function, self._node.rows, returns=returns))
+        )
+
+    def join(
+        self,
+        other: Table[Any],
+        on: Exprs = None,
+        *,
+        how: How = "inner",
+        suffix: str = "_right",
+        name: str | None = None,
+    ) -> Table[Row]:
+        """Join the rows of two tables that have the same key. A change of either updates the result.
+
+        Parameters
+        ----------
+        other : Table
+            Its columns follow those of this table.
+        on : str or list of str, optional
+            The columns that both tables are grouped by. Tables are always joined by their keys.
+        how, suffix, name
+            As in `Stream.join`.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams, col
+        >>> shop = Streams("shop")
+        >>> bought = shop.stream("bought", str).group_by(item="value").agg(n=col("value").count())
+        >>> sold = shop.stream("sold", str).group_by(item="value").agg(n=col("value").count())
+        >>> bought.join(sold, on="item", how="left", suffix="_sold").to("stock")
+        >>> shop.apply(bought=["tea", "tea"], sold=["tea"])["stock"]
+        [{'item': 'tea', 'n': 2, 'n_sold': 1}]
+        """
+        if not isinstance(other, Table):
+            raise TypeError(
+                f"a table can only be joined with a table, not with {type(other).__name__}; "
+                "to enrich a stream, write stream.join(table)"
+            )
+        return Table(Join(self._node, other._node, how, suffix, name).of_tables(on))
+
+    def to_stream(self) -> Stream[T]:
+        """Return the updates of this table as a stream, without the deletions.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams
+        >>> Streams("shop").table("prices", float).to_stream()
+        <pabal.streams.Stream prices (value: float)>
+        """
+        return self._node.program._stream(self._node.then("to_stream", "to_stream()"))

@@ -1,0 +1,343 @@
+"""Tests a program on the real engine, without a broker and on virtual time."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TYPE_CHECKING, Any
+
+from pabal import _core
+from pabal.arguments import INT32, flag, whole
+from pabal.duration import Duration
+from pabal.real_time import since_1970
+from pabal.streams import in_memory
+from pabal.streams.changes import StateChange, compare, require_compatible
+from pabal.streams.failures import Failures
+from pabal.streams.in_memory import EPOCH, MILLISECOND, Moment
+from pabal.streams.program import Streams
+from pabal.streams.windows import total
+
+if TYPE_CHECKING:
+    from pabal.streams.row_types import RowType
+
+__all__ = ["OutputRecord", "TestClock", "TestDriver", "TestTable"]
+
+_DAY_MS = 86_400_000
+_MOST_PARTITIONS = 1000
+
+
+@dataclass(frozen=True)
+class OutputRecord:
+    """A record that a program wrote in a test.
+
+    Attributes
+    ----------
+    key : str, bytes or None
+        Text if it is UTF-8.
+    value : object
+        As `TestDriver.read` returns it.
+    data : bytes or None
+        The value as it is in the topic.
+    headers : dict
+        The last value of each name; text if it is UTF-8.
+    """
+
+    key: str | bytes | None
+    value: Any
+    data: bytes | None
+    headers: dict[str, str | bytes | None]
+    timestamp: datetime
+    partition: int
+    offset: int
+
+
+class TestDriver:
+    """Runs a program with partitions, commits and crashes, in memory and while time stands still.
+
+    The fixture ``pabal_streams`` is this class. If a record fails and the program has neither
+    ``dead_letters`` nor ``on_error``, the call that processed it raises a `FailedRecordError`.
+
+    Parameters
+    ----------
+    program : Streams
+        Steps that are added to it later do not count.
+    partitions : int or mapping
+        Of all sources, or of some by their names; the others have one.
+    seed : int, optional
+        Chooses how partitions are interleaved, where batches are cut and when tasks commit.
+    crashes : bool
+        The seed also places crashes.
+    now : datetime or str, optional
+        Where the clock starts; by default at the next midnight in UTC.
+
+    Examples
+    --------
+    >>> from pabal.streams import Streams, TestDriver, col, tumbling
+    >>> text = Streams("text")
+    >>> words = text.stream("words", str).group_by(word="value")
+    >>> words.window(tumbling(minutes=5)).agg(n=col("value").count()).select("n").to("counts")
+    >>> test = TestDriver(text, partitions=3)
+    >>> test.send("words", "tea", "tea")
+    >>> test.read("counts")
+    []
+    >>> test.clock.advance(minutes=6)
+    >>> test.read("counts")
+    [{'n': 2}]
+    """
+
+    __test__ = False  # Keeps pytest from collecting it.
+
+    def __init__(
+        self,
+        program: Streams,
+        *,
+        partitions: int | Mapping[str, int] = 1,
+        seed: int | None = None,
+        crashes: bool = False,
+        now: Moment | None = None,
+    ) -> None:
+        if flag(crashes, "crashes") and seed is None:
+            raise ValueError("crashes=True needs a seed, which places the crashes")
+        self._version = _Version(program)
+        if now is None:
+            now = (int(since_1970() * 1000) // _DAY_MS + 1) * _DAY_MS
+        by_topic = partitions if isinstance(partitions, Mapping) else {}
+        for topic, count in by_topic.items():
+            self._version.source_type(topic)
+            whole(count, f"the partitions of {topic}", 1, _MOST_PARTITIONS)
+        self._driver = _core.Driver(
+            self._version.plan,
+            1 if by_topic is partitions else whole(partitions, "partitions", 1, _MOST_PARTITIONS),
+            dict(by_topic),
+            in_memory.milliseconds(now, "now"),
+            None if seed is None else whole(seed, "seed"),
+            crashes,
+        )
+        self._positions: Counter[str] = Counter()
+
+    def __repr__(self) -> str:
+        return f"<pabal.streams.TestDriver {self._version.plan.id} at {self.clock.now}>"
+
+    @property
+    def clock(self) -> TestClock:
+        """The clock, which moves only when it is advanced."""
+        return TestClock(self)
+
+    def send(
+        self,
+        topic: str,
+        *values: object,
+        key: object = None,
+        at: Moment | None = None,
+        partition: int | None = None,
+        headers: Mapping[str, str | bytes | None] | None = None,
+    ) -> None:
+        """Commit what came before, then append records and process them without a commit.
+
+        Parameters
+        ----------
+        topic : str
+            A source of the program.
+        *values : object
+            Objects of the source's type, dicts, bytes as they are, or None for no value.
+        key : object, optional
+            Text, bytes, a number, or a tuple for several columns.
+        at : datetime, str or int, optional
+            The timestamp; by default that of the clock. Without a time zone it is in UTC.
+        partition : int, optional
+            By default that of the key.
+        headers : mapping, optional
+            Values by name.
+        """
+        if not values:
+            raise TypeError("send() needs a value; None is a record without one")
+        rest = (
+            list((headers or {}).items()),
+            self._driver.now() if at is None else in_memory.milliseconds(at, "at"),
+            in_memory.BY_KEY if partition is None else whole(partition, "partition", 0, INT32),
+        )
+        data = in_memory.encoded(values, self._version.source_type(topic))
+        self._append(topic, [(in_memory.key_bytes(key), value, *rest) for value in data])
+
+    def send_many(
+        self,
+        topic: str,
+        rows: Any,
+        *,
+        key: str | Sequence[str] | None = None,
+        at: str | None = None,
+    ) -> None:
+        """Send a list of rows or a frame, like `send`. Here ``key`` and ``at`` name columns."""
+        kind = self._version.source_type(topic)
+        self._append(topic, in_memory.records_of(rows, kind, key, at, self._driver.now()))
+
+    def read(self, topic: str) -> list[Any]:
+        """Commit, and return the values that were written to a topic since the last read of it.
+
+        A value is a dict of its columns, a bare text or number, or None for a deletion. Dead
+        letters are bytes.
+        """
+        return [record.value for record in self.read_records(topic)]
+
+    def read_records(self, topic: str) -> list[OutputRecord]:
+        """Read like `read`, but with keys, headers and timestamps."""
+        outputs = self._version.outputs
+        if topic not in outputs:
+            raise ValueError(in_memory.unknown("output", topic, outputs))
+        self._run(self._driver.settle)
+        records = self._driver.read(topic, self._positions[topic])
+        self._positions[topic] += len(records)
+        values = in_memory.values_of(outputs[topic], [record[1] for record in records])
+        return [
+            OutputRecord(
+                in_memory.text_or_bytes(key),
+                value,
+                data,
+                {name.decode(errors="replace"): in_memory.text_or_bytes(v) for name, v in headers},
+                EPOCH + timestamp * MILLISECOND,
+                partition,
+                offset,
+            )
+            for value, (key, data, headers, timestamp, partition, offset) in zip(
+                values, records, strict=True
+            )
+        ]
+
+    def table(self, name: str) -> TestTable:
+        """Return a named table, to look up its rows."""
+        self._version.table(name)
+        return TestTable(self, name)
+
+    def crash(self) -> None:
+        """Lose what was not committed, and restore the state. The last `send` is processed again."""
+        self._driver.crash()
+
+    def finish(self) -> None:
+        """Close all windows and fire all timers, as ``run(until="end")`` does."""
+        self._run(self._driver.finish)
+
+    def upgrade(self, program: Streams) -> list[StateChange]:
+        """Go on with another version of the program, and return what became of each store.
+
+        Raises
+        ------
+        IncompatibleProgramError
+            If it cannot use the state. The old version then goes on.
+        """
+        version = _Version(program)
+        if version.plan.id != self._version.plan.id:
+            raise ValueError(
+                f"a new version needs the same id, {self._version.plan.id}, not {version.plan.id}"
+            )
+        changes = compare(self._version.plan.stores, version.plan.stores)
+        require_compatible(changes)
+        self._run(self._driver.settle)
+        self._driver.replace(version.plan)
+        self._version = version
+        return changes
+
+    def _append(self, topic: str, records: list[in_memory.NewRecord]) -> None:
+        self._run(self._driver.settle)
+        self._driver.append(topic, records)
+        self._run(self._driver.process)
+
+    def _run(self, action: Callable[[], None]) -> None:
+        action()
+        self._version.failures.raise_overlooked()
+
+
+class TestClock:
+    """The clock of a `TestDriver`."""
+
+    __test__ = False
+
+    def __init__(self, test: TestDriver) -> None:
+        self._test = test
+
+    @property
+    def now(self) -> datetime:
+        """What the clock shows, in UTC."""
+        return EPOCH + self._test._driver.now() * MILLISECOND
+
+    def advance(
+        self,
+        duration: Duration | None = None,
+        *,
+        days: float | None = None,
+        hours: float | None = None,
+        minutes: float | None = None,
+        seconds: float | None = None,
+    ) -> None:
+        """Let time pass without records, and return when everything that fell due is committed."""
+        by = total("advance", duration, days=days, hours=hours, minutes=minutes, seconds=seconds)
+        self._test._run(lambda: self._test._driver.advance(by // MILLISECOND))
+
+
+class TestTable:
+    """A named table of a `TestDriver`. Each query commits what was sent before."""
+
+    __test__ = False
+
+    def __init__(self, test: TestDriver, name: str) -> None:
+        self._test = test
+        self._name = name
+
+    def __getitem__(self, key: object) -> dict[str, Any]:
+        """Return the row of a key, without the key's columns. Raises KeyError if there is none."""
+        store, key_columns = self._settled()
+        data = in_memory.key_bytes(key)
+        for _, frame in [] if data is None else self._test._driver.rows(store, data):
+            for row in frame.to_pylist():
+                return {name: value for name, value in row.items() if name not in key_columns}
+        raise KeyError(key)
+
+    def get(self, key: object, default: Any = None) -> Any:
+        """Return the row of a key, or ``default``."""
+        try:
+            return self[key]
+        except KeyError:
+            return default
+
+    def __contains__(self, key: object) -> bool:
+        return self.get(key) is not None
+
+    __iter__ = None  # Otherwise Python would iterate by looking up 0, 1, 2 and so on.
+
+    def scan(self) -> _core.Frame:
+        """Return all rows in the order of their keys, for ``to_pylist()`` or an Arrow library."""
+        return in_memory.scan(self._test._driver, self._settled()[0])
+
+    def _settled(self) -> tuple[int, set[str]]:
+        self._test._run(self._test._driver.settle)
+        return self._test._version.table(self._name)
+
+
+class _Version:
+    """A program as it was when the test got it."""
+
+    def __init__(self, program: Streams) -> None:
+        if not isinstance(program, Streams):
+            raise TypeError(f"a test needs a pabal.Streams, not {type(program).__name__}")
+        steps = program._steps.ordered()
+        self.failures = Failures(program)
+        self.plan = program._plan(steps, self.failures)
+        self.outputs = in_memory.outputs_of(steps)
+        if program.dead_letters is not None:
+            self.outputs[program.dead_letters] = in_memory.RAW
+        self._sources = {name: program._source_types[name] for name in in_memory.sources_of(steps)}
+
+    def source_type(self, topic: str) -> RowType:
+        if topic not in self._sources:
+            raise ValueError(in_memory.unknown("source", topic, self._sources))
+        return self._sources[topic]
+
+    def table(self, name: str) -> tuple[int, set[str]]:
+        """Return the index of a table's store, and the columns of its key."""
+        stores = self.plan.stores
+        tables = {store.name: index for index, store in enumerate(stores) if store.is_queryable}
+        if name not in tables:
+            raise ValueError(in_memory.unknown("table", name, tables))
+        shape = self.plan.nodes[stores[tables[name]].step].shape
+        return tables[name], {field.name for field in shape.key}
