@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import atexit
 import os
-import weakref
 from collections.abc import Callable, Collection, Iterable, Mapping
 from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
@@ -27,6 +26,7 @@ from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
 from pabal.duration import Duration, seconds
+from pabal.local_clusters import open_clusters
 from pabal.properties import broker_properties, property_texts
 from pabal.real_time import monotonic, time_until
 
@@ -148,7 +148,7 @@ class Cluster(ClusterClients, ClusterAccess):
         except BaseException:
             self._abandon()
             raise
-        _open_clusters.add(self)
+        open_clusters.add(self)
 
     def _new_broker(self, broker_id: int, *, is_controller: bool) -> Broker:
         broker = Broker(
@@ -640,7 +640,7 @@ class Cluster(ClusterClients, ClusterAccess):
         if self._closed or self._pid != os.getpid():
             return
         self._closed = True
-        _open_clusters.discard(self)
+        open_clusters.discard(self)
         self._close_admin()
         self._network.heal()
         try:
@@ -730,13 +730,10 @@ class Cluster(ClusterClients, ClusterAccess):
         return self._quorum.leader(1.0), [topic for topic in topics if not topic.internal]
 
 
-_open_clusters: weakref.WeakSet[Cluster] = weakref.WeakSet()
-
-
 @atexit.register
 def _close_open_clusters() -> None:
     ending.begin()
-    for cluster in list(_open_clusters):
+    for cluster in list(open_clusters):
         if ending.was_interrupted() and cluster._directory.is_temporary:
             cluster._abandon()
         else:

@@ -24,7 +24,8 @@ from pabal.connect.definition import Definition, define
 from pabal.connect.files import Setup, read_files
 from pabal.connect.secrets import Secrets
 from pabal.connect.status import ConnectorStatus
-from pabal.connect.worker import Worker, interrupted_by_sigterm
+from pabal.connect.worker import Worker
+from pabal.ending import interrupted_by_sigterm
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]

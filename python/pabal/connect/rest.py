@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from pabal import prometheus
 from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Sink
 from pabal.connect.options import Options
@@ -91,7 +92,7 @@ class RestInterface:
         return {"status": "healthy", "message": "the worker is ready to handle requests"}
 
     def _metrics(self, _: Request) -> Response:
-        headers = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
+        headers = {"Content-Type": prometheus.CONTENT_TYPE}
         return Response(self._worker.metrics().encode(errors="replace"), headers=headers)
 
     def _list(self, request: Request) -> object:

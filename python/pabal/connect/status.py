@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from pabal import prometheus
 from pabal.errors import PabalError
 from pabal.real_time import since_1970
 
@@ -110,18 +111,12 @@ class ConnectorStatus:
 
 def prometheus_text(connectors: Iterable[ConnectorStatus]) -> str:
     """Return the metrics of all tasks in Prometheus' text format."""
-    samples: dict[str, list[str]] = {}
-    for connector in connectors:
-        for task in connector.tasks:
-            for name, value, more in _samples(task):
-                labels = {"connector": connector.name, "task": str(task.id), **more}
-                text = ",".join(f'{key}="{_escaped(label)}"' for key, label in labels.items())
-                samples.setdefault(f"pabal_connect_{name}", []).append(f"{{{text}}} {value}")
-    lines = []
-    for name, values in samples.items():
-        lines.append(f"# TYPE {name} {'counter' if name.endswith('_total') else 'gauge'}\n")
-        lines += [f"{name}{value}\n" for value in values]
-    return "".join(lines)
+    return prometheus.text_of(
+        (f"pabal_connect_{name}", value, {"connector": connector.name, "task": task.id, **more})
+        for connector in connectors
+        for task in connector.tasks
+        for name, value, more in _samples(task)
+    )
 
 
 def _samples(task: TaskStatus) -> Iterator[tuple[str, float, dict[str, str]]]:
@@ -137,7 +132,3 @@ def _samples(task: TaskStatus) -> Iterator[tuple[str, float, dict[str, str]]]:
     for name, value in task.details.items():
         if type(value) in (int, float):
             yield "detail_" + re.sub(r"[^A-Za-z0-9]", "_", name), value, {}
-
-
-def _escaped(label: str) -> str:
-    return label.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

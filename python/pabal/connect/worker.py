@@ -5,12 +5,11 @@ from __future__ import annotations
 import atexit
 import contextlib
 import os
-import signal
 import socket
 import threading
 import time
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
@@ -24,6 +23,7 @@ from pabal.connect.storage import Entry, plan, sink_group
 from pabal.connect.supervisor import Supervisor
 from pabal.connect.task import Host
 from pabal.duration import Duration
+from pabal.ending import interrupted_by_sigterm
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -266,13 +266,3 @@ class Worker(Connectors):
 
     def _own(self, entries: Mapping[str, Entry]) -> list[str]:
         return [name for name in entries if self.group is not None or name in self._definitions]
-
-
-@contextlib.contextmanager
-def interrupted_by_sigterm() -> Iterator[None]:
-    """Within this, SIGTERM raises `KeyboardInterrupt`, if this is the main thread."""
-    with contextlib.ExitStack() as stack:
-        if threading.current_thread() is threading.main_thread():
-            previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
-            stack.callback(signal.signal, signal.SIGTERM, previous)
-        yield
