@@ -33,6 +33,7 @@ PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
     pabal::bindings::bind_producer(module);
     pabal::bindings::bind_plan(module);
     pabal::bindings::bind_driver(module);
+    pabal::bindings::bind_application(module);
 }
 #undef PyInit__core
 
