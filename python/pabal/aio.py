@@ -43,9 +43,12 @@ from pabal.real_time import monotonic, time_until
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
+    from pabal.cluster import Cluster
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
+    from pabal.streams import Streams, StreamsSettings
+    from pabal.streams.awaited import AsyncRunning
 
-__all__ = ["Admin", "Consumer", "Producer", "Worker"]
+__all__ = ["Admin", "Consumer", "Producer", "Worker", "start"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -628,3 +631,30 @@ class Worker(Connected):
     reset_offsets = _in_thread(blocking_worker.Worker.reset_offsets)
     wait_until_caught_up = _in_thread(blocking_worker.Worker.wait_until_caught_up)
     close = _in_thread(blocking_worker.Worker.close)
+
+
+def start(
+    program: Streams,
+    servers: str | Sequence[str] | Cluster | None = None,
+    **settings: Unpack[StreamsSettings],
+) -> AsyncRunning:
+    """`pabal.Streams.start` for asyncio. Await the result, or use it in ``async with``.
+
+    The program still runs on threads of its own, not in the event loop.
+
+    Examples
+    --------
+    >>> import pabal
+    >>> shop = pabal.Streams("shop")
+    >>> _ = shop.table("prices", float)
+    >>> _ = producer.send("prices", b"2.5", key=b"tea").result()
+    >>> async def main():
+    ...     async with start(shop, cluster) as running:
+    ...         await running.wait_until_caught_up()
+    ...         return await running.table("prices")["tea"]
+    >>> asyncio.run(main())
+    {'value': 2.5}
+    """
+    from pabal.streams.awaited import AsyncRunning
+
+    return AsyncRunning(functools.partial(program.start, servers, **settings))

@@ -52,11 +52,11 @@ class StreamsSettings(ClientSettings, total=False):
     compression_type : "none"
         The codec of the records that are written: ``"gzip"``, ``"snappy"``, ``"lz4"`` or
         ``"zstd"``.
-    max_request_size : 1_048_576
+    max_request_size : 1_000_000
         The largest record that is written, in bytes. A larger result fails like a bad record.
     session_timeout_ms : 10_000
         The tasks of an instance that sent no heartbeat for this long go to the others.
-    transaction_timeout_ms : 10_000
+    transaction_timeout_ms : 60_000
         How long a transaction may stay open before the brokers abort it.
     default_api_timeout_ms : 60_000
         The time limit of the start, and of queries.
@@ -80,10 +80,10 @@ class StreamsSettings(ClientSettings, total=False):
         Compression, Setting("choice", "none", choices=get_args(Compression))
     ]
     compression: Compression
-    max_request_size: Annotated[int, Setting("int", 1_048_576, 1024)]
+    max_request_size: Annotated[int, Setting("int", 1_000_000, 1024, 1 << 28)]
     session_timeout_ms: Annotated[Milliseconds, Setting("ms", 10_000, 1)]
     session_timeout: Milliseconds
-    transaction_timeout_ms: Annotated[Milliseconds, Setting("ms", 10_000, 1)]
+    transaction_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
     transaction_timeout: Milliseconds
     default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
     default_api_timeout: Milliseconds
@@ -109,6 +109,26 @@ def checked_settings(given: Mapping[str, object]) -> dict[str, Any]:
         )
     server_address(values["application_server"])
     return values
+
+
+def merged_settings(*layers: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings of all layers. Later ones replace earlier ones, in either spelling.
+
+    Examples
+    --------
+    >>> merged_settings({"commit_interval_ms": 50, "memory": 2**30}, {"commit_interval": 500})
+    {'memory': 1073741824, 'commit_interval': 500}
+    """
+    merged: dict[str, Any] = {}
+    for layer in layers:
+        replaced = set(map(_short_name, layer))
+        kept = {name: value for name, value in merged.items() if _short_name(name) not in replaced}
+        merged = {**kept, **layer}
+    return merged
+
+
+def _short_name(name: str) -> str:
+    return name.removesuffix("_ms").removesuffix("_type")
 
 
 def server_address(application_server: str | None) -> tuple[str, int]:
