@@ -29,6 +29,7 @@ _COMMANDS = {
     "quota": ("quotas", "limit users, clients and addresses"),
     "cluster": ("clusters", "start and stop clusters in the background"),
     "connect": ("connect", "run and control connectors to databases, files and services"),
+    "streams": ("streams", "run, inspect and reset stream processing programs"),
     "registry": ("registry", "run a schema registry until SIGTERM"),
     "perf": ("perf", "measure how fast records are sent and read"),
     "dump": ("dump", "print the contents of a broker's files"),

@@ -1,0 +1,220 @@
+"""``pabal streams``: runs, checks, inspects and resets stream processing programs."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import logging
+import warnings
+from argparse import Namespace
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+from pabal.arguments import INT32
+from pabal.client_security import with_defaults
+from pabal.command.client_properties import client_settings, settings_of
+from pabal.command.connection import servers_of, user_errors
+from pabal.command.parser import CommandParser, name_value_pairs, whole
+from pabal.command.program_loading import load_program, program_id
+from pabal.command.terminal import counted, print_json, print_table
+from pabal.errors import PabalError
+from pabal.streams import remote
+from pabal.streams.changes import require_compatible
+from pabal.streams.clients import Clients
+from pabal.streams.program import Streams
+from pabal.streams.program_topic import ProgramTopic
+from pabal.streams.reports import TASK_COLUMNS, Report, task_rows
+from pabal.streams.reset import member_count, reset
+from pabal.streams.routes import DEFAULT_ROWS, MOST_ROWS
+from pabal.streams.settings import STREAMS, merged_settings
+from pabal.streams.times import PARTITION_COLUMNS, WINDOW_COLUMNS, times_of
+from pabal.streams.topics import Preparation
+
+__all__ = ["add_options"]
+
+_PROGRAM = "FILE.py:NAME or MODULE:NAME"
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the subcommands of ``pabal streams``."""
+    run = _add(parser, "run", "run an instance of a program until SIGTERM", _run)
+    run.add_argument(
+        "--until", choices=["end"], help="read what is there, close all windows and end"
+    )
+    _add(parser, "plan", "print the steps, and what a start would create and keep", _plan)
+    remove = _add(parser, "reset", "remove positions, internal topics and local state", _reset)
+    remove.add_argument("--dry-run", action="store_true", help="only print what would be removed")
+
+    either = f"{_PROGRAM}, or the program's id"
+    _add(parser, "describe", "print instances, tasks, lag and time", _describe, either)
+    for action, text in (("pause", "stop reading sources"), ("resume", "read sources again")):
+        command = _add(parser, action, f"have the running instances {text}", _act, either)
+        command.add_argument(
+            "step", nargs="?", metavar="STEP", help="a source, sink or table; default: all"
+        )
+        command.set_defaults(action=action)
+    query = _add(parser, "query", "print rows of a table as JSON", _query, either)
+    query.add_argument("table", metavar="TABLE")
+    query.add_argument(
+        "key", nargs="?", metavar="KEY", help="as in a record: a text, a number or a JSON array"
+    )
+    query.add_argument(
+        "--limit",
+        type=whole(1, MOST_ROWS),
+        default=DEFAULT_ROWS,
+        metavar="N",
+        help=f"without a key, print at most N rows; default: {DEFAULT_ROWS}",
+    )
+
+
+def _add(
+    parser: CommandParser,
+    name: str,
+    text: str,
+    run: Callable[[Namespace], int],
+    program: str = _PROGRAM,
+) -> CommandParser:
+    command = parser.add_request(name, text, run)
+    command.add_argument("program", metavar="PROGRAM", help=program)
+    command.add_argument(
+        "-X",
+        "--client-config",
+        action="append",
+        default=[],
+        metavar="NAME=VALUE",
+        help="a setting, e.g. state.dir=/var/lib/shop; repeatable",
+    )
+    return command
+
+
+def _connection(options: Namespace, program: Streams | None) -> tuple[Any, dict[str, Any]]:
+    """The servers and settings: those of the program, overridden by the command line."""
+    with user_errors():
+        given = client_settings(name_value_pairs(options.client_config), STREAMS)
+        given = with_defaults(given, settings_of(STREAMS, options.command_config))
+    configured = given.pop("bootstrap_servers", None)
+    servers = options.bootstrap_server or configured or (program and program.servers)
+    plain = Namespace(bootstrap_server=servers, command_config=None)
+    limit = {"default_api_timeout_ms": min(options.timeout * 1000, INT32)}
+    return servers or servers_of(plain), merged_settings(
+        limit, program.settings if program else {}, given
+    )
+
+
+def _clients(options: Namespace, program: Streams | None) -> Clients:
+    with user_errors():
+        return Clients(*_connection(options, program))
+
+
+def _run(options: Namespace) -> int:
+    program = load_program(options.program)
+    logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
+    logging.getLogger("pabal").setLevel(logging.INFO)
+    servers, settings = _connection(options, program)
+    with user_errors():
+        program.run(servers, until=options.until, **settings)
+    return 0
+
+
+def _plan(options: Namespace) -> int:
+    program = load_program(options.program)
+    with user_errors(), _clients(options, program) as clients:
+        preparation = Preparation(clients, program.plan())
+    changes, missing = preparation.changes, preparation.missing
+    if options.json:
+        state = [dataclasses.asdict(change) for change in changes]
+        print_json({"steps": program.describe(), "state": state, "new_topics": missing})
+    else:
+        print(program.describe())
+        _print_rows(("state", "change", "details"), [(c.store, c.kind, c.details) for c in changes])
+        _print_rows(("new topic", "partitions"), missing.items())
+    require_compatible(changes)
+    return 0
+
+
+def _reset(options: Namespace) -> int:
+    program = load_program(options.program)
+    with user_errors(), _clients(options, program) as clients:
+        found = reset(clients, program.plan(), dry_run=options.dry_run)
+    folders = [str(folder) for folder in found.folders]
+    if options.json:
+        return print_json({**dataclasses.asdict(found), "folders": folders})
+    things = [f"the positions in {counted(len(found.positions), 'partition')}"]
+    things = things if found.positions else []
+    things += [f"the topic {name}" for name in found.topics]
+    things += [f"the folder {folder}" for folder in folders]
+    verb = "would remove" if options.dry_run else "removed"
+    print("\n".join(f"{verb} {thing}" for thing in things) or f"{program.id} has nothing to reset")
+    return 0
+
+
+def _instances(options: Namespace, *, needs_all: bool = False) -> list[Report]:
+    """The reports of the instances that answer. There is at least one."""
+    name, program = program_id(options.program)
+    with _clients(options, program) as clients:
+        urls = ProgramTopic(clients, name, set(clients.admin.list_topics())).urls
+        reports = remote.reports_of(urls, name, clients.cluster_id)
+        members = member_count(clients, name)
+    if not reports and not members:
+        raise PabalError(f"no instance of {name} is running")
+    if len(reports) < members:
+        silent = ", ".join(sorted(set(urls) - {report["url"] for report in reports}))
+        problem = (
+            f"{name} has {counted(members, 'instance')}, of which {len(reports)} answered; no "
+            f"answer came from {silent or 'the others'}. An instance on another machine needs "
+            "application.server=HOST:PORT"
+        )
+        if needs_all or not reports:
+            raise PabalError(problem)
+        warnings.warn(problem, RuntimeWarning, stacklevel=1)
+    return reports
+
+
+def _describe(options: Namespace) -> int:
+    reports = _instances(options)
+    if options.json:
+        return print_json(reports)
+    print(f"{reports[0]['id']}: {counted(len(reports), 'instance')}")
+    _print_rows(
+        ("instance", "state", "threads", "error"),
+        [(one["url"], one["state"], len(one["threads"]), one["error"]) for one in reports],
+    )
+    tasks = [(*row, report["url"]) for report in reports for row in task_rows(report)]
+    _print_rows((*TASK_COLUMNS, "instance"), tasks)
+    times = times_of(reports)
+    _print_rows(PARTITION_COLUMNS, times._partition_rows())
+    _print_rows(WINDOW_COLUMNS, times._window_rows())
+    return 0
+
+
+def _act(options: Namespace) -> int:
+    paused = {
+        url: remote.request(url, "POST", [options.action], options.timeout, step=options.step)
+        for url in (report["url"] for report in _instances(options, needs_all=True))
+    }
+    if options.json:
+        return print_json(paused)
+    for url, answer in paused.items():
+        print(f"{url}: paused {', '.join(answer['paused']) or 'nothing'}")
+    return 0
+
+
+def _query(options: Namespace) -> int:
+    reports = _instances(options)
+    url = min(reports, key=lambda report: (not report["is_newest"], bool(report["error"])))["url"]
+    path = ["tables", options.table]
+    if options.key is not None:
+        answer = remote.request(url, "GET", [*path, options.key], options.timeout)
+    else:
+        answer = remote.request(url, "GET", path, options.timeout, limit=options.limit)
+    if options.json:
+        return print_json(answer)
+    for row in answer if options.key is None else [answer]:
+        print(json.dumps(row))
+    return 0
+
+
+def _print_rows(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
+    if cells := [[str(cell) for cell in row] for row in rows]:
+        print()
+        print_table([column.upper() for column in head], cells)
