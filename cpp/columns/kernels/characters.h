@@ -12,6 +12,12 @@ inline bool starts_character(char byte) {
     return (byte & 0xC0) != 0x80;
 }
 
+inline bool is_ascii(std::string_view text) {
+    char all_bits = 0;
+    for (const char byte : text) all_bits |= byte;
+    return (all_bits & 0x80) == 0;
+}
+
 inline std::size_t character_count(std::string_view text) {
     return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), starts_character));
 }

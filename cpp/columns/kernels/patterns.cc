@@ -3,6 +3,8 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <array>
+#include <optional>
 
 #include "columns/kernels/call.h"
 #include "columns/kernels/characters.h"
@@ -15,14 +17,15 @@ namespace {
 constexpr std::int64_t pattern_memory_bytes = 32 << 20;
 
 // Returns the Unicode members of a class such as \w, which RE2 limits to ASCII, for use between
-// brackets. Returns an empty text for other escapes.
+// brackets. They begin and end with a \p, which cannot become part of a range. Returns an empty
+// text for other escapes.
 std::string_view unicode_members(char escape) {
     switch (escape) {
         case 'd': return R"(\p{Nd})";
         case 'D': return R"(\P{Nd})";
-        case 's': return R"(\t-\r\x85\pZ)";
-        case 'S': return R"(\x00-\x08\x0E-\x1F\x7F-\x84\x86-\x9F\p{Cf}\p{Co}\pL\pM\pN\pP\pS)";
-        case 'w': return R"(\x{200C}\x{200D}\pL\pM\p{Nd}\p{Nl}\p{Pc})";
+        case 's': return R"(\p{Zs}\t-\r\x85\p{Zl}\p{Zp})";
+        case 'S': return R"(\p{Cf}\x00-\x08\x0E-\x1F\x7F-\x84\x86-\x9F\p{Co}\pL\pM\pN\pP\pS)";
+        case 'w': return R"(\pL\x{200C}\x{200D}\pM\p{Nd}\p{Nl}\p{Pc})";
         case 'W': return R"(\pC\p{No}\p{Pd}\p{Pe}\p{Pf}\p{Pi}\p{Po}\p{Ps}\pS\pZ)";
         default: return {};
     }
@@ -84,6 +87,8 @@ struct CompiledPattern {
     RE2 regex;
     int group_count = 1;  // The groups that the kernel reads, including the whole match.
     std::vector<Piece> replacement;
+    // For a pattern such as \w+, which ASCII characters belong to its class.
+    std::optional<std::array<bool, 128>> run_members;
 };
 
 // Finds the matches in a text, from left to right.
@@ -149,11 +154,6 @@ Result<CompiledPattern*> compile_pattern(Term* term) {
     return compiled.get();
 }
 
-Status check_pattern(Term* term) {
-    PABAL_TRY(compile_pattern(term));
-    return {};
-}
-
 // Returns the index of the group with this number or name, and has the kernel read it.
 Result<int> use_group(const std::string& name, CompiledPattern* pattern) {
     const auto& named = pattern->regex.NamedCapturingGroups();
@@ -176,8 +176,11 @@ Status check_contains(Term* term) {
     const auto* pattern = term->arguments[1].literal<std::string>();
     const bool is_plain =
         pattern != nullptr && pattern->find_first_of("\\.+*?()|[]{}^$") == pattern->npos;
-    if (!is_plain && !term->option("literal", false)) return check_pattern(term);
-    term->kernel = contains_plain_text;
+    if (is_plain || term->option("literal", false)) {
+        term->kernel = contains_plain_text;
+    } else {
+        PABAL_TRY(compile_pattern(term));
+    }
     return {};
 }
 
@@ -208,12 +211,34 @@ ColumnPtr extract_group(Call& call) {
     });
 }
 
+// Words are short, so starting a search would cost RE2 much more than scanning them does.
+Status check_extract_all(Term* term) {
+    static const RE2 run_of_one_class(R"((?:\\[dDsSwW]|\[[^\[\]]+\])\+)");
+    PABAL_TRY_ASSIGN(CompiledPattern* const pattern, compile_pattern(term));
+    if (!RE2::FullMatch(*term->arguments[1].literal<std::string>(), run_of_one_class)) return {};
+    auto& members = pattern->run_members.emplace();
+    for (std::size_t c = 0; c < members.size(); ++c)
+        members[c] = RE2::FullMatch(std::string(1, static_cast<char>(c)), pattern->regex);
+    return {};
+}
+
 ColumnPtr extract_matches(Call& call) {
-    Matches matches(call.prepared<CompiledPattern>());
+    const auto& pattern = call.prepared<CompiledPattern>();
+    Matches matches(pattern);
     const auto texts = call.texts(0);
+    const auto is_member = [&](unsigned char c) { return (*pattern.run_members)[c]; };
     return call.map_to_lists([&](std::size_t row, auto add) {
-        matches.start(texts[row]);
-        while (matches.next() && add(matches.group(0))) continue;
+        const std::string_view text = texts[row];
+        if (pattern.run_members && is_ascii(text)) {
+            for (auto end = text.begin(); end != text.end();) {
+                const auto begin = std::find_if(end, text.end(), is_member);
+                end = std::find_if_not(begin, text.end(), is_member);
+                if (begin != end && !add({begin, end})) break;
+            }
+        } else {
+            matches.start(text);
+            while (matches.next() && add(matches.group(0))) continue;
+        }
     });
 }
 
@@ -228,7 +253,7 @@ Status check_replace(Term* term) {
     pieces.emplace_back();
     for (re2::StringPiece rest = *written; !rest.empty();) {
         std::string bare, braced;
-        if (has_groups && RE2::Consume(&rest, reference, &bare, &braced)) {
+        if (has_groups && rest[0] == '$' && RE2::Consume(&rest, reference, &bare, &braced)) {
             PABAL_TRY_ASSIGN(pieces.back().group, use_group(bare + braced, pattern));
             pieces.emplace_back();
         } else {
@@ -276,7 +301,7 @@ std::span<const Operation> pattern_operations() {
     static constexpr Operation table[] = {
         {"str.contains", {text, text}, boolean, contains_pattern, check_contains},
         {"str.extract", {text, text, integer}, text, extract_group, check_extract},
-        {"str.extract_all", {text, text}, list, extract_matches, check_pattern},
+        {"str.extract_all", {text, text}, list, extract_matches, check_extract_all},
         {"str.replace", {text, text, text}, text, replace_matches<false>, check_replace},
         {"str.replace_all", {text, text, text}, text, replace_matches<true>, check_replace},
     };

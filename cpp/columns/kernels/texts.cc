@@ -17,13 +17,10 @@ ColumnPtr change_case(Call& call) {
     std::string mapped;
     return call.map([&](std::size_t row) {
         const std::string_view text = texts[row];
-        mapped = text;
-        char all_bits = 0;
-        for (char& c : mapped) {
-            all_bits |= c;
-            c ^= static_cast<unsigned char>(c - first) < 26 ? 0x20 : 0;
-        }
-        if ((all_bits & 0x80) != 0) {
+        if (is_ascii(text)) {
+            mapped = text;
+            for (char& c : mapped) c ^= static_cast<unsigned char>(c - first) < 26 ? 0x20 : 0;
+        } else {
             mapped.clear();
             append_mapped(text, &mapped);
         }

@@ -10,6 +10,7 @@ import builtins
 from collections.abc import Iterable
 from datetime import date, datetime, timedelta, timezone
 from enum import Enum
+from numbers import Integral
 from typing import Literal, NoReturn, TypeAlias
 
 from pabal import _core
@@ -58,7 +59,7 @@ class Expr:
         function: builtins.str,
         arguments: Iterable[Expr] = (),
         *,
-        value: bool | int | float | builtins.str | bytes | None = None,
+        value: float | builtins.str | bytes | None = None,
         type: Type | None = None,
         name: builtins.str | None = None,
     ) -> None:
@@ -206,7 +207,7 @@ class Expr:
             raise TypeError(f"is_in takes a collection or an expression, not {other!r}")
         # State is tagged with the text of expressions, so the order of a set must not show.
         values = sorted(other, key=repr) if isinstance(other, set | frozenset) else other
-        return call("is_in", self, *map(literal, values))
+        return call("is_in", self, *values)
 
     def is_between(
         self,
@@ -377,6 +378,8 @@ def literal(value: object) -> Expr:
         return literal(value.value)
     if value is None:
         return Expr("lit", name="literal")
+    if isinstance(value, Integral) and not isinstance(value, int):
+        value = int(value)  # Such as NumPy's.
     if isinstance(value, date) and not isinstance(value, datetime):
         value = datetime(value.year, value.month, value.day)
     kind = next((kind for cls, kind in _SCALAR_TYPES.items() if isinstance(value, cls)), None)
@@ -387,6 +390,8 @@ def literal(value: object) -> Expr:
     elif isinstance(value, timedelta):
         stored = value // _MICROSECOND
     if not isinstance(stored, int | float | str | bytes):
+        if hasattr(value, "then"):
+            raise TypeError("when(...) needs a .then(...) before it can be used")
         hint = "; use map to call a function" if callable(value) else ""
         raise TypeError(
             f"cannot use a {type(value).__name__} in an expression: expected an expression, None, "
