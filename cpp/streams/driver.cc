@@ -7,6 +7,7 @@
 
 #include "base/prng.h"
 #include "record/partitioner.h"
+#include "streams/memory_state.h"
 
 namespace pabal::streams {
 namespace {
@@ -42,30 +43,8 @@ struct MemoryTopic {
     }
 };
 
-class MemoryState final : public SavedState {
-public:
-    std::optional<std::string> get(std::string_view key) override {
-        const auto found = entries_.find(key);
-        return found == entries_.end() ? std::nullopt : std::optional(found->second);
-    }
-    void scan(std::string_view prefix, std::string_view from, const Visit& visit) override {
-        auto one = entries_.lower_bound(std::max(prefix, from));
-        while (one != entries_.end() && one->first.starts_with(prefix) &&
-               visit(one->first, one->second))
-            ++one;
-    }
-    void apply(std::string_view key, std::string_view value) {
-        if (value.data() == nullptr) {
-            entries_.erase(std::string(key));
-        } else {
-            entries_[std::string(key)] = value;
-        }
-    }
-
+struct RestoredState : MemoryState {
     std::size_t changelog_offset = 0;  // Of the first record that is not applied.
-
-private:
-    std::map<std::string, std::string, std::less<>> entries_;
 };
 
 // A task with a transaction of its own.
@@ -88,7 +67,7 @@ struct Runner {
 struct Driver::World {
     const Plan& plan() const { return *layout.plan; }
     MemoryTopic& topic(std::size_t index) { return topics[plan().topics[index].name]; }
-    MemoryState& state(std::size_t store, TaskId id) {
+    RestoredState& state(std::size_t store, TaskId id) {
         return states[{plan().stores[store].name, id.partition}];
     }
     Runner& runner(TaskId id) { return *std::ranges::find(runners, id, &Runner::id); }
@@ -154,7 +133,7 @@ struct Driver::World {
         if (plan().stores[store].changelog == none) return;
         const MemoryTopic& changelog = topic(plan().stores[store].changelog);
         const auto& offsets = changelog.partitions[static_cast<std::size_t>(id.partition)].records;
-        MemoryState& saved = state(store, id);
+        RestoredState& saved = state(store, id);
         for (; saved.changelog_offset < offsets.size(); ++saved.changelog_offset) {
             const StoredRecord& record = changelog.records[offsets[saved.changelog_offset]];
             saved.apply(*record.key, viewed(record.value));
@@ -256,8 +235,9 @@ struct Driver::World {
     std::optional<Prng> random;
     Layout layout;
     std::map<std::string, MemoryTopic> topics;
-    std::map<std::pair<std::string, std::int32_t>, MemoryState> states;  // By store and partition.
-    std::deque<Runner> runners;                                          // The global ones first.
+    std::map<std::pair<std::string, std::int32_t>, RestoredState>
+        states;                  // By store and partition.
+    std::deque<Runner> runners;  // The global ones first.
     bool stops_at_end = false;
 };
 

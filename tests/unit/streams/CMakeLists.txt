@@ -1,0 +1,1 @@
+pabal_unit_tests(streams LINKS streams columns record base)
