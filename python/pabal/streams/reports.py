@@ -7,9 +7,11 @@ Times are microseconds since 1970, and None stands for an unknown time or offset
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Literal, TypedDict
+from typing import Any, Literal, TypedDict, cast
 
+from pabal import _core
 from pabal.errors import PabalError
+from pabal.streams.upstream import sources_by_node
 
 __all__ = ["StreamsError"]
 
@@ -105,6 +107,15 @@ class Report(TypedDict):
     owners: list[Owner]
     threads: list[ThreadReport]
     tasks: list[TaskReport]
+
+
+def with_sources(native: dict[str, Any], plan: _core.Plan) -> Report:
+    """Return a report of the core, with the sources of each step added."""
+    sources = sources_by_node(plan)
+    for task in native["tasks"]:
+        for step in task["steps"]:
+            step["sources"] = sources[step["node"]]
+    return cast(Report, native)
 
 
 def lag_of(read: InputReport) -> int | None:

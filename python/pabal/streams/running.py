@@ -11,7 +11,7 @@ import socket
 import threading
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Literal, cast
+from typing import TYPE_CHECKING, Literal
 
 from pabal import _core, ending, errors
 from pabal.arguments import Connected
@@ -28,7 +28,7 @@ from pabal.streams.clients import Clients
 from pabal.streams.metrics import metrics_text
 from pabal.streams.progress import Progress
 from pabal.streams.queries import TableView, find_table, tables_of
-from pabal.streams.reports import TASK_COLUMNS, Report, State, StreamsError, task_rows
+from pabal.streams.reports import TASK_COLUMNS, Report, State, StreamsError, task_rows, with_sources
 from pabal.streams.routes import Routes
 from pabal.streams.routing import Router
 from pabal.streams.settings import server_address
@@ -36,7 +36,7 @@ from pabal.streams.stalls import stall_of
 from pabal.streams.state_folders import candidate_folders
 from pabal.streams.times import Times, times_of
 from pabal.streams.topics import DELETE_RETENTION_MS, Preparation
-from pabal.streams.upstream import sources_by_node, sources_named
+from pabal.streams.upstream import sources_named
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -92,7 +92,6 @@ class Running(Connected):
         self._clients = clients
         self._plan = plan
         self._pid = os.getpid()
-        self._sources = sources_by_node(plan)
         self._paused: set[str] = set()
         self._stopping = threading.Lock()
         self._is_stopped = False
@@ -269,11 +268,7 @@ class Running(Connected):
 
     def _report(self) -> Report:
         more = {"cluster_id": self._clients.cluster_id, "url": self.url, "paused": self.paused}
-        report = cast(Report, self._core.report() | more)
-        for task in report["tasks"]:
-            for step in task["steps"]:
-                step["sources"] = self._sources[step["node"]]
-        return report
+        return with_sources(self._core.report() | more, self._plan)
 
     def _reports(self) -> list[Report]:
         """The report of this instance, and then those of the others that can be reached."""
