@@ -267,7 +267,8 @@ private:
         const Step& step = node.step;
         if (const auto* source = std::get_if<Source>(&step.action)) {
             const auto by = source->repartitions ? Placement::By::nothing : Placement::By::producer;
-            return {by, {node.topic}, false, source->is_global, source->format};
+            const auto format = source->deserializer ? std::nullopt : std::optional(source->format);
+            return {by, {node.topic}, false, source->is_global, format};
         }
         Placement place = places_[step.inputs[0]];
         if (is_one_of<Receive>(step)) {

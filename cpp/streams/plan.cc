@@ -39,7 +39,8 @@ void cut_into_parts(Plan* plan) {
         const auto* source = std::get_if<Source>(&node.step.action);
         const auto* aggregate = std::get_if<Aggregate>(&node.step.action);
         if (source && source->is_global) part.is_global = true;
-        if (is_one_of<Call, Process>(node.step) || (aggregate && aggregate->fold)) {
+        if (is_one_of<Call, Process>(node.step) || (aggregate && aggregate->fold) ||
+            (source && source->deserializer)) {
             part.calls_functions = true;
         }
     }

@@ -37,6 +37,8 @@ struct Source {
     // The topic's keys are not partitioned by Kafka's default hash, so steps that need all rows of
     // a key repartition them first.
     bool repartitions = false;
+    // Takes the place of `format`. It gets the column "value", of bytes, and gives a row for each.
+    std::shared_ptr<Function> deserializer;
 };
 
 // Computes columns. It may also set "@branch".
@@ -202,7 +204,7 @@ struct Failure {
     std::int64_t offset = -1;
     std::string field;
     std::string message;
-    std::string exception;
+    std::string exception;  // Empty unless a function raised it.
     std::string trace;
 };
 // Returns e.g. "map(invoice) failed for orders-2 at offset 17, field amount: ...".

@@ -54,6 +54,14 @@ inline std::string_view bytes_in(const columns::Column& column, std::size_t row)
 // Returns a column in which views whose data is null are nulls.
 columns::Column bytes_column(std::vector<std::string_view> views);
 
+// Turns the updates of a table for which `is_deleted(row)` is true into deletions.
+template <class IsDeleted>
+void mark_deleted(columns::Frame* rows, IsDeleted is_deleted) {
+    std::vector<std::int64_t> deleted = numbers_in(*rows, meta::deleted);
+    for (std::uint32_t row = 0; row < rows->row_count; ++row) deleted[row] |= is_deleted(row);
+    rows->columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
+}
+
 // Returns the indexes of the rows for which `keep(row)` is true.
 template <class Keep>
 columns::Rows rows_where(std::size_t row_count, Keep keep) {

@@ -123,16 +123,23 @@ private:
         rows.columns[meta::partition] =
             numbers(Kind::integer, [&](const Record&) { return partition; });
         rows.columns[meta::offset] = numbers(Kind::integer, &Record::offset);
-        if (node_.needed[meta::headers] || time_) {
+        if (node_.needed[meta::headers] || time_ || source_.deserializer) {
             rows.columns[meta::headers] = share(column_of(Kind::bytes, views(&Record::headers)));
         }
         const auto values = share(bytes_column(views(&Record::value)));
         if (node_.needed[meta::value]) rows.columns[meta::value] = values;
+        if (source_.is_table || source_.deserializer) {
+            rows.columns[meta::deleted] = numbers(Kind::boolean, [&](const Record& one) {
+                return source_.is_table && one.value.data() == nullptr;
+            });
+        }
+        if (source_.deserializer) {
+            return call_for_updates(*source_.deserializer, with_values(std::move(rows), {values}),
+                                    {{"value", {Kind::bytes}}}, true);
+        }
         const Frame decoded =
             decode_values(source_.format, source_.schema, wanted_, values->texts, arena(), errors);
         if (source_.is_table) {
-            rows.columns[meta::deleted] = numbers(
-                Kind::boolean, [](const Record& one) { return one.value.data() == nullptr; });
             std::erase_if(*errors, [&](const auto& error) { return !values->is_valid(error.row); });
         }
         return with_values(std::move(rows), decoded.columns);

@@ -16,7 +16,8 @@ constexpr std::size_t longest_error_header = 8 << 10;
 std::string dead_letter_headers(std::string_view original, const Failure& failure) {
     const bool has_record = !failure.topic.empty();
     const std::pair<std::string_view, std::string> added[] = {
-        {"__streams.errors.exception", failure.exception},
+        {"__streams.errors.exception",
+         failure.exception.empty() ? "ValueError" : failure.exception},
         {"__streams.errors.message", text(failure)},
         {"__streams.errors.stacktrace", failure.trace},
         {"__streams.errors.topic", failure.topic},
@@ -46,6 +47,7 @@ std::string text(const Failure& failure) {
     }
     const bool names_field = failure.message.starts_with("field ");
     if (!failure.field.empty() && !names_field) all += ", field " + failure.field;
+    if (!failure.exception.empty()) all += ": " + failure.exception;
     return all + ": " + failure.message;
 }
 
@@ -104,7 +106,7 @@ Frame Stage::without_failed(Frame rows, const std::vector<columns::RowError>& er
         node_.step.inputs.empty() ? node_.shape.schema : input(side).schema;
     std::vector<bool> has_failed(rows.row_count);
     for (const columns::RowError& error : errors) {
-        if (!has_failed[error.row]) fail(rows, {error, "ValueError", ""}, schema);
+        if (!has_failed[error.row]) fail(rows, {error}, schema);
         has_failed[error.row] = true;
     }
     return filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; });
@@ -133,6 +135,43 @@ void Stage::fail(const Frame& rows, const FunctionError& error, const columns::S
     letter.headers = headers;
     letter.partition = context_.partition_for(plan().dead_letters, letter.key);
     context_.write(plan().dead_letters, {&letter, 1});
+}
+
+Function::Outcome Stage::call(Function& function, const Frame& rows,
+                              const columns::Schema& schema) {
+    if (context_.error || rows.row_count == 0) return {};
+    Function::Outcome outcome = function.call(rows, arena());
+    if (outcome.stop_reason) {
+        stop(*outcome.stop_reason);
+        return {};
+    }
+    for (const FunctionError& error : outcome.errors) fail(rows, error, schema);
+    return outcome;
+}
+
+Frame Stage::call_for_updates(Function& function, Frame rows, const columns::Schema& schema,
+                              bool has_values) {
+    const columns::Rows present = rows_where(rows.row_count, [&](std::uint32_t row) {
+        return numbers_in(rows, meta::deleted)[row] == 0;
+    });
+    const Function::Outcome outcome = call(function, take(rows, present), schema);
+    columns::Rows result_of(rows.row_count, columns::no_row);
+    for (std::uint32_t result = 0; result < outcome.sources.size(); ++result) {
+        result_of[present[outcome.sources[result]]] = result;
+    }
+    std::vector<bool> has_failed(rows.row_count);
+    for (const FunctionError& error : outcome.errors) has_failed[present[error.row]] = true;
+    mark_deleted(&rows, [&](std::uint32_t row) { return result_of[row] == columns::no_row; });
+    if (has_values) {
+        Frame values = take(outcome.values, result_of);
+        for (std::size_t index = values.columns.size(); index < node_.shape.schema.size();
+             ++index) {
+            values.columns.push_back(
+                share(columns::nulls(node_.shape.schema[index].type, rows.row_count)));
+        }
+        rows = with_values(std::move(rows), values.columns);
+    }
+    return filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; });
 }
 
 void Stage::reject_late(const Frame& rows, std::uint32_t row, std::size_t side) {

@@ -93,6 +93,13 @@ protected:
     Frame without_failed(Frame rows, const std::vector<columns::RowError>& errors,
                          std::size_t side = 0);
     void fail(const Frame& rows, const FunctionError& error, const columns::Schema& schema);
+    // Calls a function and reports its errors. `schema` is that of the rows' value.
+    Function::Outcome call(Function& function, const Frame& rows, const columns::Schema& schema);
+    // Does the same for rows that each give at most one. Deletions pass without a call, and a row
+    // without a result becomes one. Returns the rows that did not fail, with the function's values
+    // if it `has_values`.
+    Frame call_for_updates(Function& function, Frame rows, const columns::Schema& schema,
+                           bool has_values);
     // Counts a late row, and writes it to the step's topic for late rows if there is one.
     void reject_late(const Frame& rows, std::uint32_t row, std::size_t side = 0);
     void stop(std::string reason);

@@ -27,13 +27,6 @@ Frame rearranged(const Frame& rows, const std::vector<std::size_t>& indexes) {
     return result;
 }
 
-template <class IsDeleted>
-void mark_deleted(Frame* rows, IsDeleted is_deleted) {
-    std::vector<std::int64_t> deleted = numbers_in(*rows, meta::deleted);
-    for (std::uint32_t row = 0; row < rows->row_count; ++row) deleted[row] |= is_deleted(row);
-    rows->columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
-}
-
 // The columns of a deletion are null, which must not keep it from arriving.
 void ignore_errors_of_deletions(const Frame& rows, std::vector<columns::RowError>* errors) {
     std::erase_if(*errors, [&](const columns::RowError& error) {
@@ -169,48 +162,16 @@ public:
     using Stage::Stage;
 
     void accept(std::size_t, Frame rows) override {
-        if (input().is_table) return call_for_table(std::move(rows));
-        const Function::Outcome outcome = call(rows);
-        yield(results(rows, outcome.sources, outcome.values));
-    }
-
-private:
-    Function::Outcome call(const Frame& rows) {
-        if (context_.error || rows.row_count == 0) return {};
-        Function::Outcome outcome = action<Call>().function->call(rows, arena());
-        if (outcome.stop_reason) {
-            stop(*outcome.stop_reason);
-            return {};
-        }
-        for (const FunctionError& error : outcome.errors) fail(rows, error, input().schema);
-        return outcome;
-    }
-
-    Frame results(const Frame& rows, const columns::Rows& sources, const Frame& values) const {
+        Function& function = *action<Call>().function;
         const bool has_values = action<Call>().schema.has_value();
-        Frame kept = only_needed(has_values ? with_values(rows, {}) : rows);
-        const bool keeps_all = sources.size() == rows.row_count &&
-                               std::ranges::adjacent_find(sources) == sources.end();
-        if (!keeps_all) kept = take(kept, sources);
-        return has_values ? with_values(std::move(kept), values.columns) : kept;
-    }
-
-    // Each update gives one update. That of a row which failed is left out.
-    void call_for_table(Frame rows) {
-        const columns::Rows present = rows_where(rows.row_count, [&](std::uint32_t row) {
-            return numbers_in(rows, meta::deleted)[row] == 0;
-        });
-        const Function::Outcome outcome = call(take(rows, present));
-        columns::Rows result_of(rows.row_count, columns::no_row);
-        for (std::uint32_t result = 0; result < outcome.sources.size(); ++result) {
-            result_of[present[outcome.sources[result]]] = result;
-        }
-        std::vector<bool> has_failed(rows.row_count);
-        for (const FunctionError& error : outcome.errors) has_failed[present[error.row]] = true;
-        mark_deleted(&rows, [&](std::uint32_t row) { return result_of[row] == columns::no_row; });
-        if (action<Call>().schema)
-            rows = with_values(std::move(rows), take(outcome.values, result_of).columns);
-        yield(filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; }));
+        if (input().is_table)
+            return yield(call_for_updates(function, std::move(rows), input().schema, has_values));
+        const Function::Outcome outcome = call(function, rows, input().schema);
+        const bool keeps_all = outcome.sources.size() == rows.row_count &&
+                               std::ranges::adjacent_find(outcome.sources) == outcome.sources.end();
+        rows = only_needed(has_values ? with_values(std::move(rows), {}) : std::move(rows));
+        if (!keeps_all) rows = take(rows, outcome.sources);
+        yield(has_values ? with_values(std::move(rows), outcome.values.columns) : std::move(rows));
     }
 };
 
