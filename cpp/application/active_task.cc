@@ -87,6 +87,9 @@ bool ActiveTask::find_positions() {
 
 bool ActiveTask::work() {
     if (!has_positions_ && !find_positions()) return false;
+    for (std::size_t index = 0; index < inputs_.size(); ++index) {
+        if (!inputs_[index].partition->ready.empty()) task_.fell_behind(index);
+    }
     bool has_read = false;
     for (std::size_t index = 0; index < inputs_.size() && !task_.error(); ++index) {
         has_read = read(index) || has_read;

@@ -142,6 +142,10 @@ struct Driver::World {
 
     // Gives the task a batch of each input. Returns true if it did any work.
     bool step(Runner& one) {
+        for (std::size_t index = 0; const Runner::Input& input : one.inputs) {
+            if (input.position < input.partition->records.size()) one.task->fell_behind(index);
+            ++index;
+        }
         bool has_worked = false;
         for (std::size_t index = 0; index < one.inputs.size(); ++index) {
             Runner::Input& input = one.inputs[index];

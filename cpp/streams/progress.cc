@@ -8,6 +8,10 @@ void SourceTime::read(Time seen, Time arrival) {
     seen_ = seen;
     arrival_ = arrival;
     progress_.time = std::max(progress_.time, seen);
+    fell_behind();
+}
+
+void SourceTime::fell_behind() {
     progress_.reach = progress_.time;
     progress_.is_idle = false;
 }

@@ -42,6 +42,7 @@ public:
     Time seen() const { return seen_; }
     Time arrival() const { return arrival_; }
 
+    void fell_behind();
     void read(Time seen, Time arrival);
     void reached_end(Time at, bool has_open_transaction);
     void finish() { progress_.time = end_of_time; }

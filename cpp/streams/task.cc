@@ -175,6 +175,11 @@ bool Task::wants(std::size_t input) const {
     return is_wanted;
 }
 
+void Task::fell_behind(std::size_t input) {
+    parts_->for_each_reader(input, [](InputStage& stage, const Plan::Node&,
+                                      std::int32_t partition) { stage.fell_behind(partition); });
+}
+
 void Task::process(std::size_t input, std::span<const Record> records, WallTime now) {
     if (records.empty()) return;
     TaskContext& context = parts_->context;

@@ -93,6 +93,9 @@ public:
 
     // Returns false while the input should wait for others, as a stream does for its table.
     bool wants(std::size_t input) const;
+    // Reports that records of an input wait to be processed. Call it for all such inputs before
+    // `process`, so that a row is not joined without an update that was fetched together with it.
+    void fell_behind(std::size_t input);
     // Handles the next records of an input. All of them count as read.
     void process(std::size_t input, std::span<const Record> records, WallTime now);
     // Reports that a response of the broker at the time `at` showed no records beyond those that

@@ -131,7 +131,11 @@ public:
               context_.layout.tasks[plan().nodes[node_.step.inputs[0]].part])),
           heard_at_(senders_.size(), no_time) {}
 
+    void fell_behind(std::int32_t) override { is_behind_ = true; }
+    void reached_end(std::int32_t, Time, bool) override { is_behind_ = false; }
+
     void read(std::int32_t partition, std::span<const Record> records) override {
+        is_behind_ = false;
         RowReader reader(&layout_);
         for (const Record& record : records) {
             if (read_record(record.value, &reader)) continue;
@@ -149,7 +153,8 @@ public:
         for (std::size_t sender = 0; sender < senders_.size(); ++sender) {
             if (heard_at_[sender] < oldest) senders_[sender].reach = senders_[sender].time;
         }
-        return watermark_.combine(senders_);
+        const Progress all = watermark_.combine(senders_);
+        return is_behind_ ? all.held_at(all.time) : all;
     }
 
     void describe(std::vector<TaskStatus::Lane>* lanes) const override {
@@ -192,6 +197,7 @@ private:
     const RowLayout layout_;
     std::vector<Progress> senders_;
     std::vector<Time> heard_at_;
+    bool is_behind_ = false;
     Watermark watermark_{plan().beat};
 };
 

@@ -57,6 +57,7 @@ public:
         yield(std::move(rows));
     }
 
+    void fell_behind(std::int32_t partition) override { times_.at(partition).fell_behind(); }
     void reached_end(std::int32_t partition, Time at, bool has_open_transaction) override {
         times_.at(partition).reached_end(at, has_open_transaction);
     }

@@ -122,9 +122,9 @@ public:
 
     void accept(std::size_t, Frame) final {}
     // These are those of `Task`.
+    virtual void fell_behind(std::int32_t partition) = 0;
     virtual void read(std::int32_t partition, std::span<const Record> records) = 0;
-    virtual void reached_end(std::int32_t /*partition*/, Time /*at*/,
-                             bool /*has_open_transaction*/) {}
+    virtual void reached_end(std::int32_t partition, Time at, bool has_open_transaction) = 0;
     virtual void finish(std::int32_t /*partition*/) {}
     virtual std::string checkpoint(std::int32_t /*partition*/) const { return ""; }
     virtual void resume(std::int32_t /*partition*/, std::string_view /*checkpoint*/) {}

@@ -202,6 +202,18 @@ TEST(Driver, AGroupedTableTakesReplacedRowsBack) {
                 ElementsAre(R"(x {"shop":"x","sum":7})", R"(y {"shop":"y","sum":6})"));
 }
 
+TEST(Driver, ARowIsJoinedWithAnUpdateThatWasFetchedTogetherWithIt) {
+    Sketch sketch;
+    const std::size_t orders = sketch.source("a");
+    const auto driver =
+        sketch.start(sketch.add(JoinTable{by_shop}, {orders, sketch.sums(sketch.source("b"))}), {});
+    ASSERT_TRUE(driver->settle().ok());
+    ASSERT_TRUE(driver->append("b", {order("", "x", 5, 1)}).ok());
+    ASSERT_TRUE(driver->append("a", {order("", "x", 1, 2)}).ok());
+    ASSERT_TRUE(driver->settle().ok());
+    EXPECT_THAT(results_of(driver.get()), ElementsAre(R"(x {"shop":"x","amount":1,"sum":5} 2)"));
+}
+
 // If this fails, running applications cannot read their state after an upgrade.
 TEST(Driver, InternalTopicsKeepTheirNamesAndForms) {
     std::uint32_t checksum = 0;
