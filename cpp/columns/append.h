@@ -11,7 +11,7 @@
 namespace pabal::columns {
 
 // Counts a row whose value was already appended, such as a structure after each of its children.
-inline void finish_row(Column* column) {
+[[gnu::always_inline]] inline void finish_row(Column* column) {
     if (!column->valid.empty()) column->valid.push_back(1);
     ++column->size;
 }

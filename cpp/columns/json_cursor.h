@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstring>
 #include <string>
 #include <string_view>
 
@@ -50,7 +51,7 @@ public:
     const std::string& error() const { return error_; }
 
     // Passes white space and returns the next byte, or 0 at the end.
-    char peek() {
+    [[gnu::always_inline]] char peek() {
         for (; at_ != end_; ++at_) {
             const char c = *at_;
             if (c > ' ' || (c != ' ' && c != '\n' && c != '\r' && c != '\t')) return c;
@@ -59,14 +60,14 @@ public:
     }
 
     // Passes white space, and then `token` if it comes next. A mismatch is no error.
-    bool skip(char token) {
+    [[gnu::always_inline]] bool skip(char token) {
         if (peek() != token) return false;
         ++at_;
         return true;
     }
     // Passes exactly these bytes if they come next. A mismatch is no error.
-    bool skip(std::string_view bytes) {
-        if (!std::string_view(at_, end_).starts_with(bytes)) return false;
+    [[gnu::always_inline]] bool skip(std::string_view bytes) {
+        if (end_ - at_ < std::ssize(bytes) || !is_at(at_, bytes)) return false;
         at_ += bytes.size();
         return true;
     }
@@ -84,13 +85,22 @@ public:
     bool finish() { return (peek() == 0 && at_ == end_) || fail("the end"); }
 
     // Reports that something else than `expected` is at this position. Returns false.
-    bool fail(std::string_view expected);
+    [[gnu::cold]] bool fail(std::string_view expected);
 
 private:
+    // Compares a few bytes faster than a call of memcmp would.
+    [[gnu::always_inline]] static bool is_at(const char* at, std::string_view bytes) {
+        const auto agree = [&](std::size_t i) { return std::memcmp(at + i, &bytes[i], 4) == 0; };
+        if (bytes.size() < 4) return std::string_view(at, bytes.size()) == bytes;
+        for (std::size_t i = 0; i < bytes.size() - 4; i += 4)
+            if (!agree(i)) return false;
+        return agree(bytes.size() - 4);
+    }
+
     bool skip_escape();
     bool skip_array(int depth);
     bool skip_object(int depth);
-    bool fail_because(std::string_view reason);
+    [[gnu::cold]] bool fail_because(std::string_view reason);
 
     const char* begin_ = nullptr;
     const char* at_ = nullptr;

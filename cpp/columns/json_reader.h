@@ -56,11 +56,11 @@ private:
     Node node_of(const Field& field, Column* column, Nulls nulls);
 
     bool read_row();
-    bool read_value(Node* node);
+    [[gnu::always_inline]] inline bool read_value(Node* node);
     bool read_null(const Node& node);
-    bool read_boolean(const Node& node);
-    bool read_number(const Node& node);
-    bool read_string(const Node& node);
+    [[gnu::always_inline]] inline bool read_boolean(const Node& node);
+    [[gnu::always_inline]] inline bool read_number(const Node& node);
+    [[gnu::always_inline]] inline bool read_string(const Node& node);
     bool read_any(const Node& node);
     bool read_list(Node* node);
     bool read_object(Node* node);
@@ -68,10 +68,10 @@ private:
     bool read_missing(Node* node);
 
     // These describe a failure and return false.
-    bool reject_value(const Node& node);
-    bool reject_number(const Node& node, const JsonNumber& number);
-    bool reject(const Node& node, std::string_view found);
-    bool fail_within(std::string_view step);
+    [[gnu::cold]] bool reject_value(const Node& node);
+    [[gnu::cold]] bool reject_number(const Node& node, const JsonNumber& number);
+    [[gnu::cold]] bool reject(const Node& node, std::string_view found);
+    [[gnu::cold]] bool fail_within(std::string_view step);
 
     JsonLayout layout_;
     Arena* arena_;

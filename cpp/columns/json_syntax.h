@@ -25,7 +25,8 @@ inline bool needs_escape(char c) {
 
 // Returns the first position whose byte needs an escape, or `end`. Sets `may_exceed_ascii` if a
 // byte before that position, or up to seven after it, is not ASCII.
-inline const char* find_escape(const char* at, const char* end, bool* may_exceed_ascii) {
+[[gnu::always_inline]] inline const char* find_escape(const char* at, const char* end,
+                                                      bool* may_exceed_ascii) {
     static_assert(std::endian::native == std::endian::little);
     constexpr std::uint64_t ones = 0x0101010101010101;
     constexpr std::uint64_t high_bits = ones * 0x80;

@@ -42,10 +42,10 @@ private:
     void put_real(double value);
     void put_string(std::string_view text);
     void put_json(std::string_view json);
-    void put(std::string_view bytes);
-    void put(char c);
+    [[gnu::always_inline]] inline void put(std::string_view bytes);
+    [[gnu::always_inline]] inline void put(char c);
     // Returns the end of the text, with room for `size` more bytes.
-    char* room(std::size_t size);
+    [[gnu::always_inline]] inline char* room(std::size_t size);
     void extend_to(const char* end) { size_ = static_cast<std::size_t>(end - buffer_.data()); }
 
     JsonLayout layout_;

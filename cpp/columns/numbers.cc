@@ -68,12 +68,31 @@ char* write_integer(char* to, std::int64_t value) {
     return std::to_chars(to, to + max_number_bytes, value).ptr;
 }
 
+char* write_millionths(char* to, std::int64_t value) {
+    const std::int64_t whole = value / 1'000'000;
+    to = value < 0 && whole == 0 ? std::copy_n("-0", 2, to) : write_integer(to, whole);
+    *to++ = '.';
+    auto rest = static_cast<std::uint32_t>(std::abs(value % 1'000'000));
+    do {
+        *to++ = static_cast<char>('0' + rest / 100'000);
+        rest = rest % 100'000 * 10;
+    } while (rest != 0);
+    return to;
+}
+
 char* write_real(char* to, double value) {
     if (std::isnan(value)) return std::copy_n("NaN", 3, to);
     // Python changes to an exponent at the same magnitudes.
     const double magnitude = std::abs(value);
     if (magnitude >= 1e16 || (magnitude < 1e-4 && magnitude != 0))
         return std::to_chars(to, to + max_number_bytes, value, std::chars_format::scientific).ptr;
+    // Most reals have few decimals. No two numbers of at most 15 digits read as the same real, so
+    // such a number is the shortest text.
+    if (magnitude > 0 && magnitude < 1e9) {
+        const auto millionths = static_cast<std::int64_t>(magnitude * 1e6 + 0.5);
+        if (static_cast<double>(millionths) / 1e6 == magnitude)
+            return write_millionths(to, value < 0 ? -millionths : millionths);
+    }
     char* end = std::to_chars(to, to + max_number_bytes, value, std::chars_format::fixed).ptr;
     return std::find(to, end, '.') == end ? std::copy_n(".0", 2, end) : end;
 }

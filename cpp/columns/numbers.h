@@ -25,6 +25,8 @@ struct Scaled {
 std::optional<Scaled> parse_scaled(std::string_view text, int decimals);
 
 char* write_integer(char* to, std::int64_t value);
+// Writes `value` / 10^6 exactly, with at least one decimal.
+char* write_millionths(char* to, std::int64_t value);
 // Writes the shortest text that reads back as the same real, and never as an integer: "3.0",
 // "1e+16", "NaN", "inf" or "-inf".
 char* write_real(char* to, double value);

@@ -31,30 +31,38 @@ public:
     Date date() {
         Date date;
         const int sign = this->sign();
-        date.year = sign == 0 ? number(4, 0, 9999) : sign * number(6, 0, 999'999);
+        date.year = two_digits() * 100;
+        date.year += two_digits();
+        if (sign != 0) date.year = sign * (date.year * 100 + two_digits());  // Six digits.
         expect('-');
-        date.month = number(2, 1, 12);
+        date.month = two_digits(1, 12);
         expect('-');
-        date.day = number(2, 1, days_in_month(date.year, date.month));
+        date.day = two_digits(1, days_in_month(date.year, date.month));
         return date;
     }
 
     // Returns the microseconds since midnight in UTC, which an offset can take out of the day.
     std::int64_t time() {
         if (!skip('T') && !skip(' ') && !skip('t')) return 0;
-        std::int64_t seconds = number(2, 0, 23) * 3600;
+        std::int64_t seconds = two_digits(0, 23) * 3600;
         expect(':');
-        seconds += number(2, 0, 59) * 60;
+        seconds += two_digits(0, 59) * 60;
         std::int64_t microseconds = 0;
         if (skip(':')) {
-            seconds += number(2, 0, 60);  // A leap second counts as the second after it.
+            seconds += two_digits(0, 60);  // A leap second counts as the second after it.
             if (skip('.') || skip(',')) microseconds = fraction();
         }
         return (seconds - zone_seconds()) * microseconds_per_second + microseconds;
     }
 
 private:
-    bool has_digit() const { return !rest_.empty() && rest_[0] >= '0' && rest_[0] <= '9'; }
+    int fail() {
+        is_valid_ = false;
+        return 0;
+    }
+
+    static bool is_digit(char c) { return c >= '0' && c <= '9'; }
+    bool has_digit() const { return !rest_.empty() && is_digit(rest_[0]); }
 
     bool skip(char c) {
         if (!rest_.starts_with(c)) return false;
@@ -62,20 +70,21 @@ private:
         return true;
     }
 
-    void expect(char c) { is_valid_ &= skip(c); }
+    void expect(char c) {
+        if (!skip(c)) fail();
+    }
 
     int sign() { return skip('+') ? 1 : skip('-') ? -1 : 0; }
 
-    int number(int digit_count, int least, int greatest) {
-        int value = 0;
-        for (; digit_count > 0 && has_digit(); --digit_count, rest_.remove_prefix(1))
-            value = value * 10 + (rest_[0] - '0');
-        is_valid_ &= digit_count == 0 && value >= least && value <= greatest;
-        return value;
+    int two_digits(int least = 0, int greatest = 99) {
+        if (rest_.size() < 2 || !is_digit(rest_[0]) || !is_digit(rest_[1])) return fail();
+        const int value = (rest_[0] - '0') * 10 + (rest_[1] - '0');
+        rest_.remove_prefix(2);
+        return value >= least && value <= greatest ? value : fail();
     }
 
     int fraction() {
-        is_valid_ &= has_digit();
+        if (!has_digit()) return fail();
         int value = 0;
         for (int unit = 100'000; has_digit(); unit /= 10, rest_.remove_prefix(1))
             value += unit * (rest_[0] - '0');
@@ -86,9 +95,9 @@ private:
         if (rest_.empty() || skip('Z') || skip('z')) return 0;
         skip(' ');
         const int sign = this->sign();
-        is_valid_ &= sign != 0;
-        int minutes = number(2, 0, 23) * 60;
-        if (skip(':') || has_digit()) minutes += number(2, 0, 59);
+        if (sign == 0) return fail();
+        int minutes = two_digits(0, 23) * 60;
+        if (skip(':') || has_digit()) minutes += two_digits(0, 59);
         return sign * minutes * 60;
     }
 
@@ -139,7 +148,7 @@ Date date_of_day(std::int64_t days) {
             day_of_year - (153 * months_after_march + 2) / 5 + 1};
 }
 
-std::optional<std::int64_t> parse_timestamp(std::string_view text) {
+[[gnu::flatten]] std::optional<std::int64_t> parse_timestamp(std::string_view text) {
     TimeText parts(text);
     const Date date = parts.date();
     const std::int64_t time = parts.time();
@@ -204,11 +213,7 @@ std::optional<std::int64_t> parse_duration(std::string_view text) {
 }
 
 char* write_seconds(char* to, std::int64_t duration) {
-    const std::int64_t seconds = duration / microseconds_per_second;
-    to = duration < 0 && seconds == 0 ? write_part(to, '-', 1, 0) : write_integer(to, seconds);
-    to = write_part(to, '.', 6, std::abs(duration % microseconds_per_second));
-    while (to[-1] == '0' && to[-2] != '.') --to;
-    return to;
+    return write_millionths(to, duration);
 }
 
 }  // namespace pabal::columns
