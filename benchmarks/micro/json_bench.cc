@@ -24,7 +24,8 @@ std::vector<std::string_view> orders(Arena* arena) {
     while (values.size() < batch_size) {
         values.push_back(arena->copy(fmt::format(
             R"({{"id": {}, "amount": {}.{:02}, "customer": "customer-{}", "shop": "shop-{}", )"
-            R"("country": "DE", "quantity": {}, "paid": {}, "at": "2026-01-01T10:{:02}:00.{:03}Z"}})",
+            R"("country": "DE", "quantity": {}, "paid": {}, )"
+            R"("at": "2026-01-01T10:{:02}:00.{:03}Z"}})",
             random.below(100'000'000), random.below(2000), random.below(100), random.below(100'000),
             random.below(100), random.below(20), random.chance(1, 2), random.below(60),
             random.below(1000))));
