@@ -60,7 +60,8 @@ py::dict task_object(const streams::Plan& plan, const application::TaskReport& t
     }
     return py::dict("part"_a = task.id.part, "partition"_a = task.id.partition,
                     "thread"_a = task.thread, "role"_a = roles[static_cast<std::size_t>(task.role)],
-                    "inputs"_a = inputs, "steps"_a = steps, "lanes"_a = lanes);
+                    "inputs"_a = inputs, "steps"_a = steps, "lanes"_a = lanes,
+                    "needs_commit"_a = task.needs_commit);
 }
 
 }  // namespace

@@ -51,7 +51,7 @@ class Clients:
     @cached_property
     def cluster_id(self) -> str:
         """The id that the brokers report."""
-        return self.admin.describe_cluster().id
+        return self.admin.describe_cluster().cluster_id
 
     @cached_property
     def local_cluster(self) -> Cluster | None:

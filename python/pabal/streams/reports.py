@@ -67,6 +67,7 @@ class TaskReport(TypedDict):
     inputs: list[InputReport]
     steps: list[StepReport]
     lanes: list[LaneReport]
+    needs_commit: bool
 
 
 class ThreadReport(TypedDict):
