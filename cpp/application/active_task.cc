@@ -252,7 +252,7 @@ void ActiveTask::list_consumed(std::vector<client::CommittedPosition>* positions
 
 TaskReport ActiveTask::report() const {
     const Role role = has_caught_up_ ? Role::active : Role::restoring;
-    TaskReport report{id_, around_.thread, role, {}, task_.status()};
+    TaskReport report{id_, around_.thread, role, {}, task_.status(), needs_commit()};
     for (const Input& input : inputs_) {
         report.inputs.push_back({input.topic, input.partition->partition.value(), input.position,
                                  input.committed.offset, input.partition->last_stable_offset,

@@ -46,6 +46,7 @@ struct TaskReport {
     Role role = Role::restoring;
     std::vector<Input> inputs;
     streams::TaskStatus status;  // Empty while it reads changelogs.
+    bool needs_commit = false;
 };
 
 // Counts since the instance started.
