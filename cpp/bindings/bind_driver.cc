@@ -8,6 +8,8 @@
 #include "bindings/module.h"
 #include "bindings/python_functions.h"
 #include "bindings/released.h"
+#include "bindings/report_object.h"
+#include "bindings/table_page.h"
 #include "client/record_cursor.h"
 #include "streams/driver.h"
 
@@ -120,37 +122,34 @@ public:
         return found;
     }
 
-    // Returns the keys and the rows that each task has of a table: all, or those of one key.
-    py::list rows(std::size_t store, const Bytes& key) {
+    // Returns the row of `key`, or with a `limit` the rows from `key` on.
+    py::tuple page(std::size_t store, std::int32_t partition, const std::string& key,
+                   std::optional<std::size_t> limit) {
         const streams::Layout& layout = idle().layout();
-        const streams::Plan::Store& table = layout.plan->stores.at(store);
-        if (!table.is_queryable) throw py::value_error(table.name + " is not a table");
-        const streams::Plan::Node& node = layout.plan->nodes[table.step];
-        py::list found;
-        for (std::int32_t partition = 0; partition < layout.tasks[node.part]; ++partition) {
-            streams::Task& task = driver_->task({node.part, partition});
-            columns::Arena arena;
-            const streams::TableRows rows =
-                key ? task.get(store, *key, &arena) : task.scan(store, "", SIZE_MAX, &arena);
-            py::list keys;
-            for (const std::string_view each : rows.keys) keys.append(py::bytes(each));
-            found.append(py::make_tuple(keys, owned_copy(node.shape.schema, rows.values)));
+        const streams::Plan& plan = *layout.plan;
+        const std::size_t part = plan.nodes[plan.stores.at(store).step].part;
+        if (!plan.stores[store].is_queryable || partition < 0 || partition >= layout.tasks[part]) {
+            throw py::index_error("the plan has no such partition of a table");
         }
-        return found;
+        streams::Task& task = driver_->task({part, partition});
+        columns::Arena arena;
+        return table_page(
+            plan, store,
+            limit ? task.scan(store, key, *limit, &arena) : task.get(store, key, &arena));
     }
 
-    // Returns how many rows each node found late since its tasks started, if there were any.
-    std::map<std::size_t, std::uint64_t> late_counts() {
-        std::map<std::size_t, std::uint64_t> counts;
-        const std::vector<std::int32_t>& tasks = idle().layout().tasks;
-        for (std::size_t part = 0; part < tasks.size(); ++part) {
-            for (std::int32_t partition = 0; partition < tasks[part]; ++partition) {
-                for (const auto& step : driver_->task({part, partition}).status().steps) {
-                    if (step.late > 0) counts[step.node] += step.late;
-                }
+    // Describes the tasks as a running instance does.
+    py::dict report() {
+        const streams::Layout& layout = idle().layout();
+        application::Report report;
+        for (std::size_t part = 0; part < layout.tasks.size(); ++part) {
+            for (streams::TaskId id{part, 0}; id.partition < layout.tasks[part]; ++id.partition) {
+                report.tasks.push_back({.id = id,
+                                        .role = application::Role::active,
+                                        .status = driver_->task(id).status()});
             }
         }
-        return counts;
+        return report_object(*layout.plan, report);
     }
 
 private:
@@ -196,8 +195,8 @@ void bind_driver(py::module_& module) {
         .def("now", [](DriverObject& self) { return self.idle().now().milliseconds; })
         .def("layout", [](DriverObject& self) { return streams::Layout(self.idle().layout()); })
         .def("read", &DriverObject::read)
-        .def("late_counts", &DriverObject::late_counts)
-        .def("rows", &DriverObject::rows);
+        .def("page", &DriverObject::page)
+        .def("report", &DriverObject::report);
     module.def("encode_keys", &encoded_keys);
 }
 

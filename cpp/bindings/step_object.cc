@@ -44,11 +44,12 @@ private:
     py::dict options_;
 };
 
-streams::Source source_action(const StepOptions& options) {
+streams::Source source_action(const StepOptions& options, py::handle deserializer) {
     streams::Source source;
     source.topic = options.text("topic");
     source.schema = schema_from(options["schema"]);
     source.format = format_from(options["format"]);
+    if (!deserializer.is_none()) source.deserializer = function_from(deserializer);
     if (options.has("time")) source.time = expression_from(options["time"]);
     source.idle = options.duration("idle");
     source.is_table = options.flag("is_table");
@@ -95,7 +96,7 @@ streams::Action action_from(py::handle step) {
     const auto kind = step.attr("kind").cast<std::string>();
     const py::object call = step.attr("call");
     const StepOptions options(step);
-    if (kind == "source") return source_action(options);
+    if (kind == "source") return source_action(options, call);
     if (kind == "select") {
         return streams::Select{options.expressions("columns"), options.flag("keeps_others")};
     }

@@ -8,7 +8,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_topic_factory``           creates more such topics, with a name if the test needs one
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
 ``pabal_worker``                  runs connectors for one test
-``pabal_streams``                 runs a `pabal.Streams` without a broker, on virtual time
+``pabal_streams``                 runs a `pabal.Streams` in memory, on virtual time
 ``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
 ``pabal_async_topic_factory``     the same as a coroutine, for async tests
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests

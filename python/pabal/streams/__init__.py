@@ -33,11 +33,16 @@ from pabal.streams.failures import FailedRecordError, Failure
 from pabal.streams.flow import Flow
 from pabal.streams.grouped import Grouped, Windowed
 from pabal.streams.program import Streams
+from pabal.streams.queries import TableView
+from pabal.streams.reports import StreamsError
+from pabal.streams.reset import Leftovers
 from pabal.streams.running import Running
 from pabal.streams.settings import StreamsSettings
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
-from pabal.streams.testing import OutputRecord, TestClock, TestDriver, TestTable
+from pabal.streams.testing import OutputRecord, TestClock, TestDriver
+from pabal.streams.times import OpenWindow, PartitionTime, Times
+from pabal.streams.topics import UnsuitableTopicError
 from pabal.streams.windows import Window, hopping, session, tumbling
 
 __all__ = [
@@ -48,16 +53,22 @@ __all__ = [
     "Flow",
     "Grouped",
     "IncompatibleProgramError",
+    "Leftovers",
+    "OpenWindow",
     "OutputRecord",
+    "PartitionTime",
     "Running",
     "StateChange",
     "Stream",
     "Streams",
+    "StreamsError",
     "StreamsSettings",
     "Table",
+    "TableView",
     "TestClock",
     "TestDriver",
-    "TestTable",
+    "Times",
+    "UnsuitableTopicError",
     "Window",
     "Windowed",
     "coalesce",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -55,10 +56,10 @@ def apply(
 
     kind = in_memory.library_of(next(iter(inputs.values()), None))
     results = {}
-    for index, store in enumerate(plan.stores):
-        if store.name in program._table_formats:
-            format = program._table_formats[store.name]
-            results[store.name] = _converted(in_memory.scan(driver, index), format, kind)
+    for name in (step.name for step in steps if step.kind == "table"):
+        results[name] = _converted(
+            in_memory.table_of(driver, name, driver.settle).scan(), "json", kind
+        )
     for topic, output in in_memory.outputs_of(steps).items():
         values = in_memory.final_values(driver, topic, output)
         if output is None:
@@ -73,8 +74,11 @@ def apply(
 
 def _warn_of_late_rows(driver: _core.Driver) -> None:
     nodes = driver.layout().plan.nodes
-    for index, count in driver.late_counts().items():
-        if nodes[index].late_topic is None:
+    late: Counter[int] = Counter()
+    for task in driver.report()["tasks"]:
+        late.update({step["node"]: step["late"] for step in task["steps"]})
+    for index, count in late.items():
+        if count and nodes[index].late_topic is None:
             warnings.warn(
                 f"{nodes[index].label} left out {count:,} late row{'' if count == 1 else 's'}; "
                 "sort the input by time, or raise grace=",

@@ -45,8 +45,8 @@ def summary(plan: _core.Plan) -> list[str]:
     """Return the lines above the steps."""
     topics = plan.topics
     repartitions = [topic for topic in topics if topic.kind == "repartition"]
-    things = {"part": plan.parts, "repartition topic": repartitions, "store": plan.stores}
-    lines = [f"{plan.id}: " + ", ".join(counted(each, noun) for noun, each in things.items())]
+    parts, stores = counted(plan.parts, "part"), counted(plan.stores, "store")
+    lines = [f"{plan.id}: {parts}, {counted(repartitions, 'repartition topic')}, {stores}"]
     if repartitions:
         lines.append(LATENCY)
     if plan.dead_letters is not None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Generic, TypeVar
@@ -22,7 +22,7 @@ from pabal.streams.windows import microseconds
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    from pabal.cluster import Cluster
+    from pabal.streams.clients import Servers
     from pabal.streams.table import Table
 
 T = TypeVar("T")
@@ -112,9 +112,9 @@ class Flow(Generic[T]):
         >>> from pabal.streams import Streams, col
         >>> text = Streams("text")
         >>> words = text.stream("words", str)
-        >>> last = words.with_key(col("value").str.len_chars()).table("last")
+        >>> last = words.with_key(size=col("value").str.len_chars()).table("last")
         >>> text.apply(words=["tea", "jam"])["last"]
-        ['jam']
+        [{'size': 3, 'value': 'jam'}]
         """
         return self._node.program._table(stored(self._node, text(name, "name"), history))
 
@@ -144,9 +144,7 @@ class Flow(Generic[T]):
             node = node.call(functions.serializer_call(serializer, node.rows, topic))
         node.then("sink", f"to({topic})", topic=topic, format=node.format).keep()
 
-    def head(
-        self, n: int = 5, *, servers: str | Sequence[str] | Cluster | None = None
-    ) -> preview.Preview:
+    def head(self, n: int = 5, *, servers: Servers | None = None) -> preview.Preview:
         """Compute the first rows of this step now. Nothing is written or committed.
 
         It reads at most the first 100,000 records of each source, and then closes all windows.
@@ -216,6 +214,4 @@ def filtered(node: Node, condition: Expr, label: str | None = None) -> Node:
 def stored(node: Node, name: str, history: Duration | None) -> Node:
     """Add a step that keeps the newest row of each key."""
     kept = None if history is None else microseconds(history, "history")
-    table = node.then("table", f"table({name})", name=name, history=kept).keep()
-    node.program._table_formats[name] = table.format
-    return table
+    return node.then("table", f"table({name})", name=name, history=kept).keep()

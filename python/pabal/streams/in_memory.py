@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from pabal import _core
 from pabal.arguments import timestamp
 from pabal.streams.column_types import Field, Format, Schema, Type
+from pabal.streams.queries import Page, TableLayout, TableView, find_table, tables_of
 from pabal.streams.row_types import RowType, column_type, untyped
 from pabal.streams.steps import Step
 
@@ -77,12 +78,17 @@ def rows_of(frame: _core.Frame, format: Format) -> list[Any]:
     return frame.column(frame.column_names[0]) if format == "plain" else frame.to_pylist()
 
 
-def scan(driver: _core.Driver, store: int) -> _core.Frame:
-    """Return the committed rows of a table in the order of their keys."""
-    parts = driver.rows(store, None)
-    keys = [key for part, _ in parts for key in part]
-    rows = _core.Frame.concatenate([frame for _, frame in parts])
-    return rows.take(sorted(range(len(keys)), key=keys.__getitem__))
+def table_of(driver: _core.Driver, name: str, before: Callable[[], None]) -> TableView:
+    """Return a table of the plan that the driver runs, which calls ``before`` for each query."""
+
+    def find() -> TableLayout:
+        return find_table(tables_of(driver.layout()), name)
+
+    def read(_: TableLayout, partition: int, key: bytes, limit: int | None) -> Page:
+        before()
+        return driver.page(find().store, partition, key, limit)  # The plan may have been replaced.
+
+    return TableView(find(), read)
 
 
 def records_of(

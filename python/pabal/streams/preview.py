@@ -10,12 +10,13 @@ from pabal.arguments import whole
 from pabal.display import html_table
 from pabal.real_time import monotonic, since_1970
 from pabal.streams import in_memory
+from pabal.streams.clients import Clients
 from pabal.streams.failures import FailureHandler
 from pabal.streams.steps import Step
 
 if TYPE_CHECKING:
-    from pabal.cluster import Cluster
     from pabal.consumer import Consumer
+    from pabal.streams.clients import Servers
     from pabal.streams.node import Node
 
 _MOST_RECORDS = 100_000  # Of each source.
@@ -35,10 +36,8 @@ class Preview(list[Any]):
         return html_table("", self._frame.column_names, rows)
 
 
-def head(node: Node, n: int, servers: str | Sequence[str] | Cluster | None) -> Preview:
+def head(node: Node, n: int, servers: Servers | None) -> Preview:
     """Carry out `Flow.head`."""
-    from pabal.streams.clients import Clients
-
     program, n = node.program, whole(n, "n")
     if servers is None and (servers := program.servers) is None:
         raise ValueError(
@@ -49,8 +48,11 @@ def head(node: Node, n: int, servers: str | Sequence[str] | Cluster | None) -> P
     plan = program._plan(steps, FailureHandler(program.id, None))
     sources, has_state = in_memory.sources_of(steps), bool(plan.stores)
 
-    with Clients(servers, program._started_with).consumer() as consumer:
-        counts = {topic: consumer.partition_count(topic) for topic in sources}
+    with (
+        Clients(servers, program._started_with) as clients,
+        clients.consumer(isolation_level="read_committed") as consumer,
+    ):
+        counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
         driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)
         for topic, records in _batches(consumer, counts, first_size=n):
             driver.append(topic, records)

@@ -10,22 +10,25 @@ from pabal.arguments import flag, topic_name
 from pabal.duration import Duration
 from pabal.serializers import Deserializer
 from pabal.streams import applying, description, drawing, functions, running
+from pabal.streams.clients import Clients
 from pabal.streams.expressions import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError
 from pabal.streams.flow import HISTORY, stored
 from pabal.streams.node import Node, checked_name
+from pabal.streams.reset import Leftovers, reset
 from pabal.streams.row_types import RowType, row_type
-from pabal.streams.settings import checked_settings
+from pabal.streams.settings import checked_settings, merged_settings
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
+from pabal.streams.topics import Preparation
 from pabal.streams.windows import microseconds
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-    from pabal.cluster import Cluster
-    from pabal.streams.column_types import Format
+    from pabal.streams.changes import StateChange
+    from pabal.streams.clients import Servers
     from pabal.streams.settings import StreamsSettings
 
 __all__ = ["Streams"]
@@ -68,7 +71,7 @@ class Streams:
         *,
         dead_letters: str | None = None,
         on_error: OnError | None = None,
-        servers: str | Sequence[str] | Cluster | None = None,
+        servers: Servers | None = None,
         **settings: Unpack[StreamsSettings],
     ) -> None:
         if not callable(on_error) and on_error not in (None, "skip", "stop"):
@@ -81,8 +84,7 @@ class Streams:
         self.settings: StreamsSettings = settings
         self._steps = Steps()
         self._source_types: dict[str, RowType] = {}
-        self._table_formats: dict[str, Format] = {}
-        self._started_with = self.settings
+        self._started_with: dict[str, Any] = dict(settings)
 
     def stream(
         self,
@@ -164,7 +166,7 @@ class Streams:
 
     def start(
         self,
-        servers: str | Sequence[str] | Cluster | None = None,
+        servers: Servers | None = None,
         **settings: Unpack[StreamsSettings],
     ) -> running.Running:
         """Run the program in the background, until the result is stopped or its ``with`` ends.
@@ -182,7 +184,7 @@ class Streams:
 
     def run(
         self,
-        servers: str | Sequence[str] | Cluster | None = None,
+        servers: Servers | None = None,
         *,
         until: Literal["end"] | None = None,
         **settings: Unpack[StreamsSettings],
@@ -201,6 +203,45 @@ class Streams:
         30
         """
         running.run(self, self._starting(servers, settings), until=until, **self._started_with)
+
+    def changes(
+        self, servers: Servers | None = None, **settings: Unpack[StreamsSettings]
+    ) -> list[StateChange]:
+        """Return what a start would do with the state that the cluster has. Nothing is changed.
+
+        Examples
+        --------
+        >>> topic = cluster.create_topic("prices")
+        >>> shop = Streams("shop")
+        >>> prices = shop.table("prices", float)
+        >>> print(*shop.changes(cluster))
+        prices: new
+        """
+        with Clients(self._servers(servers), merged_settings(self.settings, settings)) as clients:
+            return Preparation(clients, self.plan()).changes
+
+    def reset(
+        self,
+        servers: Servers | None = None,
+        *,
+        dry_run: bool = False,
+        **settings: Unpack[StreamsSettings],
+    ) -> Leftovers:
+        """Remove positions, internal topics and state, so that the next start begins anew.
+
+        The program must not be running. With ``dry_run`` it only returns what it would remove.
+
+        Examples
+        --------
+        >>> topic = cluster.create_topic("prices")
+        >>> shop = Streams("shop")
+        >>> prices = shop.table("prices", float)
+        >>> shop.run(cluster, until="end")
+        >>> "shop-prices-changelog" in shop.reset().topics
+        True
+        """
+        with Clients(self._servers(servers), merged_settings(self.settings, settings)) as clients:
+            return reset(clients, self.plan(), dry_run=flag(dry_run, "dry_run"))
 
     def apply(
         self,
@@ -292,38 +333,31 @@ class Streams:
         is_table: bool = False,
         is_global: bool = False,
     ) -> Node:
-        if time is not None and deserializer is not None:
-            raise ValueError(
-                "time= cannot be combined with deserializer=, because time is read before any "
-                "function runs; let the producer set the records' timestamps"
-            )
         rows = row_type(kind)
-        read = rows if deserializer is None else row_type(bytes)
         options = {
             "topic": topic_name(topic),
-            "schema": read.schema,
-            "format": read.format,
+            "schema": rows.schema,
+            "format": rows.format,
             "time": None if time is None else column_or_literal(time),
             "idle": microseconds(idle, "idle"),
             "is_table": is_table,
             "is_global": is_global,
             "repartitions": flag(repartition, "repartition"),
         }
-        step = self._steps.add(Step("source", f"from({topic})", options=options))
-        self._source_types[topic] = read
-        node = Node(self, step, read, read.format)
-        if deserializer is None:
-            return node
-        return node.call(functions.deserializer_call(deserializer, rows))
+        call = None if deserializer is None else functions.deserializer_call(deserializer, rows)
+        step = self._steps.add(Step("source", f"from({topic})", options=options, call=call))
+        self._source_types[topic] = rows if deserializer is None else row_type(bytes)
+        return Node(self, step, rows, rows.format)
 
-    def _starting(
-        self, servers: str | Sequence[str] | Cluster | None, settings: StreamsSettings
-    ) -> str | Sequence[str] | Cluster:
+    def _starting(self, servers: Servers | None, settings: StreamsSettings) -> Servers:
         """Remember where the program runs, for `Flow.head`, and return the servers."""
-        self._started_with = {**self.settings, **settings}
+        self._started_with = merged_settings(self.settings, settings)
         if servers is not None:
             self.servers = servers
-        return "localhost:9092" if self.servers is None else self.servers
+        return self._servers(servers)
+
+    def _servers(self, given: Servers | None) -> Servers:
+        return next(one for one in (given, self.servers, "localhost:9092") if one is not None)
 
     # The modules of streams, tables and groups return each other's classes through these two.
 

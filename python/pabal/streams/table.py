@@ -67,7 +67,7 @@ class Table(Flow[T]):
         suffix: str = "_right",
         name: str | None = None,
     ) -> Table[Row]:
-        """Join the rows of two tables that have the same key. A change of either updates the result.
+        """Join two tables by their keys. A change of either one updates the result.
 
         Parameters
         ----------

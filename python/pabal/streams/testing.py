@@ -17,12 +17,15 @@ from pabal.streams.changes import StateChange, compare, require_compatible
 from pabal.streams.failures import Failures
 from pabal.streams.in_memory import EPOCH, MILLISECOND, Moment
 from pabal.streams.program import Streams
+from pabal.streams.queries import TableView
+from pabal.streams.reports import with_sources
+from pabal.streams.times import Times, times_of
 from pabal.streams.windows import total
 
 if TYPE_CHECKING:
     from pabal.streams.row_types import RowType
 
-__all__ = ["OutputRecord", "TestClock", "TestDriver", "TestTable"]
+__all__ = ["OutputRecord", "TestClock", "TestDriver"]
 
 _DAY_MS = 86_400_000
 _MOST_PARTITIONS = 1000
@@ -186,7 +189,7 @@ class TestDriver:
         outputs = self._version.outputs
         if topic not in outputs:
             raise ValueError(in_memory.unknown("output", topic, outputs))
-        self._run(self._driver.settle)
+        self._settle()
         records = self._driver.read(topic, self._positions[topic])
         self._positions[topic] += len(records)
         values = in_memory.values_of(outputs[topic], [record[1] for record in records])
@@ -205,13 +208,17 @@ class TestDriver:
             )
         ]
 
-    def table(self, name: str) -> TestTable:
-        """Return a named table, to look up its rows."""
-        self._version.table(name)
-        return TestTable(self, name)
+    def table(self, name: str) -> TableView:
+        """Return a named table, as `Running.table` does. Each query commits what was sent."""
+        return in_memory.table_of(self._driver, name, self._settle)
+
+    def time(self) -> Times:
+        """Commit, and return the time of each partition and why windows are still open."""
+        self._settle()
+        return times_of([with_sources(self._driver.report(), self._version.plan)])
 
     def crash(self) -> None:
-        """Lose what was not committed, and restore the state. The last `send` is processed again."""
+        """Lose what was not committed, so that the last `send` is processed again."""
         self._driver.crash()
 
     def finish(self) -> None:
@@ -233,15 +240,18 @@ class TestDriver:
             )
         changes = compare(self._version.plan.stores, version.plan.stores)
         require_compatible(changes)
-        self._run(self._driver.settle)
+        self._settle()
         self._driver.replace(version.plan)
         self._version = version
         return changes
 
     def _append(self, topic: str, records: list[in_memory.NewRecord]) -> None:
-        self._run(self._driver.settle)
+        self._settle()
         self._driver.append(topic, records)
         self._run(self._driver.process)
+
+    def _settle(self) -> None:
+        self._run(self._driver.settle)
 
     def _run(self, action: Callable[[], None]) -> None:
         action()
@@ -275,45 +285,6 @@ class TestClock:
         self._test._run(lambda: self._test._driver.advance(by // MILLISECOND))
 
 
-class TestTable:
-    """A named table of a `TestDriver`. Each query commits what was sent before."""
-
-    __test__ = False
-
-    def __init__(self, test: TestDriver, name: str) -> None:
-        self._test = test
-        self._name = name
-
-    def __getitem__(self, key: object) -> dict[str, Any]:
-        """Return the row of a key, without the key's columns. Raises KeyError if there is none."""
-        store, key_columns = self._settled()
-        data = in_memory.key_bytes(key)
-        for _, frame in [] if data is None else self._test._driver.rows(store, data):
-            for row in frame.to_pylist():
-                return {name: value for name, value in row.items() if name not in key_columns}
-        raise KeyError(key)
-
-    def get(self, key: object, default: Any = None) -> Any:
-        """Return the row of a key, or ``default``."""
-        try:
-            return self[key]
-        except KeyError:
-            return default
-
-    def __contains__(self, key: object) -> bool:
-        return self.get(key) is not None
-
-    __iter__ = None  # Otherwise Python would iterate by looking up 0, 1, 2 and so on.
-
-    def scan(self) -> _core.Frame:
-        """Return all rows in the order of their keys, for ``to_pylist()`` or an Arrow library."""
-        return in_memory.scan(self._test._driver, self._settled()[0])
-
-    def _settled(self) -> tuple[int, set[str]]:
-        self._test._run(self._test._driver.settle)
-        return self._test._version.table(self._name)
-
-
 class _Version:
     """A program as it was when the test got it."""
 
@@ -332,12 +303,3 @@ class _Version:
         if topic not in self._sources:
             raise ValueError(in_memory.unknown("source", topic, self._sources))
         return self._sources[topic]
-
-    def table(self, name: str) -> tuple[int, set[str]]:
-        """Return the index of a table's store, and the columns of its key."""
-        stores = self.plan.stores
-        tables = {store.name: index for index, store in enumerate(stores) if store.is_queryable}
-        if name not in tables:
-            raise ValueError(in_memory.unknown("table", name, tables))
-        shape = self.plan.nodes[stores[tables[name]].step].shape
-        return tables[name], {field.name for field in shape.key}
