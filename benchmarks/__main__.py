@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import dataclasses
 import importlib
 from pathlib import Path
 
@@ -16,7 +17,7 @@ TABLES = (
     *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
     *("security", "lake", "change_capture"),
 )
-NAMES = (*page.SECTIONS, *TABLES, "page")
+NAMES = (*page.SECTIONS, *TABLES, "streams", "page")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -34,7 +35,7 @@ def parse_arguments() -> argparse.Namespace:
         action="append",
         default=[],
         metavar="TEXT",
-        help="only rows of shards and matrix whose name contains TEXT; can be repeated",
+        help="only rows of shards, matrix and streams whose name contains TEXT; can be repeated",
     )
     add("--baseline", type=Path, metavar="PROGRAM", help="a pabal-server to compare one shard with")
     add("--no-kafka", action="store_true", help="do not run Apache Kafka")
@@ -45,11 +46,15 @@ def parse_arguments() -> argparse.Namespace:
         metavar="FOLDER",
         help="for plots and saved figures; the page is FOLDER.md (default %(default)s)",
     )
+    add = parser.add_argument_group(
+        "options of streams, besides --cell and --no-kafka"
+    ).add_argument
+    add("--records", type=int, metavar="N", help="the size of each row's input")
     arguments = parser.parse_args()
     for name in arguments.names:
         if name not in NAMES:
             parser.error(f"unknown benchmark {name}; expected one of {', '.join(NAMES)}")
-    for name in ("runs", "seconds", "soak_minutes"):
+    for name in ("runs", "seconds", "soak_minutes", "records"):
         if (value := getattr(arguments, name)) is not None and value <= 0:
             parser.error(f"--{name.replace('_', '-')} must be positive, got {value}")
     if arguments.baseline and not arguments.baseline.is_file():
@@ -68,6 +73,7 @@ def main() -> None:
         short=arguments.short,
         seconds=arguments.seconds,
         soak_minutes=arguments.soak_minutes,
+        records=arguments.records,
         cells=arguments.cell,
         baseline=arguments.baseline,
         kafka=measures_sections and not arguments.no_kafka and Kafka in makers(),
@@ -75,6 +81,10 @@ def main() -> None:
     for name in names:
         if name in TABLES:
             importlib.import_module(f"benchmarks.{name}").run(options.runs)
+            continue
+        if name == "streams":
+            rows = importlib.import_module("benchmarks.streams.rows")
+            rows.run(dataclasses.replace(options, kafka=not arguments.no_kafka))
             continue
         if name in page.SECTIONS:
             page.measure(name, options, folder)

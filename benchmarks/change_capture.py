@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import random
-import re
 import statistics
 import subprocess
 import sys
@@ -22,7 +21,7 @@ from pathlib import Path
 
 import pabal
 from benchmarks.report import Report
-from benchmarks.servers import Kafka, compiler_seconds, cpu_seconds, makers
+from benchmarks.servers import Kafka, compiler_seconds, cpu_seconds, makers, peak_megabytes
 from conformance.kafka import FULL_SPEED
 from connect.databases import Postgres
 from ecosystem import kafka_connect
@@ -70,12 +69,6 @@ def debezium_worker(cluster: pabal.Cluster, dsn: str, name: str) -> Iterator[int
     ):
         worker.create(name, kafka_connect.debezium_config(dsn, name) | {"poll.interval.ms": 10})
         yield worker.process.pid
-
-
-def peak_megabytes(pid: int) -> float:
-    """The most memory that a process has had resident."""
-    (kilobytes,) = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
-    return int(kilobytes) * 1024 / 1e6
 
 
 def consumer_of(cluster: pabal.Cluster, name: str) -> pabal.Consumer:

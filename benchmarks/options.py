@@ -1,4 +1,4 @@
-"""The options of the benchmarks that make up the page."""
+"""The options of the benchmarks that make up the page, and of ``streams``."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ class Options:
     short: bool = False
     seconds: float | None = None
     soak_minutes: float | None = None
+    records: int | None = None
     cells: Sequence[str] = ()
     baseline: Path | None = None
     kafka: bool = True

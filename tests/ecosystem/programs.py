@@ -13,7 +13,7 @@ from typing import Any
 
 from typing_extensions import Self
 
-from conformance.kafka import QUICK_START, KafkaMissing, _java_version, install_jars
+from conformance.kafka import QUICK_START, VERSION, KafkaMissing, _java_version, install_jars
 from pabal import watchdog
 from pabal.real_time import is_true_by, monotonic
 
@@ -31,6 +31,13 @@ def java_command(
     if not libs.exists():
         install_jars(libs, jars)
     return [java, *options, "-cp", f"{libs}/*"]
+
+
+def kafka_streams_command(options: Sequence[str] = QUICK_START) -> list[str]:
+    """Returns the command that runs Java with Kafka Streams. Only errors are logged."""
+    jars = [("org.apache.kafka", "kafka-streams", VERSION), ("org.slf4j", "slf4j-simple", "1.7.36")]
+    logging = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
+    return java_command(f"kafka-streams-{VERSION}", jars, [*options, logging])
 
 
 class Service:
