@@ -23,7 +23,6 @@ from pabal.streams.expression_namespaces import (
 )
 
 Scalar: TypeAlias = bool | int | float | str | bytes | datetime | date | timedelta | Enum | None
-IntoExpr: TypeAlias = "Expr | Scalar"
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MICROSECOND = timedelta(microseconds=1)
@@ -342,6 +341,9 @@ class Expr:
     def struct(self) -> StructFunctions:
         """The functions of structures."""
         return StructFunctions(self)
+
+
+IntoExpr: TypeAlias = Expr | Scalar
 
 
 def call(function: str, *arguments: IntoExpr, **options: Scalar) -> Expr:
