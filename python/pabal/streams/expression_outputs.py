@@ -127,9 +127,6 @@ def _without_filters(expression: Expr) -> Expr:
     if not arguments or arguments[0]._function != "filter":
         return expression
     value, condition = arguments[0]._arguments
-    while value._function == "filter":
-        value, earlier = value._arguments
-        condition = call("when", earlier, condition)
     if function == "len":
         return call("when", condition, True).count()
     if function in ("first", "last"):
