@@ -67,7 +67,7 @@ def failure(row: int, error: BaseException, field: str = "") -> Failure:
     while frames is not None and is_own_code(frames.tb_frame.f_code.co_filename):
         frames = frames.tb_next
     trace = "".join(traceback.format_exception(type(error), error, frames))
-    if isinstance(error, FieldError):
+    if isinstance(error, FieldError) and not field:
         return Failure(row, error.field, _encodable(error.reason), "TypeError", _encodable(trace))
     try:
         message = str(error)

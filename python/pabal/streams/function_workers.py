@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import importlib
-import importlib.util
 import logging
 import os
 import pickle
@@ -128,16 +127,17 @@ class WorkerPool:
 
 def _setup(label: str, runner: Runner) -> tuple[dict[str, object], bytes]:
     """Return what a worker needs: the arguments of `spawn.prepare`, and the pickled runner."""
-    has_cloudpickle = importlib.util.find_spec("cloudpickle") is not None
+    try:
+        pickler = importlib.import_module("cloudpickle")
+    except ImportError:
+        pickler = pickle
     preparation: dict[str, object] = {"sys_argv": sys.argv}
     advice = "define it and its classes at the top level of a module, or install cloudpickle"
     try:
-        pickled = (importlib.import_module("cloudpickle") if has_cloudpickle else pickle).dumps(
-            runner
-        )
+        pickled = pickler.dumps(runner)
     except (pickle.PicklingError, AttributeError, TypeError) as error:
         raise TypeError(f"{label} cannot be sent to worker processes ({error}): {advice}") from None
-    if not has_cloudpickle and b"__main__" in pickled:
+    if pickler is pickle and b"__main__" in pickled:
         main = sys.modules["__main__"]
         if getattr(main, "__spec__", None) is not None:
             preparation["init_main_from_name"] = getattr(main.__spec__, "name", None)
