@@ -48,10 +48,11 @@ class AsyncRunner:
                 answers = future.result()
             finally:
                 future.cancel()
+            batch.values = [result for result, _ in answers]
             failures = []
-            for index, (batch.values[index], error) in enumerate(answers):
+            for row, (_, error) in zip(batch.rows, answers, strict=True):
                 if isinstance(error, Exception | asyncio.CancelledError):
-                    failures.append(failure(batch.rows[index], error))
+                    failures.append(failure(row, error))
                 elif error is not None:
                     raise error
             return self._collect(batch.without(failures))

@@ -87,7 +87,7 @@ def _encodable(text: str) -> str:
 
 def joined(parts: Iterable[tuple[int, Outcome]], result: RowType) -> Outcome:
     """Return the outcome of a batch, given those of its parts and the first row of each."""
-    frames = [result.frame([])]
+    frames = [_core.Frame.decode("json", result.schema, [])]
     sources: list[int] = []
     failures: list[Failure] = []
     for first, part in sorted(parts, key=lambda each: each[0]):

@@ -107,7 +107,7 @@ def row_type(annotation: object) -> RowType:
 def untyped(schema: Schema) -> RowType:
     """Return the type of rows that are dicts of these columns, in the JSON format."""
     value = structure({field.name: of_column(field.type) for field in schema})
-    return RowType(None, "dict", schema, "json", value)
+    return RowType(None, "dict", value.type.fields, "json", value)
 
 
 def typed(annotation: object, schema: Schema, where: str) -> RowType:
