@@ -73,7 +73,9 @@ def test_a_row_that_kills_workers_fails() -> None:
 
 def test_a_local_function_needs_cloudpickle(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "cloudpickle", None)
-    with pytest.raises(TypeError, match=r"cannot be sent to worker processes .* install cloudpickle"):
+    with pytest.raises(
+        TypeError, match=r"cannot be sent to worker processes .* install cloudpickle"
+    ):
         Run(lambda rows: rows.map(lambda order: 1, returns=int, processes=1))
 
 
@@ -89,6 +91,7 @@ def test_a_function_of_a_script_runs_in_a_worker_that_ends_with_its_parent(tmp_p
 
 
 def test_a_script_without_a_guard_is_told_so(tmp_path: Path) -> None:
-    error = run_script(tmp_path, "shop.apply(lines=['tea'])").stderr
+    ending = "shop.apply(lines=['tea']) if __name__ == '__main__' else shop.start('127.0.0.1:1')"
+    error = run_script(tmp_path, ending).stderr
     assert "a worker process of map(shout) cannot start" in error
     assert "start the application under 'if __name__ == \"__main__\":'" in error

@@ -6,9 +6,11 @@ import asyncio
 import functools
 import logging
 import re
+import runpy
 import threading
 from collections.abc import Callable, Iterator
 from datetime import datetime, timezone
+from pathlib import Path
 from typing import Any, TypedDict
 
 import pandas
@@ -261,9 +263,9 @@ def test_other_columns_of_a_batch_need_returns() -> None:
     def price(batch: polars.DataFrame) -> polars.DataFrame:
         return batch.select("item", total=polars.col("amount") / 2)
 
-    assert totals(Run(lambda rows: rows.map_batches(price, returns=Invoice)).results(*orders(3))) == [
-        1.5
-    ]
+    assert totals(
+        Run(lambda rows: rows.map_batches(price, returns=Invoice)).results(*orders(3))
+    ) == [1.5]
     run = Run(lambda rows: rows.map_batches(price))
     assert run.results(*orders(1, 2)) == []
     message = "the result has the columns item, total; expected item, amount. Pass returns="
@@ -377,7 +379,9 @@ def test_avro_is_read_and_written() -> None:
     test.send("in", b"\xff", AvroSerializer(order)({"item": "tea", "amount": 3}))
     read = AvroDeserializer(schemas={1: bill})
     assert [read(data) for data in written(test)] == [{"item": "tea", "total": 2}]
-    assert [(each.step, each.offset) for each in failures] == [("deserializer(AvroDeserializer)", 0)]
+    assert [(each.step, each.offset) for each in failures] == [
+        ("deserializer(AvroDeserializer)", 0)
+    ]
 
 
 def test_protobuf_is_read_and_written() -> None:
@@ -403,3 +407,10 @@ def test_a_serializer_gets_dicts_or_objects(serializer: Any, data: bytes) -> Non
     test = TestDriver(shop)
     test.send("in", *orders(1))
     assert written(test) == [data]
+
+
+def test_the_examples_of_the_manual_run(tmp_path: Path) -> None:
+    page = (Path(__file__).parents[2] / "docs" / "streams-functions.md").read_text(encoding="utf-8")
+    script = tmp_path / "examples.py"
+    script.write_text("\n".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL)))
+    assert "Reminder" in runpy.run_path(str(script))

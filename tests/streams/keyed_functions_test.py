@@ -86,6 +86,18 @@ def test_a_row_that_fails_changes_no_state() -> None:
     ]
 
 
+def test_each_result_has_the_values_of_its_moment() -> None:
+    @dataclass
+    class Count:
+        text: str = ""
+
+        def on_record(self, order: Order) -> Count:
+            self.text = str(order.amount)
+            return self
+
+    assert by_item(Count).results(*orders(*range(100))) == [{"text": str(n)} for n in range(100)]
+
+
 def test_state_of_the_wrong_type_names_its_field() -> None:
     @dataclass
     class Half:

@@ -109,7 +109,9 @@ def test_the_four_kinds_of_classes_may_be_local_and_name_each_other() -> None:
 
     rows = row_type(Order)
     order = Order(customer=Customer(fullName="Ada"), contact={"address": Address()})
-    assert rows.decode([b'{"customer": {"fullName": "Ada"}, "contact": {"address": {}}}']) == [order]
+    assert rows.decode([b'{"customer": {"fullName": "Ada"}, "contact": {"address": {}}}']) == [
+        order
+    ]
     assert rows.decode(rows.encode([order, None])) == [order, None]
     with pytest.raises(TypeError, match=r"(?s)field customer: .*greater than 0"):
         rows.decode([b'{"customer": {"fullName": "", "visits": 0}, "contact": {"address": {}}}'])
@@ -170,7 +172,7 @@ def test_a_dict_stands_for_an_object() -> None:
         (str, "\ud800", "field x: 'utf-8' codec can't encode"),
         (timedelta, timedelta.max, "field x: the timedelta does not fit"),
         (list[str], "tea", "field x: expected list[str], got str"),
-        (list[Item], [Item("a"), Item(5)], "field x.name: expected str, got int"),  # type: ignore[arg-type]
+        (list[Item], [Item("a"), {"name": 5}], "field x.name: expected str, got int"),
         (Item, 5, "field x.name: expected Item, got int"),
         (Item, {}, "field x.name: expected str, but the field is missing"),
         (Size, "m", "field x: 'm' is not a valid Size"),
@@ -178,6 +180,7 @@ def test_a_dict_stands_for_an_object() -> None:
         (Decimal, 1.5, "field x: expected Decimal, got float"),
         (Decimal, "much", "field x: 'much' is not a valid Decimal"),
         (dict, {"a": object()}, "field x: Object of type object is not JSON serializable"),
+        (dict, {"a": float("nan")}, "field x: Out of range float values"),
         (dict[int, int], [1], "field x: expected dict[int, int], got list"),
     ],
 )
@@ -218,7 +221,9 @@ def test_typed_rows_take_their_fields_from_more_columns() -> None:
     narrow = typed(make_dataclass("Narrow", [("price", float)]), wide.schema, "orders")
     (row,) = narrow.decode([b'{"other": "", "price": 3}'])
     assert repr(row) == "Narrow(price=3.0)"
-    assert untyped(wide.schema).decode([b'{"other": "", "price": 3}']) == [{"other": "", "price": 3}]
+    assert untyped(wide.schema).decode([b'{"other": "", "price": 3}']) == [
+        {"other": "", "price": 3}
+    ]
 
 
 @pytest.mark.parametrize(

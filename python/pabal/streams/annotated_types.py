@@ -103,7 +103,7 @@ def _required(annotation: Any, outer: tuple[object, ...]) -> ValueType:
         values: list[object] = [each.value for each in annotation]
         return replace(_of_choices(name, values), load=origin, dump=partial(_value_of, origin))
     if (parse := _parser(origin)) is not None:
-        return ValueType(name, "text", load=parse, dump=partial(_text_of, origin, parse))
+        return ValueType(name, "text", load=parse, dump=partial(_text_of, annotation, parse))
     if (fields := class_fields(annotation)) is not None:
         return _of_class(annotation, fields, outer)
     if set(arguments) == {int, float} and origin in (typing.Union, types.UnionType):

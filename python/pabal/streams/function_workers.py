@@ -24,6 +24,7 @@ from typing import Any, NamedTuple
 from pabal import _core
 from pabal.streams.calls import Failure, Outcome, Runner, joined
 from pabal.streams.row_types import RowType
+from pabal.streams.worker_guard import mark_as_worker, refuse_in_worker
 from pabal.watchdog import watch_process
 
 __all__ = ["WorkerPool", "serve"]
@@ -34,8 +35,6 @@ _WORKER_PROGRAM = (
     "import sys; _, descriptor, *sys.path[:] = sys.argv; "
     f"from {__name__} import serve; serve(int(descriptor))"
 )
-
-_is_worker = False
 
 
 class _Part(NamedTuple):
@@ -58,11 +57,6 @@ class WorkerPool:
     """
 
     def __init__(self, label: str, runner: Runner, result: RowType, count: int) -> None:
-        if _is_worker:
-            raise RuntimeError(
-                f"{label} has processes=, so its workers import the script: start the application "
-                "under 'if __name__ == \"__main__\":'"
-            )
         self._label = label
         self._result = result
         setup = _setup(label, runner)
@@ -74,6 +68,7 @@ class WorkerPool:
             weakref.finalize(self, worker.stop).atexit = False
 
     def __call__(self, frame: _core.Frame) -> Outcome:
+        refuse_in_worker()
         size = -(-len(frame) // len(self._workers)) or 1
         waiting = [_Part(range(len(frame))[at : at + size]) for at in range(0, len(frame), size)]
         busy: dict[_Worker, _Part] = {}
@@ -81,8 +76,8 @@ class WorkerPool:
         try:
             while waiting or busy:
                 self._hand_out(frame, waiting, busy)
-                for worker in connection.wait(list(busy)):  # type: ignore[type-var]
-                    assert isinstance(worker, _Worker)
+                readable = connection.wait([worker.fileno() for worker in busy])
+                for worker in [each for each in busy if each.fileno() in readable]:
                     answer = worker.receive()
                     if answer is None:
                         continue
@@ -236,8 +231,7 @@ class _Parent(logging.Handler):
 
 def serve(descriptor: int) -> None:
     """Run as a worker until the parent closes the connection."""
-    global _is_worker
-    _is_worker = True
+    mark_as_worker()
     parent = _Parent(descriptor)
     with contextlib.suppress(EOFError, ConnectionError):
         preparation, pickled = parent.connection.recv()
@@ -255,6 +249,6 @@ def serve(descriptor: int) -> None:
             try:
                 outcome = runner(frame)
             except SystemExit as error:
-                # Shutting down would close the connection first, and the parent would kill us.
+                # Shutting down would close the connection first, and this code would be lost.
                 os._exit(error.code if isinstance(error.code, int) else 1)
             parent.send(outcome)

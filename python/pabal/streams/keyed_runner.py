@@ -18,6 +18,7 @@ from pabal.streams.value_types import raise_first
 
 __all__ = ["KeyedContext", "KeyedOutcome", "KeyedRunner", "Slot"]
 
+_FRAMES_PER_MERGE = 32
 _NO_ROW = 2**32 - 1
 _END_OF_TIME = 2**63 - 1
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -98,6 +99,7 @@ class _KeyedBatch:
         self._keys = RecordColumns(keys)
         self._key_names = keys.column_names
         self._results: list[_core.Frame] = []
+        self._merged_count = 0  # The first frames of `_results` hold those of many calls.
         saved = {key: state for key, state in enumerate(states) if state is not None}
         self._slots: dict[int, Slot] = {}
         self._unreadable: dict[int, Exception] = {}
@@ -128,7 +130,7 @@ class _KeyedBatch:
                 # Converted at once, because a result may share a list with the state.
                 frame, errors = runner.result.codec.frame(results)
                 raise_first(errors)
-                self._results.append(frame)
+                self._keep(frame)
         except Exception as error:  # noqa: BLE001 - it costs this row only
             self._restore(key)
             failures = outcome.timer_failures if row is None else outcome.failures
@@ -164,11 +166,18 @@ class _KeyedBatch:
             if runner.on_time is not None:
                 self.fire(key, time)
             slot = self._slots.get(key)
-            has_timer = slot is not None and slot.timers and runner.on_time is not None
-            outcome.next_timers.append(slot.timers[0] if slot and has_timer else _END_OF_TIME)
+            timers = slot.timers if slot and runner.on_time is not None else []
+            outcome.next_timers.append(timers[0] if timers else _END_OF_TIME)
         if runner.result is not None:
             outcome.values = _core.Frame.concatenate([runner.result.frame([]), *self._results])
         return outcome
+
+    def _keep(self, results: _core.Frame) -> None:
+        # Even a frame of one row takes a block of memory for its texts.
+        self._results.append(results)
+        if len(recent := self._results[self._merged_count :]) == _FRAMES_PER_MERGE:
+            self._results[self._merged_count :] = [_core.Frame.concatenate(recent)]
+            self._merged_count += 1
 
     def _restore(self, key: int) -> None:
         self._slots.pop(key, None)

@@ -23,6 +23,7 @@ from pabal.streams.stream import Stream
 from pabal.streams.table import Table
 from pabal.streams.topics import Preparation
 from pabal.streams.windows import microseconds
+from pabal.streams.worker_guard import refuse_in_worker
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -351,6 +352,7 @@ class Streams:
 
     def _starting(self, servers: Servers | None, settings: StreamsSettings) -> Servers:
         """Remember where the program runs, for `Flow.head`, and return the servers."""
+        refuse_in_worker()
         self._started_with = merged_settings(self.settings, settings)
         if servers is not None:
             self.servers = servers

@@ -105,8 +105,24 @@ def of_column(column: Type) -> ValueType:
 
 def json_text(data: object) -> str:
     """Return ``data`` as compact JSON."""
-    return _ENCODER.encode(data)
+    return "".join(_json_pieces(data, 0))
 
 
-_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-JSON = ValueType("JSON data", "json", load=json.loads, dump=json_text)
+def _json_data(text: str) -> object:
+    return _DECODER.raw_decode(text.lstrip())[0]
+
+
+# `json.loads` and `json.dumps` spend most of their time for a small value on setting up.
+_DECODER = json.JSONDecoder()
+_json_pieces = json.encoder.c_make_encoder(  # type: ignore[attr-defined]
+    markers=None,
+    default=json.JSONEncoder().default,
+    encoder=json.encoder.encode_basestring,
+    indent=None,
+    key_separator=":",
+    item_separator=",",
+    sort_keys=False,
+    skipkeys=False,
+    allow_nan=False,
+)
+JSON = ValueType("JSON data", "json", load=_json_data, dump=json_text)
