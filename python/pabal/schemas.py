@@ -271,7 +271,7 @@ class ProtobufSerializer(SchemaSerializer):
                 registry.register(name, schema, schema_type="PROTOBUF", references=references)
             return registry.look_up(name, schema, schema_type="PROTOBUF", references=references)
 
-        return register(_descriptor(self._type).file, subject)
+        return register(_descriptor(self.message_type).file, subject)
 
 
 class ProtobufDeserializer(SchemaDeserializer):

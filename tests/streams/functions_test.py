@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import logging
+import queue
 import re
 import runpy
 import threading
@@ -20,6 +21,7 @@ import pyarrow.compute
 import pytest
 from google.protobuf.type_pb2 import EnumValue
 
+from pabal import Cluster
 from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufDeserializer, ProtobufSerializer
 from pabal.serializers import RegistryUnavailableError, json_serializer
 from pabal.streams import Context, Stream, Streams, TestDriver, col, slow_functions
@@ -355,6 +357,27 @@ def test_a_slow_function_is_reported_with_its_line(
     run = Run(lambda rows: getattr(rows, step)(stuck if step == "map" else async_stuck))
     assert run.results(*orders(1)) == [True]
     assert re.search(rf"{step}\(\w*stuck\) has been running for \d+ s on one batch", caplog.text)
+
+
+def test_a_thread_of_an_application_keeps_its_local_values(pabal_cluster: Cluster) -> None:
+    local = threading.local()
+    seen: queue.SimpleQueue[int] = queue.SimpleQueue()
+
+    async def same(line: str) -> str:
+        return line
+
+    def count(line: str) -> None:
+        local.count = getattr(local, "count", 0) + 1
+        seen.put(local.count)
+
+    shop = Streams("local-values")
+    shop.stream("local-lines", str).map_async(same).peek(count)
+    with pabal_cluster.producer() as producer:
+        producer.send("local-lines", b"first").result()
+        with shop.start(pabal_cluster):
+            assert seen.get(timeout=60) == 1
+            producer.send("local-lines", b"second").result()
+            assert seen.get(timeout=60) == 2
 
 
 def avro(name: str, **fields: str) -> dict[str, object]:
