@@ -402,9 +402,7 @@ def test_avro_is_read_and_written() -> None:
     test.send("in", b"\xff", AvroSerializer(order)({"item": "tea", "amount": 3}))
     read = AvroDeserializer(schemas={1: bill})
     assert [read(data) for data in written(test)] == [{"item": "tea", "total": 2}]
-    assert [(each.step, each.offset) for each in failures] == [
-        ("deserializer(AvroDeserializer)", 0)
-    ]
+    assert [(each.step, each.offset) for each in failures] == [("from(in)", 0)]
 
 
 def test_protobuf_is_read_and_written() -> None:
