@@ -1,5 +1,6 @@
 #include <pybind11/stl.h>
 
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -69,10 +70,19 @@ public:
         return state_name(running.wait_until_ended(duration(timeout)));
     }
 
+    // Ctrl-C ends the wait as the timeout would.
     bool stop(double timeout) {
         embedded::Application& running = usable();
-        const Released released;
-        return running.stop(duration(timeout));
+        auto stopped = std::async(std::launch::async, &embedded::Application::stop, &running,
+                                  duration(timeout));
+        try {
+            return wait_for(stopped);
+        } catch (const py::error_already_set&) {
+            const Released released;
+            running.stop(Duration());
+            stopped.wait();
+            throw;
+        }
     }
 
     void set_paused(std::size_t topic, bool is_paused) {
