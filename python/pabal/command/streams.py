@@ -24,7 +24,7 @@ from pabal.streams.clients import Clients
 from pabal.streams.program import Streams
 from pabal.streams.program_topic import ProgramTopic
 from pabal.streams.reports import TASK_COLUMNS, Report, task_rows
-from pabal.streams.reset import member_count, reset
+from pabal.streams.reset import reset
 from pabal.streams.routes import DEFAULT_ROWS, MOST_ROWS
 from pabal.streams.settings import STREAMS, merged_settings
 from pabal.streams.times import PARTITION_COLUMNS, WINDOW_COLUMNS, times_of
@@ -154,7 +154,7 @@ def _instances(options: Namespace, *, needs_all: bool = False) -> list[Report]:
     with _clients(options, program) as clients:
         urls = ProgramTopic(clients, name, set(clients.admin.list_topics())).urls
         reports = remote.reports_of(urls, name, clients.cluster_id)
-        members = member_count(clients, name)
+        members = clients.member_count(name)
     if not reports and not members:
         raise PabalError(f"no instance of {name} is running")
     if len(reports) < members:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from pabal.admin import Admin
 from pabal.client_config import SECURITY
 from pabal.consumer import Consumer
-from pabal.errors import PabalError
+from pabal.errors import GroupIdNotFoundError, PabalError
 from pabal.local_clusters import open_clusters
 from pabal.producer import Producer
 from pabal.streams.settings import checked_settings
@@ -57,6 +57,13 @@ class Clients:
     def local_cluster(self) -> Cluster | None:
         """The cluster, if this process has started it."""
         return next((one for one in open_clusters if one.cluster_id == self.cluster_id), None)
+
+    def member_count(self, program_id: str) -> int:
+        """Return the number of instances in a program's group."""
+        try:
+            return len(self.admin.describe_group(program_id).members)
+        except GroupIdNotFoundError:
+            return 0
 
     def consumer(self, **settings: Any) -> Consumer:
         """Return a consumer without a group, which creates no topics."""

@@ -45,7 +45,7 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
         If an instance is running.
     """
     admin = clients.admin
-    if members := member_count(clients, plan.id):
+    if members := clients.member_count(plan.id):
         instances = "1 instance" if members == 1 else f"{members} instances"
         raise errors.NonEmptyGroupError(
             f"{plan.id} cannot be reset while it runs: stop its {instances} first. An instance "
@@ -73,11 +73,3 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
     # A start that follows must not find them in a broker's metadata.
     is_true_by(monotonic() + clients.timeout, lambda: set(topics).isdisjoint(admin.list_topics()))
     return found
-
-
-def member_count(clients: Clients, program_id: str) -> int:
-    """Return the number of instances in the program's group."""
-    try:
-        return len(clients.admin.describe_group(program_id).members)
-    except errors.GroupIdNotFoundError:
-        return 0

@@ -235,8 +235,7 @@ class Running(Connected):
         """
         limit = seconds(timeout, "timeout")
         if not self._stop(limit):
-            stall = stall_of(self._report(), min(limit, _WATCH_SECONDS))
-            reason = stall or "the brokers did not answer"
+            reason = stall_of(self._report(), 0)
             raise TimeoutError(f"{self.id} did not stop cleanly within {limit:g} s: {reason}")
 
     def __enter__(self) -> Self:
@@ -278,6 +277,8 @@ class Running(Connected):
         return [own, *remote.reports_of(others, self.id, own["cluster_id"])]
 
     def _stall(self, report: Report) -> str | None:
+        if report["state"] in ENDED:
+            return None
         return stall_of(report, self._clients.settings["session_timeout_ms"] / 1000)
 
     def _set_paused(self, step: str | None, *, is_paused: bool) -> None:

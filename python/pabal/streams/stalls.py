@@ -15,10 +15,11 @@ _PACKAGE = str(Path(__file__).parents[1])
 def stall_of(report: Report, longest_seconds: float) -> str | None:
     """Return a sentence if a thread has not finished its batch for so long."""
     busy = max((thread["busy_seconds"] for thread in report["threads"]), default=0.0)
-    if busy < longest_seconds or report["state"] in ("stopped", "failed"):
+    if busy < longest_seconds:
         return None
     places = "; ".join(_calls_of_native_threads())
-    return f"a batch has taken {busy:.0f} s so far" + (f", in {places}" if places else "")
+    cause = f"in {places}" if places else "for the brokers or the disk"
+    return f"a thread has been waiting for {busy:.0f} s, {cause}"
 
 
 def _calls_of_native_threads() -> list[str]:

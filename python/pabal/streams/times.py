@@ -27,7 +27,8 @@ class PartitionTime:
     topic, partition : str, int
         The partition.
     time : datetime or None
-        The greatest timestamp that was read; None before the first record.
+        The greatest timestamp that was read; None before the first record, and if no step
+        depends on time.
     state : {"reading", "idle", "paused"}
         An idle partition was read to its end, and holds no window open.
     """
@@ -153,7 +154,7 @@ def _name(partition: PartitionTime) -> str:
 
 
 def _shown(moment: datetime | None) -> str:
-    return "no time yet" if moment is None else f"{moment:%Y-%m-%d %H:%M:%S} UTC"
+    return "no time" if moment is None else f"{moment:%Y-%m-%d %H:%M:%S} UTC"
 
 
 def _reason(held_by: PartitionTime | None) -> str:

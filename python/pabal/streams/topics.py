@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Generator, Mapping
+from collections.abc import Mapping
 from difflib import get_close_matches
 from functools import cached_property
 
 from pabal import _core
-from pabal.descriptions import TopicPartition
-from pabal.errors import PabalError, TopicAlreadyExistsError, TopicAuthorizationFailedError
-from pabal.explore import partition_for
+from pabal.errors import (
+    TopicAlreadyExistsError,
+    TopicAuthorizationFailedError,
+    UnknownTopicOrPartitionError,
+)
 from pabal.real_time import is_true_by, monotonic
 from pabal.streams import program_topic
 from pabal.streams.changes import compare
 from pabal.streams.clients import Clients
+from pabal.streams.record_checks import UnsuitableTopicError, check_hashes, check_positions
 
 __all__ = ["UnsuitableTopicError"]
 
@@ -34,13 +37,6 @@ _INTERNAL_CONFIG = {
     "segment.bytes": _SEGMENT_BYTES,
     "message.timestamp.type": "CreateTime",
 }
-_SAMPLED_PARTITIONS = 8
-_SAMPLED_RECORDS = 16
-_SAMPLE_SECONDS = 2.0
-
-
-class UnsuitableTopicError(PabalError):
-    """A topic is missing, or is not partitioned as the program needs it."""
 
 
 class Preparation:
@@ -68,6 +64,9 @@ class Preparation:
         existing = set(clients.admin.list_topics())
         for topic in topics:
             if topic.kind == "source" and topic.name not in existing:
+                # The list also lacks the topics that the user may not describe.
+                with contextlib.suppress(UnknownTopicOrPartitionError):
+                    clients.admin.describe_topic(topic.name)
                 raise _missing_source(plan.id, topic.name, existing)
         counts = {
             topic.name: len(clients.admin.describe_topic(topic.name).partitions)
@@ -78,7 +77,8 @@ class Preparation:
             self.layout = _core.lay_out(plan, counts)
         except ValueError as error:
             raise UnsuitableTopicError(str(error)) from None
-        _check_hashes(clients, {one.name: counts[one.name] for one in _hashed_sources(plan)})
+        check_hashes(clients, plan, counts)
+        check_positions(clients, plan, counts)
 
         self.program_topic = program_topic.ProgramTopic(clients, plan.id, existing)
         self.changes = compare(self.program_topic.stores, plan.stores)
@@ -139,42 +139,3 @@ def _missing_source(program_id: str, name: str, existing: set[str]) -> Unsuitabl
     return UnsuitableTopicError(
         f"{program_id} reads the topic {name}, which does not exist; {hint}"
     )
-
-
-def _hashed_sources(plan: _core.Plan) -> list[_core.PlanTopic]:
-    return [topic for topic in plan.topics if topic.kind == "source" and topic.needs_default_hash]
-
-
-def _check_hashes(clients: Clients, counts: Mapping[str, int]) -> None:
-    """Refuse topics whose newest records are not where Kafka's default hash puts their keys."""
-    topics = [name for name, count in counts.items() if count > 1]
-    with contextlib.closing(_newest_records(clients, topics)) as records:
-        for record in records:
-            if record.key is None:
-                continue
-            expected = partition_for(record.key, counts[record.topic])
-            if expected != record.partition:
-                key = record.key[:80].decode(errors="backslashreplace")
-                raise UnsuitableTopicError(
-                    f"{record.topic} is not partitioned by Kafka's default hash: the key {key!r} "
-                    f"is in partition {record.partition}, not in {expected}, so it would not meet "
-                    "its other records. Produce with the murmur2 partitioner (in librdkafka and "
-                    "confluent-kafka, partitioner=murmur2_random), or read the topic with "
-                    "repartition=True"
-                )
-
-
-def _newest_records(clients: Clients, topics: list[str]) -> Generator[_core.Record, None, None]:
-    ends: dict[TopicPartition, int] = {}
-    for topic in topics:
-        filled = [(at, end) for at, end in clients.admin.list_offsets(topic).items() if end]
-        ends |= dict(filled[:_SAMPLED_PARTITIONS])
-    if not ends:
-        return
-    deadline = monotonic() + _SAMPLE_SECONDS
-    with clients.consumer(max_partition_fetch_bytes=1 << 16) as consumer:
-        consumer.assign(ends)
-        for partition, end in ends.items():
-            consumer.seek(partition, max(0, end - _SAMPLED_RECORDS))
-        while monotonic() < deadline and any(consumer.position(at) < ends[at] for at in ends):
-            yield from consumer.poll(0.01)
