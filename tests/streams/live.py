@@ -30,6 +30,8 @@ MINUTE = 60_000
 START = (int(since_1970()) // 3600 - 24) * 3_600_000
 PROGRAMS = Path(__file__).with_name("live_programs.py")
 
+_DIRECT = build_opener(ProxyHandler({}))
+
 
 def eventually(condition: Callable[[], object]) -> None:
     assert is_true_by(monotonic() + PATIENCE, lambda: bool(condition()))
@@ -116,7 +118,7 @@ class Topics:
 def http(url: str, method: str = "GET") -> tuple[int, Any]:
     """The status and the body of a response, parsed if it is JSON."""
     try:
-        response = build_opener(ProxyHandler({})).open(Request(url, method=method), None, PATIENCE)
+        response = _DIRECT.open(Request(url, method=method), None, PATIENCE)
     except HTTPError as error:
         response = error
     with response:

@@ -97,8 +97,13 @@ def test_the_http_interface(topics: Topics) -> None:
             ("tables/balances/b", 404, "the table balances has no key 'b'"),
             ("tables/sums/a1", 404, "the program has no table 'sums'"),
             ("tables/balances?limit=0", 400, "limit must be a number from 1 to 1000000, not '0'"),
-            ("partitions/balances/3", 400, "partition must be a number from 0 to 2, not '3'"),
-            ("partitions/balances/0?key=z", 400, "hexadecimal"),
+            (
+                "partitions/ledger/balances/3",
+                400,
+                "partition must be a number from 0 to 2, not '3'",
+            ),
+            ("partitions/ledger/balances/0?key=z", 400, "hexadecimal"),
+            ("partitions/shop/balances/0", 404, "runs ledger, not shop"),
         ):
             refusal = http(f"{url}/{path}")
             assert refusal[0] == status and message in refusal[1]["message"]

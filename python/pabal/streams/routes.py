@@ -37,7 +37,7 @@ class Routes:
             ("GET", "/tables", lambda running, _: list(running._tables)),
             ("GET", "/tables/{name}", _scan),
             ("GET", "/tables/{name}/{key}", _get),
-            ("GET", "/partitions/{name}/{partition}", _page),
+            ("GET", "/partitions/{program}/{name}/{partition}", _page),
             ("POST", "/pause", partial(_set_paused, is_paused=True)),
             ("POST", "/resume", partial(_set_paused, is_paused=False)),
         ]
@@ -78,7 +78,10 @@ def _scan(running: Running, request: Request, name: str) -> bytes:
     return b"[" + b",".join(filter(None, running.table(name).scan(limit).encode("json"))) + b"]"
 
 
-def _page(running: Running, request: Request, name: str, partition: str) -> object:
+def _page(running: Running, request: Request, program: str, name: str, partition: str) -> object:
+    """Answer another instance. The address that it knows may have passed to another program."""
+    if program != running.id:
+        raise HttpError(404, f"the instance at {running.url} runs {running.id}, not {program}")
     table = _table(running, name)
     index = _number("partition", partition, 0, table.partitions - 1)
     given = request.parameter("limit")

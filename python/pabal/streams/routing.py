@@ -30,9 +30,15 @@ class Router:
     """
 
     def __init__(
-        self, core: _core.Application, url: str, timeout: float, check_running: Callable[[], None]
+        self,
+        core: _core.Application,
+        program_id: str,
+        url: str,
+        timeout: float,
+        check_running: Callable[[], None],
     ) -> None:
         self._core = core
+        self._program_id = program_id
         self._url = url
         self._timeout = timeout
         self._check_running = check_running
@@ -47,7 +53,7 @@ class Router:
             try:
                 if owner is None or owner == self._url:
                     return self.read_here(table, partition, key, limit, attempt)
-                path = ["partitions", table.name, str(partition)]
+                path = ["partitions", self._program_id, table.name, str(partition)]
                 sent = remote.request(owner, "GET", path, attempt, key=key.hex(), limit=limit)
                 return _unpacked(table, sent)
             except HttpError as error:

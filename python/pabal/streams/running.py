@@ -128,7 +128,7 @@ class Running(Connected):
         self._core, self.state_dir = _open(clients, preparation.layout, options)
         stack.callback(self._core.stop, _BRIEF_SECONDS)
         self._tables = tables_of(preparation.layout)
-        self._router = Router(self._core, self.url, clients.timeout, self._check_running)
+        self._router = Router(self._core, self.id, self.url, clients.timeout, self._check_running)
         self._progress = Progress(clients, self._plan, self._reports)
         routes.running = self
 
@@ -300,12 +300,15 @@ class Running(Connected):
 
     def _watch(self) -> None:
         """Log what a user who does not call `wait` would miss."""
-        was_stalled = False
+        was_stalled, was_newest = False, True
         while self._core.wait_until_ended(_WATCH_SECONDS) not in ENDED and not self._is_stopped:
-            stall = self._stall(self._report())
+            report = self._report()
+            stall = self._stall(report)
             if stall and not was_stalled:
                 _log.warning("%s: %s", self.id, stall)
-            was_stalled = stall is not None
+            if was_newest and not report["is_newest"]:
+                _log.warning("%s: another version has taken over; stop this instance", self.id)
+            was_stalled, was_newest = stall is not None, report["is_newest"]
         if self.state == "failed":
             _log.error("%s has failed: %s", self.id, self._report()["error"])
 
@@ -344,6 +347,8 @@ def run(
         _start(program, servers, settings, stops_at_end=until is not None) as running,
     ):
         _log.info("%s runs at %s with its state in %s", running.id, running.url, running.state_dir)
+        for change in running.changes:
+            _log.info("state %s", change)
         # A run that was to reach the end must not look as if it had.
         with contextlib.suppress(*([] if until else [KeyboardInterrupt])):
             running.wait()
