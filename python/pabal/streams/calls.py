@@ -14,7 +14,7 @@ from pabal.streams.column_types import Schema
 from pabal.streams.row_types import RowType
 from pabal.streams.value_types import FieldError
 
-__all__ = ["Call", "Failure", "Outcome", "Runner", "failure", "is_own_code", "joined"]
+__all__ = ["Call", "Failure", "Outcome", "failure", "is_own_code", "joined"]
 
 _PACKAGE = os.path.dirname(__file__)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-__all__ = ["Field", "Format", "Kind", "Schema", "Type", "list_of"]
+__all__ = ["Field", "Schema", "Type", "list_of"]
 
 Kind = Literal[
     "null",

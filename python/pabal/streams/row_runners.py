@@ -13,7 +13,7 @@ from pabal.streams.context import Context, RecordColumns
 from pabal.streams.row_types import RowType
 from pabal.streams.slow_functions import Watch
 
-__all__ = ["Batch", "Collect", "RowRunner", "Rows", "each_result", "kept_rows", "one_result"]
+__all__ = ["Batch", "RowRunner", "Rows", "each_result", "kept_rows", "one_result"]
 
 
 @dataclass
