@@ -213,10 +213,13 @@ struct Driver::World {
 
     Status run(bool commits) {
         int crashes_left = options.crashes ? most_crashes_per_call : 0;
-        for (bool has_worked = true; std::exchange(has_worked, false);) {
+        // A round after one without work skips no task, so that it can be the last.
+        for (bool has_worked = true, has_skipped = false; has_worked || has_skipped;) {
+            const bool may_skip = std::exchange(has_worked, false);
+            has_skipped = false;
             for (Runner& one : runners) {
-                if (!is_global(one) && chance(3)) {
-                    has_worked = true;
+                if (may_skip && !is_global(one) && chance(3)) {
+                    has_skipped = true;
                     continue;
                 }
                 bool is_busy = step(one);
