@@ -21,19 +21,29 @@ class Caption(NamedTuple):
 def captions(plan: _core.Plan) -> list[Caption]:
     """Return the caption of each node."""
     topics, stores = plan.topics, plan.stores
-    titles = {"send": "send({})", "receive": "receive({})", "order": "order by time"}
 
     def topic(index: int | None) -> str:
         return "" if index is None else topics[index].name
 
     return [
         Caption(
-            titles[node.kind].format(topic(node.topic)) if node.kind in titles else node.label,
+            node.label if node.written is not None else _added_title(node, topic(node.topic)),
             "" if node.store is None else stores[node.store].name,
             topic(node.late_topic),
         )
         for node in plan.nodes
     ]
+
+
+def _added_title(node: _core.PlanNode, topic: str) -> str:
+    """Return the title of a step that the planner added. Its label is that of a later step."""
+    key = ", ".join(field.name for field in node.shape.key)
+    titles = {
+        "with_key": f"with_key({key})",
+        "order": "order by time",
+        "retract": "old and new rows",
+    }
+    return titles.get(node.kind, f"{node.kind}({topic})")
 
 
 def counted(things: Sized, noun: str) -> str:

@@ -120,9 +120,10 @@ def _panel(members: list[int], nodes: list[_core.PlanNode]) -> _Panel:
                 panel.passes.setdefault((source, node), []).append(cell)
                 column = cell[1]
             columns.append(column)
-        # A step without inputs starts a new column, so that its branch has room below it.
-        first_free = max((column + 1 for _, column in taken), default=0)
-        panel.cells[node] = take(rows[node], min(columns, default=first_free))
+        # Each branch starts a new column, so that it has room below it.
+        free = [column for column in columns if (rows[node], column) not in taken]
+        new_column = max((column + 1 for _, column in taken), default=0)
+        panel.cells[node] = take(rows[node], min(free, default=new_column))
     return panel
 
 
@@ -139,7 +140,7 @@ def _arrange(panels: list[_Panel], links: list[tuple[int, int]], top: int) -> _P
             [panels[n] for _, n in row] for _, row in itertools.groupby(members, lambda m: m[0])
         ]
         width = max(sum(panel.size[0] + _MARGIN for panel in row) for row in rows)
-        if left > _MARGIN and left + width > _PAGE_WIDTH:
+        if left > _MARGIN and left + width > max(_PAGE_WIDTH, right):
             left, top = _MARGIN, bottom
         y = top
         for row in rows:
@@ -185,9 +186,9 @@ def _box(top: _Point, caption: Caption, color: str) -> str:
 def _wrapped(text: str, most: int) -> list[str]:
     lines = textwrap.wrap(text.replace(").", ") ."), _LETTERS)
     lines = [line.replace(") .", ").") for line in lines]
-    return (
-        lines if len(lines) <= most else [*lines[: most - 1], f"{lines[most - 1][: _LETTERS - 1]}…"]
-    )
+    if len(lines) > most:
+        lines[most - 1] = f"{lines[most - 1][: _LETTERS - 1]}…"
+    return lines[:most]
 
 
 def _rectangle(x: int, y: int, width: int, height: int, color: str) -> str:

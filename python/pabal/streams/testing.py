@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -119,6 +119,7 @@ class TestDriver:
             crashes,
         )
         self._positions: Counter[str] = Counter()
+        self._unread: defaultdict[str, list[OutputRecord]] = defaultdict(list)
 
     def __repr__(self) -> str:
         return f"<pabal.streams.TestDriver {self._version.plan.id} at {self.clock.now}>"
@@ -171,10 +172,19 @@ class TestDriver:
         *,
         key: str | Sequence[str] | None = None,
         at: str | None = None,
+        process: bool = True,
     ) -> None:
-        """Send a list of rows or a frame, like `send`. Here ``key`` and ``at`` name columns."""
+        """Send a list of rows or a frame, like `send`. Here ``key`` and ``at`` name columns.
+
+        With ``process=False`` they are only appended. At the start of a test, that makes a replay:
+        the program finds all records in its topics.
+        """
         kind = self._version.source_type(topic)
-        self._append(topic, in_memory.records_of(rows, kind, key, at, self._driver.now()))
+        records = in_memory.records_of(rows, kind, key, at, self._driver.now())
+        if flag(process, "process"):
+            self._append(topic, records)
+        else:
+            self._driver.append(topic, records)
 
     def read(self, topic: str) -> list[Any]:
         """Commit, and return the values that were written to a topic since the last read of it.
@@ -190,23 +200,8 @@ class TestDriver:
         if topic not in outputs:
             raise ValueError(in_memory.unknown("output", topic, outputs))
         self._settle()
-        records = self._driver.read(topic, self._positions[topic])
-        self._positions[topic] += len(records)
-        values = in_memory.values_of(outputs[topic], [record[1] for record in records])
-        return [
-            OutputRecord(
-                in_memory.text_or_bytes(key),
-                value,
-                data,
-                {name.decode(errors="replace"): in_memory.text_or_bytes(v) for name, v in headers},
-                EPOCH + timestamp * MILLISECOND,
-                partition,
-                offset,
-            )
-            for value, (key, data, headers, timestamp, partition, offset) in zip(
-                values, records, strict=True
-            )
-        ]
+        self._decode_new(topic)
+        return self._unread.pop(topic)
 
     def table(self, name: str) -> TableView:
         """Return a named table, as `Running.table` does. Each query commits what was sent."""
@@ -241,9 +236,32 @@ class TestDriver:
         changes = compare(self._version.plan.stores, version.plan.stores)
         require_compatible(changes)
         self._settle()
+        for topic in self._version.outputs:
+            self._decode_new(topic)  # With the columns that they were written with.
         self._driver.replace(version.plan)
         self._version = version
         return changes
+
+    def _decode_new(self, topic: str) -> None:
+        records = self._driver.read(topic, self._positions[topic])
+        self._positions[topic] += len(records)
+        values = in_memory.values_of(
+            self._version.outputs[topic], [record[1] for record in records]
+        )
+        self._unread[topic] += [
+            OutputRecord(
+                in_memory.text_or_bytes(key),
+                value,
+                data,
+                {name.decode(errors="replace"): in_memory.text_or_bytes(v) for name, v in headers},
+                EPOCH + timestamp * MILLISECOND,
+                partition,
+                offset,
+            )
+            for value, (key, data, headers, timestamp, partition, offset) in zip(
+                values, records, strict=True
+            )
+        ]
 
     def _append(self, topic: str, records: list[in_memory.NewRecord]) -> None:
         self._settle()
