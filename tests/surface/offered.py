@@ -44,6 +44,7 @@ MODULES = (
     "pabal.serializers",
     "pabal.settings",
     "pabal.simulation",
+    "pabal.streams",
 )
 KAFKA_TOOLS = (
     "kafka-configs",
