@@ -23,17 +23,17 @@ State::State(SavedState* saved, bool is_queryable) : saved_(*saved), is_queryabl
     });
 }
 
-State::Slot* State::add_slot(std::string_view key) {
-    Slot* added = &*slots_.emplace(key, Entry()).first;
+State::Slot* State::add_slot(std::string_view key, std::size_t hashed) {
+    Slot* added = slots_.add(key, hashed);
     spaces_[key.front()].unsorted.push_back(added);
     memory_bytes_ += bytes_of(*added);
     ++removed_count_;
     return added;
 }
 
-State::Slot* State::slot(std::string_view key) {
-    if (const auto found = slots_.find(key); found != slots_.end()) return &*found;
-    Slot* added = add_slot(key);
+State::Slot* State::slot(std::string_view key, std::size_t hashed) {
+    if (Slot* found = slots_.find(key, hashed)) return found;
+    Slot* added = add_slot(key, hashed);
     if (is_complete_) return added;
     if (const auto value = saved_.get(key)) {
         set_value(added, *value);
@@ -42,10 +42,31 @@ State::Slot* State::slot(std::string_view key) {
     return added;
 }
 
+State::Groups State::group(std::span<const std::string_view> keys) {
+    constexpr std::size_t ahead = 6;
+    std::vector<std::size_t> hashes(keys.size() + 3 * ahead);
+    std::ranges::transform(keys, hashes.begin(), slots_.hash);
+    Groups groups{{}, std::vector<std::uint32_t>(keys.size(), UINT32_MAX)};
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+        slots_.prefetch_bucket(hashes[index + 3 * ahead]);
+        slots_.prefetch_slot(hashes[index + 2 * ahead]);
+        slots_.prefetch_key(hashes[index + ahead]);
+        if (keys[index].empty()) continue;
+        Slot* found = slot(keys[index], hashes[index]);
+        if (found->second.group == UINT32_MAX) {
+            found->second.group = static_cast<std::uint32_t>(groups.slots.size());
+            groups.slots.push_back(found);
+        }
+        groups.indexes[index] = found->second.group;
+    }
+    for (Slot* found : groups.slots) found->second.group = UINT32_MAX;
+    return groups;
+}
+
 std::optional<std::string_view> State::get(std::string_view key) {
     if (!is_complete_) return value_of(*slot(key), false);
-    const auto found = slots_.find(key);
-    return found == slots_.end() ? std::nullopt : value_of(*found, false);
+    const Slot* found = slots_.find(key, slots_.hash(key));
+    return found ? value_of(*found, false) : std::nullopt;
 }
 
 std::optional<std::string_view> State::get_committed(std::string_view key) {
@@ -83,8 +104,9 @@ void State::put(Slot* slot, std::string_view value) {
 }
 
 void State::insert(std::string_view key, std::string_view value) {
-    const auto found = slots_.find(key);
-    put(found != slots_.end() ? &*found : add_slot(key), value);
+    const std::size_t hashed = slots_.hash(key);
+    Slot* found = slots_.find(key, hashed);
+    put(found ? found : add_slot(key, hashed), value);
 }
 
 void State::erase(Slot* slot) {
@@ -178,18 +200,18 @@ void State::drop_removed_slots() {
         std::erase_if(space.unsorted, is_gone);
         std::erase_if(space.sorted, [&](const auto& one) { return is_gone(one.second); });
     }
-    std::erase_if(slots_, [&](const Slot& slot) {
-        if (is_gone(&slot)) memory_bytes_ -= bytes_of(slot);
-        return is_gone(&slot);
+    slots_.remove_if([&](const Slot* slot) {
+        if (is_gone(slot)) memory_bytes_ -= bytes_of(*slot);
+        return is_gone(slot);
     });
     removed_count_ = 0;
 }
 
 void State::evict() {
     ASSERT(changes_.empty() && unsaved_.empty(), "only saved state is evicted");
-    is_complete_ = is_complete_ && slots_.empty();
+    is_complete_ = is_complete_ && slots_.size() == 0;
     spaces_.clear();
-    slots_ = decltype(slots_)();
+    slots_ = {};
     changes_.shrink_to_fit();
     unsaved_.shrink_to_fit();
     removed_count_ = memory_bytes_ = 0;

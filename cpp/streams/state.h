@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -15,6 +16,7 @@
 
 #include "columns/binary_parts.h"
 #include "streams/saved_state.h"
+#include "streams/slot_table.h"
 
 namespace pabal::streams {
 
@@ -28,8 +30,8 @@ class State {
 public:
     struct Entry {
         std::string value;
-        // For a step that groups a batch by entry. It resets this afterwards.
-        std::uint32_t group = UINT32_MAX;
+        std::uint32_t group = UINT32_MAX;  // Used by `State::group`.
+        bool is_marked = false;            // For the step that owns the state.
         bool exists = false;
         bool is_changed = false;  // Since the last commit.
         bool is_unsaved = false;
@@ -37,13 +39,20 @@ public:
         bool is_on_disk = false;
     };
     // Stays valid until the next call of `committed`, `save` or `evict`.
-    using Slot = std::pair<const std::string, Entry>;
+    using Slot = SlotTable<Entry>::Slot;
 
     // A queryable state remembers the committed values of changed keys.
     State(SavedState* saved, bool is_queryable);
 
     // Returns the slot of a key, whether the key exists or not.
-    Slot* slot(std::string_view key);
+    Slot* slot(std::string_view key) { return slot(key, slots_.hash(key)); }
+    // Does the same for the keys of a batch, and faster.
+    struct Groups {
+        std::vector<Slot*> slots;  // One for each distinct key.
+        std::vector<std::uint32_t>
+            indexes;  // Into `slots`, for each key; UINT32_MAX for an empty one.
+    };
+    Groups group(std::span<const std::string_view> keys);
     // The view is valid until the key is changed, and no longer than a slot.
     std::optional<std::string_view> get(std::string_view key);
     void put(Slot* slot, std::string_view value);
@@ -69,18 +78,13 @@ public:
     std::size_t memory_bytes() const { return memory_bytes_; }
 
 private:
-    struct Hash {
-        using is_transparent = void;
-        std::size_t operator()(std::string_view key) const {
-            return std::hash<std::string_view>()(key);
-        }
-    };
     struct Space {
         std::map<std::string_view, Slot*> sorted;
         std::vector<Slot*> unsorted;
     };
 
-    Slot* add_slot(std::string_view key);
+    Slot* slot(std::string_view key, std::size_t hashed);
+    Slot* add_slot(std::string_view key, std::size_t hashed);
     void begin_change(Slot* slot);
     void set_value(Slot* slot, std::string_view value);
     std::optional<std::string_view> value_of(const Slot& slot, bool is_committed) const;
@@ -91,8 +95,7 @@ private:
     SavedState& saved_;
     const bool is_queryable_;
     bool is_complete_ = true;  // Every key on disk has a slot.
-    // Never iterated in a way that shows its order.
-    std::unordered_map<std::string, Entry, Hash, std::equal_to<>> slots_;
+    SlotTable<Entry> slots_;
     std::map<char, Space> spaces_;
     std::vector<Slot*> changes_;
     std::vector<Slot*> unsaved_;

@@ -13,7 +13,7 @@ public:
     void accept(std::size_t, Frame given) override {
         const Frame rows = with_arguments(std::move(given));
         if (yields_each_row()) return yield_running_totals(rows);
-        update_entries(rows, [&](std::uint32_t row) { return entry_key(rows, row); });
+        update_entries(rows, entry_keys(*rows.columns[meta::key], arena()));
     }
 
     Progress advance(std::span<const Progress> inputs) override {
@@ -24,11 +24,6 @@ public:
 
 private:
     bool yields_each_row() const { return node_.is_eager && !aggregate_.fold; }
-
-    std::string_view entry_key(const Frame& rows, std::uint32_t row) {
-        key_ = "r";
-        return key_ += rows.columns[meta::key]->texts[row];
-    }
 
     void yield_changes() {
         const std::vector<State::Slot*>& changes = state_.changes();
@@ -47,14 +42,14 @@ private:
         reset(rows.row_count);
         add(rows, groups);
         for (const std::uint32_t row : groups) {
-            State::Slot* slot = state_.slot(entry_key(rows, row));
+            State::Slot* slot =
+                state_.slot(prefixed("r", rows.columns[meta::key]->texts[row], arena()));
             if (slot->second.exists) load(row, slot->second.value);
             state_.put(slot, save(row));
         }
         yield_results(rows.columns[meta::key]->texts, latest());
     }
 
-    std::string key_;
     Deferral deferral_;
 };
 

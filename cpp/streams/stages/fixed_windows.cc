@@ -57,8 +57,9 @@ public:
         const auto& keys = rows.columns[meta::key]->texts;
         Bucket bucket;
         bool is_late = false;
-        std::string key;
-        update_entries(rows, [&](std::uint32_t row) -> std::string_view {
+        std::string prefix;
+        std::vector<std::string_view> entries(rows.row_count);
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             // Windows that end at or before this are closed.
             const Time closed = std::max(std::max(seen[row], time()) - grace_, closed_end_);
             const bool is_in_bucket = times[row] < bucket.pane_end &&
@@ -69,17 +70,17 @@ public:
                 bucket = {rounded_down(times[row], pane_) + pane_,
                           end_after(std::max(closed, times[row]))};
                 is_late = bucket.first_end > last_end(bucket);
-                key = bucket.prefix();
+                prefix = bucket.prefix();
                 if (!is_late) buckets_.insert(bucket);
             }
             if (is_late) {
                 reject_late(rows, row);
-                return {};
+                continue;
             }
             if (aggregate_.emits_updates) note_change(bucket, keys[row]);
-            key.resize(bucket_prefix_bytes);
-            return key += keys[row];
-        });
+            entries[row] = prefixed(prefix, keys[row], arena());
+        }
+        update_entries(rows, entries);
     }
 
     Progress advance(std::span<const Progress> inputs) override {
@@ -145,7 +146,8 @@ private:
     // many keys takes several calls, with commits between them.
     std::size_t close(Time end) {
         const std::vector<const Bucket*> buckets = buckets_of(end);
-        const std::size_t most = std::max<std::size_t>(rows_per_pass / buckets.size(), 16);
+        const std::size_t most =
+            std::max<std::size_t>(rows_per_pass / std::max<std::size_t>(buckets.size(), 1), 16);
         std::vector<Partial> partials;
         std::optional<std::string> rest;  // The first key that is left for the next call.
         for (const Bucket* bucket : buckets) {

@@ -97,12 +97,11 @@ void GroupingStage::fold(const Frame& rows, const columns::Rows& groups) {
     for (const FunctionError& error : outcome.errors) fail(given, error, input().schema);
 }
 
-void GroupingStage::update_slots(const Frame& rows, const columns::Rows& groups,
-                                 const std::vector<State::Slot*>& slots) {
+void GroupingStage::update_entries(const Frame& rows, std::span<const std::string_view> keys) {
+    const auto [slots, groups] = state_.group(keys);
     reset(slots.size());
     for (std::uint32_t group = 0; group < slots.size(); ++group) {
-        State::Entry& entry = slots[group]->second;
-        entry.group = columns::no_row;
+        const State::Entry& entry = slots[group]->second;
         if (entry.exists) load(group, entry.value);
     }
     add(rows, groups);

@@ -31,24 +31,8 @@ protected:
     // Returns the greatest timestamp in each group.
     const std::vector<Time>& latest() const { return latest_; }
 
-    // Adds each row to the entry with the key `key_of(row)`, and skips it if that is empty.
-    template <class KeyOf>
-    void update_entries(const Frame& rows, KeyOf key_of) {
-        std::vector<State::Slot*> slots;
-        columns::Rows groups(rows.row_count, columns::no_row);
-        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-            const std::string_view key = key_of(row);
-            if (key.empty()) continue;
-            State::Slot* slot = state_.slot(key);
-            std::uint32_t& group = slot->second.group;
-            if (group == columns::no_row) {
-                group = static_cast<std::uint32_t>(slots.size());
-                slots.push_back(slot);
-            }
-            groups[row] = group;
-        }
-        update_slots(rows, groups, slots);
-    }
+    // Adds each row to the entry with its key, and skips it if that is empty.
+    void update_entries(const Frame& rows, std::span<const std::string_view> keys);
 
     // Yields a row for each group. `bounds` has the starts and the ends of windows, or nothing.
     void yield_results(std::vector<std::string_view> keys, std::vector<Time> times,
@@ -57,8 +41,6 @@ protected:
     const Aggregate& aggregate_;
 
 private:
-    void update_slots(const Frame& rows, const columns::Rows& groups,
-                      const std::vector<State::Slot*>& slots);
     void fold(const Frame& rows, const columns::Rows& groups);
     std::vector<columns::ColumnPtr> finish();
 

@@ -80,13 +80,10 @@ private:
     }
 
     void look_up(Frame rows, const columns::Column& keys) {
-        const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
-        const std::vector<Time>& seen = numbers_in(rows, meta::seen);
+        const std::vector<TableStage::Version> versions = table_.as_of(keys, rows, arena());
         RowReader reader(&right_layout_);
         const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
-            TableStage::Version version;
-            if (keys.is_valid(row))
-                version = table_.as_of(keys.texts[row], times[row], seen[row], arena());
+            const TableStage::Version& version = versions[row];
             if (!version.exists && join_.kind == JoinKind::inner) return false;
             reader.read_row(version.cells);
             return true;

@@ -11,17 +11,8 @@ public:
     explicit ProcessStage(const Setup& setup) : TimedStage(setup), timers_(setup.state) {}
 
     void accept(std::size_t, Frame rows) override {
-        std::vector<State::Slot*> slots;
-        columns::Rows key_of_row;
-        for (const std::string_view key : rows.columns[meta::key]->texts) {
-            State::Slot* slot = state_.slot("r" + std::string(key));
-            if (slot->second.group == columns::no_row) {
-                slot->second.group = static_cast<std::uint32_t>(slots.size());
-                slots.push_back(slot);
-            }
-            key_of_row.push_back(slot->second.group);
-        }
-        for (State::Slot* slot : slots) slot->second.group = columns::no_row;
+        const auto [slots, key_of_row] =
+            state_.group(entry_keys(*rows.columns[meta::key], arena()));
         call(rows, key_of_row, slots, no_time);
     }
 

@@ -36,28 +36,27 @@ public:
 
     void accept(std::size_t, Frame given) override {
         const Frame rows = with_arguments(std::move(given));
+        const auto [slots, key_of_row] =
+            state_.group(entry_keys(*rows.columns[meta::key], arena()));
         std::vector<KeySessions> keys;
         DisjointSets merged;
         std::vector<std::string_view> stored;  // By group.
+        for (State::Slot* slot : slots) {
+            for (Session& session : keys.emplace_back(read(slot)).sessions) {
+                session.group = merged.add();
+                stored.push_back(session.partial);
+            }
+        }
         columns::Rows groups(rows.row_count, columns::no_row);
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             const Time at = numbers_in(rows, meta::timestamp)[row];
             const Time now = std::max(numbers_in(rows, meta::seen)[row], time());
             if (at + delay_ < now) {
                 reject_late(rows, row);
-                continue;
+            } else {
+                groups[row] =
+                    static_cast<std::uint32_t>(place(at, now, &keys[key_of_row[row]], &merged));
             }
-            State::Slot* slot = state_.slot("r" + std::string(rows.columns[meta::key]->texts[row]));
-            if (slot->second.group == columns::no_row) {
-                slot->second.group = static_cast<std::uint32_t>(keys.size());
-                for (Session& session : keys.emplace_back(read(slot)).sessions) {
-                    session.group = merged.add();
-                    stored.resize(session.group);
-                    stored.push_back(session.partial);
-                }
-            }
-            groups[row] =
-                static_cast<std::uint32_t>(place(at, now, &keys[slot->second.group], &merged));
         }
 
         reset(merged.size());
@@ -69,7 +68,6 @@ public:
         for (std::uint32_t& group : groups) group = group == columns::no_row ? group : root(group);
         add(rows, groups);
         for (KeySessions& key : keys) {
-            key.slot->second.group = columns::no_row;
             for (Session& session : key.sessions)
                 session.partial = arena()->copy(save(root(session.group)));
             write(&key);

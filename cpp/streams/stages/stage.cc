@@ -51,6 +51,19 @@ std::string text(const Failure& failure) {
     return all + ": " + failure.message;
 }
 
+std::string_view prefixed(std::string_view prefix, std::string_view key, columns::Arena* arena) {
+    char* const begin = arena->allocate(prefix.size() + key.size());
+    return {begin, std::ranges::copy(key, std::ranges::copy(prefix, begin).out).out};
+}
+
+std::vector<std::string_view> entry_keys(const columns::Column& keys, columns::Arena* arena) {
+    std::vector<std::string_view> all(keys.size);
+    for (std::size_t row = 0; row < keys.size; ++row) {
+        if (keys.is_valid(row)) all[row] = prefixed("r", keys.texts[row], arena);
+    }
+    return all;
+}
+
 void TaskContext::write(std::size_t topic, std::span<const Record> written) {
     if (written.empty() || error) return;
     has_written = true;

@@ -24,6 +24,11 @@ using columns::Frame;
 // The most rows that a stage takes from its state in one pass.
 inline constexpr std::size_t rows_per_pass = 8192;
 
+// Returns `prefix` + `key`.
+std::string_view prefixed(std::string_view prefix, std::string_view key, columns::Arena* arena);
+// Returns 'r' + key for each row, for `State::group`. A null gives an empty text.
+std::vector<std::string_view> entry_keys(const columns::Column& keys, columns::Arena* arena);
+
 // What the stages of a task share.
 struct TaskContext {
     const Layout& layout;

@@ -71,7 +71,7 @@ void TableStage::accept(std::size_t, Frame rows) {
             state_.erase(slot);
         }
         const bool is_update = exists || before.exists;
-        if (is_update && !node_.is_eager && std::exchange(slot->second.group, 0) != 0)
+        if (is_update && !node_.is_eager && !std::exchange(slot->second.is_marked, true))
             changed_.push_back(slot);
         return is_update;
     });
@@ -113,7 +113,7 @@ void TableStage::yield_changes() {
     std::vector<Time> times;
     std::vector<std::int64_t> deleted;
     for (State::Slot* slot : std::exchange(changed_, {})) {
-        slot->second.group = columns::no_row;
+        slot->second.is_marked = false;
         const Version version =
             slot->second.exists ? version_in(slot->second.value) : Version{latest_};
         keys.push_back(std::string_view(slot->first).substr(1));
@@ -132,9 +132,25 @@ TableStage::Version TableStage::newest(std::string_view key) {
     return value ? version_in(*value) : Version();
 }
 
-TableStage::Version TableStage::as_of(std::string_view key, Time time, Time seen,
+std::vector<TableStage::Version> TableStage::as_of(const columns::Column& keys, const Frame& rows,
+                                                   columns::Arena* arena) {
+    const auto [slots, key_of_row] = state_.group(entry_keys(keys, arena));
+    std::vector<Version> newest_versions;
+    for (const State::Slot* slot : slots) {
+        newest_versions.push_back(slot->second.exists ? version_in(slot->second.value) : Version());
+    }
+    std::vector<Version> versions(keys.size);
+    for (std::size_t row = 0; row < keys.size; ++row) {
+        if (!keys.is_valid(row)) continue;
+        versions[row] =
+            as_of(keys.texts[row], newest_versions[key_of_row[row]],
+                  numbers_in(rows, meta::timestamp)[row], numbers_in(rows, meta::seen)[row], arena);
+    }
+    return versions;
+}
+
+TableStage::Version TableStage::as_of(std::string_view key, Version version, Time time, Time seen,
                                       columns::Arena* arena) {
-    Version version = newest(key);
     if (!history_) return version;
     // Older versions may or may not be gone, and the result must not depend on that.
     time = std::max(time, seen - history_->to_microseconds());

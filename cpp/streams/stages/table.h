@@ -30,8 +30,9 @@ public:
     RowLayout layout(const std::vector<bool>& wanted) const { return {node_.shape.schema, wanted}; }
     // The cells of these results are valid until the table's next pass.
     Version newest(std::string_view key);
-    // Returns the version for a row of a stream with this timestamp and "@seen".
-    Version as_of(std::string_view key, Time time, Time seen, columns::Arena* arena);
+    // Returns for each row of a stream the version of its key at its time.
+    std::vector<Version> as_of(const columns::Column& keys, const Frame& rows,
+                               columns::Arena* arena);
     // Returns the progress of the stored rows, which is ahead of that of the yielded updates.
     const Progress& own_progress() const { return own_progress_; }
     // Tells the table that a join has no further rows whose "@seen" is below `time`.
@@ -42,6 +43,8 @@ public:
 
 private:
     const std::string& newest_key(std::string_view key);
+    Version as_of(std::string_view key, Version newest, Time time, Time seen,
+                  columns::Arena* arena);
     void keep_version(std::string_view key, std::string_view version, Time replaced_at);
     void remove_expired();
     void yield_changes();
