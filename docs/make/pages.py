@@ -304,7 +304,7 @@ def public_members(owner: type) -> Iterator[tuple[str, Any]]:
     """The methods and properties of a class, with those of bases that have no entry themselves."""
     members: dict[str, Any] = {}
     for base in owner.__mro__:
-        has_entry = base.__name__ in getattr(sys.modules[base.__module__], "__all__", ())
+        has_entry = base.__name__ in getattr(sys.modules.get(base.__module__), "__all__", ())
         if base is owner or (base.__module__.startswith("pabal.") and not has_entry):
             for name, member in vars(base).items():
                 members.setdefault(name, member)
