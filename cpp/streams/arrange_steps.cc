@@ -23,6 +23,7 @@ struct Placement {
     bool is_mixed = false;         // Their order depends on how partitions were interleaved.
     bool is_global = false;
     std::optional<columns::Format> verbatim;  // The format of "@value", if that is still the row.
+    std::optional<std::string> key_column;    // The column that is known to equal "@key".
 };
 
 std::string topic_name(std::string name) {
@@ -274,7 +275,7 @@ private:
         if (is_one_of<Receive>(step)) {
             const Key& key = std::get<Send>(plan_.nodes[step.inputs[0]].step.action).key;
             const auto by = is_record_key(key) ? Placement::By::hash : Placement::By::nothing;
-            return {by, {node.topic}, true, false, place.verbatim};
+            return {by, {node.topic}, true, false, place.verbatim, place.key_column};
         }
         for (const std::size_t input : std::span(step.inputs).subspan(1)) {
             const Placement& other = places_[input];
@@ -287,7 +288,14 @@ private:
             place.is_mixed = place.is_mixed || !is_one_of<JoinTable>(step);
         }
         if (const auto* with_key = std::get_if<WithKey>(&step.action)) {
-            if (!is_record_key(with_key->key)) place.by = Placement::By::nothing;
+            const Key& key = with_key->key;
+            const auto column = key.size() == 1 ? plain_column(key[0].expression) : std::nullopt;
+            if (!is_record_key(key) && (!column || column != place.key_column)) {
+                place.by = Placement::By::nothing;
+                place.key_column = column;
+            }
+        } else if (!is_one_of<Filter, JoinTable, Send, Order>(step)) {
+            place.key_column.reset();
         }
         if (is_one_of<Order>(step)) place.is_mixed = false;
         if (!keeps_value(step, place)) place.verbatim.reset();

@@ -85,6 +85,18 @@ def test_grouping_by_the_records_key_needs_no_repartitioning(shop: Streams) -> N
     assert results["out"] == [{"key": "tea", "price": 2}]
 
 
+def test_grouping_by_the_column_of_a_join_needs_no_second_repartitioning(shop: Streams) -> None:
+    joined = shop.stream("in", Item).join(shop.table("origins", str), on="name", how="left")
+    joined.group_by("name").agg(col("price").sum()).table("sums")
+    assert "1 repartition topic" in shop.describe()
+    renamed = joined.with_columns(name=col("name").str.slice(0, 1))
+    renamed.group_by("name").agg(col("price").sum(), name="initials").table("by-initial")
+    assert "2 repartition topics" in shop.describe()
+    test = TestDriver(shop, partitions=3)
+    test.send("in", *(Item(name=name) for name in ("tea", "toast", "tart", "tea")))
+    assert (test.table("sums")["tea"], test.table("by-initial")["t"]) == ({"price": 2}, {"price": 4})
+
+
 def test_a_source_with_another_hash_is_repartitioned(shop: Streams) -> None:
     shop.stream("in", Item, repartition=True).group_by(record.key).agg(col("price").sum()).table(
         "t"
