@@ -166,6 +166,16 @@ def test_a_row_waits_for_its_table() -> None:
     assert [row["value"] for row in test.read("out")] == ["Main Street"]
 
 
+def test_a_window_behind_a_join_waits_for_the_stream_and_not_for_the_table() -> None:
+    program = Streams("shop")
+    joined = program.stream("sales", Sale).join(program.table("shops", str), on="shop", how="left")
+    joined.group_by("amount").window(tumbling(minutes=5)).agg(n=col("shop").count()).to("out")
+    test = TestDriver(program, now=TEN)
+    test.send("sales", Sale())
+    (window,) = test.time().windows
+    assert window.held_by == PartitionTime("sales", 0, TEN, "reading")
+
+
 def totals(*, name: str | None = None, filtered: bool = False, **aggregates: Any) -> Streams:
     program = Streams("shop")
     sales = program.stream("sales", Sale)

@@ -111,8 +111,8 @@ class Report(TypedDict):
 
 
 def with_sources(native: dict[str, Any], plan: _core.Plan) -> Report:
-    """Return a report of the core, with the sources of each step added."""
-    sources = sources_by_node(plan)
+    """Return a report of the core, with the sources that each step waits for."""
+    sources = sources_by_node(plan, only_awaited=True)
     for task in native["tasks"]:
         for step in task["steps"]:
             step["sources"] = sources[step["node"]]

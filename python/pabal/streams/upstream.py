@@ -6,15 +6,22 @@ from pabal import _core
 from pabal.arguments import text
 
 
-def sources_by_node(plan: _core.Plan) -> list[list[str]]:
-    """Return for each node the topics whose records can reach it."""
+def sources_by_node(plan: _core.Plan, *, only_awaited: bool = False) -> list[list[str]]:
+    """Return for each node the topics whose records can reach it.
+
+    With ``only_awaited``, these are the topics whose time it waits for. A join waits for its table,
+    but the steps behind it follow the time of the stream.
+    """
     topics = plan.topics
     sources: list[list[str]] = []
+    passed_on: list[list[str]] = []
     for node in plan.nodes:
-        names = {name for earlier in node.inputs for name in sources[earlier]}
+        names = {name for earlier in node.inputs for name in passed_on[earlier]}
         if node.kind == "source" and node.topic is not None:
             names.add(topics[node.topic].name)
         sources.append(sorted(names))
+        ends_here = only_awaited and node.kind == "join_table"
+        passed_on.append(passed_on[node.inputs[0]] if ends_here else sources[-1])
     return sources
 
 
