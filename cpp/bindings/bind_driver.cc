@@ -192,7 +192,7 @@ void bind_driver(py::module_& module) {
                 self.run([&](Driver& d) { return d.replace(plan); });
             },
             py::arg("plan").none(false))
-        .def("now", [](DriverObject& self) { return self.idle().now().milliseconds; })
+        .def("now", [](DriverObject& self) { return self.idle().wall_time().milliseconds; })
         .def("layout", [](DriverObject& self) { return streams::Layout(self.idle().layout()); })
         .def("read", &DriverObject::read)
         .def("page", &DriverObject::page)

@@ -325,7 +325,7 @@ Status Driver::replace(std::shared_ptr<const Plan> plan) {
     return world_->use(std::move(plan));
 }
 
-WallTime Driver::now() const {
+WallTime Driver::wall_time() const {
     return world_->options.now;
 }
 

@@ -57,7 +57,7 @@ public:
     // Errors: also those of `lay_out`.
     Status replace(std::shared_ptr<const Plan> plan);
 
-    WallTime now() const;
+    WallTime wall_time() const;
     const Layout& layout() const;
     // Returns the committed records of a topic, in the order in which they were written.
     const std::vector<StoredRecord>& read(const std::string& topic);
