@@ -47,7 +47,8 @@ ActiveTask::ActiveTask(Surroundings surroundings, Start start)
         // After a crash, the end would be another one.
         inputs_.back().has_moved = position.offset < 0 && reset_to == client::Assigned::log_end;
         if (position.metadata.empty() || SABOTAGED("task-forgets-its-time")) continue;
-        task_.resume(index, position.metadata);  // Invariant: time-never-goes-back.
+        // Invariant: replay-gives-the-same, time-never-goes-back.
+        task_.resume(index, position.metadata);
     }
 }
 

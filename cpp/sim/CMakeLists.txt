@@ -27,7 +27,8 @@ add_library(pabal_sim_cluster STATIC ${cluster_sources}
     ${CMAKE_BINARY_DIR}/generated/sim/scenario_files.cc)
 pabal_batches(pabal_sim_cluster ${cluster_sources})
 target_include_directories(pabal_sim_cluster PRIVATE ${TOMLPLUSPLUS_INCLUDE})
-target_link_libraries(pabal_sim_cluster PUBLIC pabal_sim pabal_client pabal_wire pabal_record)
+target_link_libraries(pabal_sim_cluster
+    PUBLIC pabal_sim pabal_application pabal_client pabal_wire pabal_record)
 
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/node/*.cc)
 add_library(pabal_sim_node STATIC ${node_sources})

@@ -22,6 +22,8 @@ foreach(scenario transactions transactions_move decisions eligible reassignments
     pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 2)
 endforeach()
 pabal_sim(applications --scenario applications --seeds 10 --twice)
+pabal_sim(streams --scenario streams --seeds 6)
+pabal_sim(streams_twice --scenario streams --seed 100 --twice)
 pabal_sim(acls --scenario acls --seeds 10)
 pabal_sim(acls_twice --scenario acls --seed 100 --twice)
 pabal_sim(transactions_older --scenario transactions_older --seeds 5)

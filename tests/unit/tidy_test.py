@@ -48,7 +48,7 @@ SIMULATOR = {
     "sim/client": {"wire", "record"},
     "sim/cluster": set(),
     "sim/faults": set(),
-    "sim/workloads": {"client", "wire", "record"},
+    "sim/workloads": {"application", "streams", "client", "wire", "record"},
     "sim/checkers": set(),
     "sim/node": {"controller", "metadata", "node"},
 }

@@ -12,6 +12,19 @@ std::string text(const Partition& partition) {
     return partition.topic + "-" + std::to_string(partition.index);
 }
 
+std::string first_difference(const Results& found, const Results& expected) {
+    const auto value_in = [](const Results& results, const std::string& name) {
+        return std::to_string(results.contains(name) ? results.at(name) : 0);
+    };
+    Results all = found;
+    all.insert(expected.begin(), expected.end());
+    for (const auto& [name, value] : all) {
+        if (value_in(found, name) == value_in(expected, name)) continue;
+        return name + " is " + value_in(found, name) + " instead of " + value_in(expected, name);
+    }
+    return "";
+}
+
 std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     std::vector<std::unique_ptr<Checker>> checkers;
     checkers.push_back(make_acked_never_lost(policy));
@@ -19,6 +32,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_acl_changes_in_order());
     checkers.push_back(make_committed_was_handed_out());
     checkers.push_back(make_deleted_stays_deleted());
+    checkers.push_back(make_each_input_has_one_effect());
     checkers.push_back(make_fenced_producer_writes_nothing());
     checkers.push_back(make_high_watermark_monotonic(policy));
     checkers.push_back(make_last_stable_offset_monotonic(policy));
@@ -36,7 +50,9 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_read_committed_atomic());
     checkers.push_back(make_recovery_is_prefix(policy));
     checkers.push_back(make_removed_member_commits_nothing());
+    checkers.push_back(make_replay_gives_the_same());
     checkers.push_back(make_replicas_agree());
+    checkers.push_back(make_time_never_goes_back());
     return checkers;
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -117,6 +118,12 @@ struct Judgement {
     std::vector<Change> changes;
 };
 
+// The results of a stream processing program, each under a name such as "the sum of user 3".
+using Results = std::map<std::string, std::int64_t>;
+
+// Describes the first result that is not as expected. A missing one counts as 0.
+std::string first_difference(const Results& found, const Results& expected);
+
 class Checker : public probe::Witness {
 public:
     virtual const char* invariant() const = 0;
@@ -167,6 +174,12 @@ public:
     virtual void handed_out(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void resumes_at(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void removed_member_committed(const std::string& /*group*/) {}
+    // A stream processing application has sent the final result of a window; it has ended with an
+    // error; all its results were read, those without windows and those with.
+    virtual void window_closed(const std::string& /*window*/) {}
+    virtual void application_failed(const std::string& /*why*/) {}
+    virtual void effects_read(const Results& /*found*/, const Results& /*expected*/) {}
+    virtual void windows_read(const Results& /*found*/, const Results& /*expected*/) {}
     virtual void logged_in(std::int32_t /*client*/) {}
     virtual void judged(const Judgement&) {}
     virtual void topic_created(const std::string& /*topic*/) {}
@@ -199,6 +212,7 @@ std::unique_ptr<Checker> make_acl_changes_atomic();
 std::unique_ptr<Checker> make_acl_changes_in_order();
 std::unique_ptr<Checker> make_committed_was_handed_out();
 std::unique_ptr<Checker> make_deleted_stays_deleted();
+std::unique_ptr<Checker> make_each_input_has_one_effect();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();
 std::unique_ptr<Checker> make_high_watermark_monotonic(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_last_stable_offset_monotonic(const FlushPolicy& policy);
@@ -216,6 +230,8 @@ std::unique_ptr<Checker> make_positions_follow_their_transaction();
 std::unique_ptr<Checker> make_read_committed_atomic();
 std::unique_ptr<Checker> make_recovery_is_prefix(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_removed_member_commits_nothing();
+std::unique_ptr<Checker> make_replay_gives_the_same();
 std::unique_ptr<Checker> make_replicas_agree();
+std::unique_ptr<Checker> make_time_never_goes_back();
 
 }  // namespace pabal::sim

@@ -104,6 +104,12 @@ const std::vector<Sabotage>& sabotages() {
         {"message-is-overtaken", "reorders the messages between two shards", "leader_change"},
         {"move-forgets-the-high-watermark",
          "loses the high watermark of a partition that moves to another shard", "leader_change"},
+        {"removed-instance-commits", "serves a stream processor that commits after its removal",
+         "streams"},
+        {"task-starts-before-it-is-restored",
+         "serves a stream processor that skips the end of its changelog", "streams"},
+        {"task-forgets-its-time", "serves a stream processor that forgets its time in a restart",
+         "streams"},
     };
     return all;
 }

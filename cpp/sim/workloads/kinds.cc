@@ -9,7 +9,7 @@
 namespace pabal::sim {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, MakeWorkload>, 12> kinds{{
+constexpr std::array<std::pair<std::string_view, MakeWorkload>, 13> kinds{{
     {"produce", make_produce},
     {"consume", make_consume},
     {"commit-offsets", make_commit_offsets},
@@ -21,6 +21,7 @@ constexpr std::array<std::pair<std::string_view, MakeWorkload>, 12> kinds{{
     {"reassign", make_reassign},
     {"transact", make_transact},
     {"applications", make_applications},
+    {"streams", make_streams},
     {"watch", make_watch},
 }};
 

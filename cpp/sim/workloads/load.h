@@ -113,6 +113,7 @@ std::unique_ptr<Workload> make_change_voters(Load& load, const WorkloadSpec& spe
 std::unique_ptr<Workload> make_reassign(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_transact(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_applications(Load& load, const WorkloadSpec& spec);
+std::unique_ptr<Workload> make_streams(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_watch(Load& load, const WorkloadSpec& spec);
 
 // Returns the function that creates workloads of this kind, or null if there is no such kind.

@@ -1,0 +1,145 @@
+#include "sim/workloads/stream_model.h"
+
+#include <charconv>
+
+#include <fmt/format.h>
+
+namespace pabal::sim {
+namespace {
+
+constexpr std::int64_t grace_ms = 500;
+
+streams::Program program_with(Duration idle) {
+    using namespace streams;
+    using columns::column_named;
+    const columns::Type integer{columns::Kind::integer};
+    const Key user = {{"user", column_named("user")}};
+    const Aggregation count{"count", "len", std::nullopt};
+    const Aggregation sum{"sum", "sum", column_named("amount")};
+    const Window seconds{Window::Kind::fixed, Duration::seconds(1), Duration::seconds(1),
+                         Duration::milliseconds(grace_ms), "late"};
+    Program program{.id = "sums"};
+    const auto add = [&](Action action, std::vector<std::size_t> inputs) {
+        program.steps.push_back({std::move(action), std::move(inputs), "step"});
+        return program.steps.size() - 1;
+    };
+    const std::size_t events = add(Source{.topic = StreamModel::events,
+                                          .schema = {{"id", integer},
+                                                     {"user", integer},
+                                                     {"amount", integer},
+                                                     {"second", integer}},
+                                          .idle = idle},
+                                   {});
+    const std::size_t names = add(Source{.topic = StreamModel::names,
+                                         .schema = {{"name", integer}},
+                                         .is_table = true,
+                                         .is_global = true},
+                                  {});
+    const std::size_t by_user = add(Table{std::nullopt}, {names});
+    add(Sink{"copies"}, {add(JoinTable{user}, {events, by_user})});
+    add(Sink{"totals"}, {add(Table{}, {add(Aggregate{user, {}, {count, sum}}, {events})})});
+    const Aggregation second{"second", "min", column_named("second")};
+    add(Sink{"windows"}, {add(Aggregate{user, seconds, {count, sum, second}}, {events})});
+    return program;
+}
+
+std::int64_t number_in(std::string_view json, const std::string& field) {
+    const std::string name = '"' + field + "\":";
+    const std::size_t at = json.find(name);
+    ASSERT(at != std::string_view::npos, "the records of the program have all their fields");
+    std::int64_t number = 0;
+    std::from_chars(json.data() + at + name.size(), json.data() + json.size(), number);
+    return number;
+}
+
+void add_sums(Results* results, const std::string& of, std::int64_t count, std::int64_t sum) {
+    (*results)["the count of " + of] += count;
+    (*results)["the sum of " + of] += sum;
+}
+
+std::string user_named(std::int64_t user) {
+    return fmt::format("user {}", user);
+}
+
+std::string window_named(std::int64_t user, std::int64_t second) {
+    return fmt::format("user {} in second {}", user, second);
+}
+
+std::string copies_of(std::int64_t id) {
+    return fmt::format("the number of copies of event {}", id);
+}
+
+std::string rejections_of(std::int64_t id) {
+    return fmt::format("the number of rejections of event {} as late", id);
+}
+
+}  // namespace
+
+StreamModel::StreamModel(Ledger* ledger, bool uses_clock)
+    : ledger_(*ledger), uses_clock_(uses_clock) {
+    const auto plan = streams::make_plan(program_with(Duration::seconds(uses_clock ? 1 : 3600)));
+    ASSERT(plan.ok(), "the program of the workload is valid");
+    layout_ = streams::lay_out(*plan, {{events, event_partitions}, {names, 2}}).value();
+}
+
+std::string StreamModel::event(std::int64_t id, int user, std::int64_t amount, WallTime time) {
+    return fmt::format(R"({{"id":{},"user":{},"amount":{},"second":{}}})", id, user, amount,
+                       time.milliseconds / 1000);
+}
+
+void StreamModel::read(const std::string& topic, std::int32_t partition, WallTime time,
+                       std::string_view value) {
+    const auto field = [&](const char* name) { return number_in(value, name); };
+    if (topic == names) return;
+    if (topic == events) seen_[partition] = std::max(seen_[partition], time);
+    const std::int64_t user = field("user");
+    if (user < 0) return;
+    if (topic == events) {
+        const std::int64_t closes_at = (field("second") + 1) * 1000 + grace_ms;
+        events_[field("id")] = {user, field("amount"), field("second"),
+                                seen_[partition].milliseconds >= closes_at};
+    } else if (topic == "copies") {
+        ++effects_[copies_of(field("id"))];
+    } else if (topic == "totals") {
+        effects_["the count of " + user_named(user)] = field("count");
+        effects_["the sum of " + user_named(user)] = field("sum");
+    } else if (topic == "late") {
+        ++windows_[rejections_of(field("id"))];
+    } else {
+        const std::string window = window_named(user, field("second"));
+        ledger_.each([&](Checker& checker) { checker.window_closed(window); });
+        add_sums(&windows_, window, field("count"), field("sum"));
+    }
+}
+
+Results StreamModel::expected_effects() const {
+    Results expected;
+    for (const auto& [id, event] : events_) {
+        expected[copies_of(id)] = 1;
+        add_sums(&expected, user_named(event.user), 1, event.amount);
+    }
+    return expected;
+}
+
+Results StreamModel::expected_windows() const {
+    Results expected;
+    for (const auto& [id, event] : events_) {
+        if (event.is_late || (uses_clock_ && windows_.contains(rejections_of(id)))) {
+            expected[rejections_of(id)] = 1;
+        } else {
+            add_sums(&expected, window_named(event.user, event.second), 1, event.amount);
+        }
+    }
+    return expected;
+}
+
+bool StreamModel::is_complete() const {
+    return effects_ == expected_effects() && windows_ == expected_windows();
+}
+
+void StreamModel::compare() const {
+    ledger_.each([&](Checker& checker) { checker.effects_read(effects_, expected_effects()); });
+    ledger_.each([&](Checker& checker) { checker.windows_read(windows_, expected_windows()); });
+}
+
+}  // namespace pabal::sim
