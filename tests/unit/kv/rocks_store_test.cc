@@ -54,6 +54,31 @@ protected:
     os::TemporaryDirectory directory_;
 };
 
+TEST_F(RocksStoreTest, a_large_batch_keeps_its_order_and_survives_a_kill) {
+    const std::string shared(20,
+                             'k');  // Longer than the part of a key that sorting looks at first.
+    {
+        const auto store = open_large_store(path(), 8 << 20).value();
+        put(*store, "removed", "old", Durability::logged);
+        StoreBatch batch;
+        for (int number = 30'000; number >= 0; --number) {
+            batch.put(shared + std::to_string(number % 10'000), std::to_string(number));
+        }
+        batch.remove("removed");
+        batch.remove(shared + "7");
+        ASSERT_TRUE(store->write(batch, Durability::rebuildable).ok());
+        put(*store, shared + "8", "later", Durability::logged);
+        std::ofstream(path() + "/9.batch") << "left by a crash";
+    }
+    const auto store = open_large_store(path(), 8 << 20).value();
+    EXPECT_EQ(get(*store, shared + "9999"), "9999");
+    EXPECT_EQ(get(*store, shared + "0"), "0");
+    EXPECT_EQ(get(*store, shared + "7"), "-");
+    EXPECT_EQ(get(*store, shared + "8"), "later");
+    EXPECT_EQ(get(*store, "removed"), "-");
+    EXPECT_EQ(file_ending_in(".batch"), "");
+}
+
 TEST_F(RocksStoreTest, a_newer_format_is_rejected_with_both_versions) {
     open().reset();
     {

@@ -1,0 +1,99 @@
+#include <gtest/gtest.h>
+
+#include "application/saved_partition.h"
+#include "application/state_directory.h"
+#include "application/transactional_ids.h"
+#include "sim/machine.h"
+
+namespace pabal::application {
+namespace {
+
+class StateTest : public testing::Test {
+protected:
+    Result<std::unique_ptr<StateDirectory>> open(const std::string& application) {
+        return StateDirectory::open(&ports, "/state", application, true);
+    }
+
+    sim::Scheduler scheduler{1};
+    sim::Network network{scheduler};
+    sim::Machine machine{scheduler, network, "host", 1 << 20, {}};
+    std::unique_ptr<sim::Process> process = machine.boot();
+    io::Ports ports = process->ports();
+};
+
+TEST_F(StateTest, a_restart_finds_the_identity_of_its_predecessor) {
+    auto first = open("shop").value();
+    const Uuid id = first->process();
+    first->store_member_id("member-1");
+    first.reset();
+    ports.random = Prng(2);
+    const auto second = open("shop").value();
+    EXPECT_EQ(second->process(), id);
+    EXPECT_EQ(second->member_id(), "member-1");
+}
+
+TEST_F(StateTest, a_directory_has_one_user_and_one_application) {
+    auto first = open("shop").value();
+    EXPECT_EQ(open("shop").error().code, ErrorCode::resource_not_found);
+    first.reset();
+    EXPECT_EQ(open("bank").error().message,
+              "cannot use the state directory /state: it belongs to the application shop, not to "
+              "bank; choose another directory");
+}
+
+TEST_F(StateTest, partitions_with_similar_names_do_not_mix) {
+    const auto directory = open("shop").value();
+    SavedPartition one(directory->store(), "sums", 1);
+    SavedPartition other(directory->store(), "sums", 11);
+    const std::vector<Mark> marks = {{TopicId(Uuid{{1}}), 17, WallTime{5}, "time"}};
+    io::StoreBatch batch;
+    for (SavedPartition* saved : {&one, &other}) {
+        saved->set(&batch, "", "empty");
+        saved->set(&batch, "gone", "1");
+        saved->set(&batch, "gone", {});
+        saved->set_marks(&batch, marks);
+    }
+    ASSERT_TRUE(directory->store()->write(batch, io::Durability::logged).ok());
+    std::vector<std::string> keys;
+    one.scan("", "", [&](std::string_view key, std::string_view) {
+        keys.emplace_back(key);
+        return true;
+    });
+    EXPECT_EQ(keys, std::vector<std::string>{""});
+
+    ASSERT_TRUE(one.wipe().ok());
+    EXPECT_TRUE(one.marks()->empty());
+    EXPECT_EQ(one.get(""), std::nullopt);
+    EXPECT_EQ(*other.marks(), marks);
+    EXPECT_EQ(other.get(""), "empty");
+}
+
+TEST(Mark, state_fits_only_a_changelog_that_continues_it) {
+    const TopicId id(Uuid{{1}});
+    const Mark mark{id, 100, WallTime{0}};
+    const Duration retention = Duration::seconds(60);
+    EXPECT_TRUE(mark.fits(id, 500, WallTime{59'000}, retention));
+    EXPECT_FALSE(mark.fits(TopicId(Uuid{{2}}), 500, WallTime{0}, retention));
+    EXPECT_FALSE(mark.fits(id, 99, WallTime{0}, retention));
+    EXPECT_FALSE(mark.fits(id, 500, WallTime{61'000}, retention));
+    EXPECT_TRUE(mark.fits(id, 101, WallTime{61'000}, retention));
+}
+
+TEST(TransactionalIds, only_own_ids_without_a_thread_are_orphans) {
+    Prng random(1);
+    const Uuid here = Uuid::random(random);
+    const Uuid gone = Uuid::random(random);
+    const std::vector<Peer> peers = {{here, 2, ""}};
+    EXPECT_FALSE(is_orphan(transactional_id("shop", here, 1), "shop", peers));
+    EXPECT_TRUE(is_orphan(transactional_id("shop", here, 2), "shop", peers));
+    EXPECT_TRUE(is_orphan(transactional_id("shop", gone, 0), "shop", peers));
+    for (const char* other : {"shop-2", "bank", "s"}) {
+        EXPECT_FALSE(is_orphan(transactional_id(other, gone, 0), "shop", peers));
+    }
+    for (const char* other : {"", "shop", "shop-", "shop-1"}) {
+        EXPECT_FALSE(is_orphan(other, "shop", peers));
+    }
+}
+
+}  // namespace
+}  // namespace pabal::application
