@@ -20,7 +20,8 @@ streams::Program program_with(Duration idle) {
                          Duration::milliseconds(grace_ms), "late"};
     Program program{.id = "sums"};
     const auto add = [&](Action action, std::vector<std::size_t> inputs) {
-        program.steps.push_back({std::move(action), std::move(inputs), "step"});
+        const std::string name = "step-" + std::to_string(program.steps.size());
+        program.steps.push_back({std::move(action), std::move(inputs), name, name});
         return program.steps.size() - 1;
     };
     const std::size_t events = add(Source{.topic = StreamModel::events,
@@ -78,7 +79,7 @@ std::string rejections_of(std::int64_t id) {
 StreamModel::StreamModel(Ledger* ledger, bool uses_clock)
     : ledger_(*ledger), uses_clock_(uses_clock) {
     const auto plan = streams::make_plan(program_with(Duration::seconds(uses_clock ? 1 : 3600)));
-    ASSERT(plan.ok(), "the program of the workload is valid");
+    ASSERT(plan.ok(), plan.error().message.c_str());
     layout_ = streams::lay_out(*plan, {{events, event_partitions}, {names, 2}}).value();
 }
 
