@@ -71,7 +71,7 @@ std::size_t ActiveTask::place_of(std::size_t store) const {
 
 void ActiveTask::write(std::size_t topic, std::span<const streams::Record> records) {
     if (records.empty() || (part_.is_global && !around_.speaks_for_globals())) return;
-    last_written_[topic] = around_.writer->write(topic, records);
+    last_written_[topic] = around_.outbox->write(topic, records);
     around_.totals->written_count += records.size();
 }
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "application/context.h"
+#include "application/outbox.h"
 #include "application/reader.h"
 #include "application/saved_partition.h"
-#include "application/writer.h"
 #include "streams/task.h"
 
 namespace pabal::application {
@@ -37,7 +37,7 @@ public:
         io::Clock* clock;
         std::size_t thread;
         Reader* reader;
-        Writer* writer;
+        Outbox* outbox;
         Totals* totals;
         std::function<streams::Task*(std::size_t part)> global;
         // Returns true if this is the one thread that writes the dead letters of global tasks.

@@ -40,6 +40,11 @@ struct Context {
     const Budget budget{settings};
 
     const streams::Plan& plan() const { return *layout.plan; }
+    // See outbox.h.
+    bool uses_transactions() const {
+        const auto is_logged = [](const auto& one) { return one.changelog != streams::none; };
+        return settings.is_exactly_once || std::ranges::any_of(plan().stores, is_logged);
+    }
     client::NamedPartition named(std::size_t topic, std::int32_t partition) const {
         return {plan().topics[topic].name, PartitionIndex(partition)};
     }

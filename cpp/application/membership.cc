@@ -132,7 +132,7 @@ io::Task<Status> Membership::join() {
     const auto assignment = decode_assignment(synced->assignment);
     if (!assignment) co_return Error{ErrorCode::inconsistent_group_protocol, ""};
     listener_.assigned(*assignment);
-    if (context_.settings.is_exactly_once) tasks_.start(fence_orphans(assignment->peers));
+    if (context_.uses_transactions()) tasks_.start(fence_orphans(assignment->peers));
     co_return Status();
 }
 

@@ -52,7 +52,7 @@ io::Task<Status> Worker::run() {
     global_inputs_ = std::make_unique<Reader>(&ports_, random_.fork("globals"), &context_,
                                               Assigned::log_start, changed);
     restorer_ = std::make_unique<Restorer>(&ports_, &context_, thread_, &report_.totals, changed);
-    co_await replace_writer();
+    co_await replace_outbox();
     next_save_ = clock_.now() + save_interval;
     next_purge_ = clock_.now() + purge_interval;
 
@@ -65,7 +65,7 @@ io::Task<Status> Worker::run() {
         ++report_.totals.abort_count;
         report_.last_abort = std::exchange(status, Status()).error().message;
         drop_tasks();
-        co_await replace_writer();
+        co_await replace_outbox();
         const Duration pause =
             client::retry_backoff(first_pause, longest_pause, ++failure_count_, &random_);
         io::Sleep sleep(clock_, clock_.now() + pause);
@@ -80,7 +80,7 @@ io::Task<Status> Worker::run() {
     drop_tasks();
     co_await restorer_->stop();
     if (!status.ok()) co_await abort_transaction();
-    co_await writer_->stop();
+    co_await outbox_->stop();
     inputs_->consumer().brokers().close();
     co_await background_.ended();
     co_await inputs_->stop();
@@ -88,7 +88,7 @@ io::Task<Status> Worker::run() {
     inputs_.reset();
     global_inputs_.reset();
     restorer_.reset();
-    writer_.reset();
+    outbox_.reset();
     co_return status.ok() || is_fatal(status.error().code) ? status : Status();
 }
 
@@ -104,7 +104,7 @@ void Worker::stop() {
 
 void Worker::interrupt() {
     stop();
-    if (writer_) writer_->interrupt();
+    if (outbox_) outbox_->interrupt();
     if (inputs_) inputs_->consumer().brokers().close();
 }
 
@@ -120,7 +120,7 @@ io::Task<Status> Worker::turn() {
     if (applied_.number != orders_.number) status = co_await apply_orders();
     if (!status.ok()) co_return status;
     bool has_worked = restorer_->work();
-    if (writer_->is_ready()) {
+    if (outbox_->is_ready()) {
         start_ready_tasks();
         has_worked = process() || has_worked;
     }
@@ -151,7 +151,7 @@ Status Worker::check() {
         const Status fetched = reader->take_error();
         if (!fetched.ok()) return fatal(fetched.error().message);
     }
-    return writer_->status();
+    return outbox_->status();
 }
 
 // --- Tasks
@@ -198,9 +198,14 @@ void Worker::start_ready_tasks() {
         if (!is_global && !are_globals_ready()) return;
         for (Start& start : restorer_->take_ready(is_global)) {
             Reader* reader = is_global ? global_inputs_.get() : inputs_.get();
-            const ActiveTask::Surroundings surroundings{&context_, &clock_,       thread_,
-                                                        reader,    writer_.get(), &report_.totals,
-                                                        global,    speaks};
+            const ActiveTask::Surroundings surroundings{.context = &context_,
+                                                        .clock = &clock_,
+                                                        .thread = thread_,
+                                                        .reader = reader,
+                                                        .outbox = outbox_.get(),
+                                                        .totals = &report_.totals,
+                                                        .global = global,
+                                                        .speaks_for_globals = speaks};
             const TaskId id = start.id;
             tasks_[id] = std::make_unique<ActiveTask>(surroundings, std::move(start));
             next_report_ = Instant();
@@ -225,7 +230,7 @@ bool Worker::process() {
     bool has_worked = false;
     auto next = tasks_.lower_bound(next_task_);
     for (std::size_t count = 0; count < tasks_.size(); ++count, ++next) {
-        if (writer_->is_full()) return false;
+        if (outbox_->is_full()) return false;
         if (next == tasks_.end()) next = tasks_.begin();
         next_task_ = {next->first.part, next->first.partition + 1};
         if (!next->second->work()) continue;
@@ -285,7 +290,7 @@ io::Task<Status> Worker::commit_if_due() {
 
 io::Task<Status> Worker::commit() {
     const Instant began = clock_.now();
-    const bool is_exactly_once = context_.settings.is_exactly_once;
+    const bool is_in_transaction = context_.uses_transactions();
     std::vector<client::CommittedPosition> positions;
     for (const auto& [id, task] : tasks_) task->flush(&positions);
     Status status = check();
@@ -293,16 +298,16 @@ io::Task<Status> Worker::commit() {
     if (context_.board->is_abandoned()) co_return tasks_lost();
     const bool has_positions = !positions.empty();
     // Within a transaction, the positions need not wait for the records.
-    if (!is_exactly_once) status = co_await writer_->delivered();
+    if (!is_in_transaction) status = co_await outbox_->delivered();
     if (status.ok() && has_positions) status = co_await commit_positions(std::move(positions));
-    if (status.ok() && is_exactly_once) status = co_await writer_->delivered();
-    if (status.ok() && is_exactly_once) {
+    if (status.ok() && is_in_transaction) status = co_await outbox_->delivered();
+    if (status.ok() && is_in_transaction) {
         const Duration limit = context_.settings.transaction_timeout;
-        status = co_await writer_->producer().end_transaction(true, limit);
+        status = co_await outbox_->producer().end_transaction(true, limit);
     }
     if (!status.ok()) {
         // A refused record says more than the transaction that failed because of it.
-        const Status written = writer_->status();
+        const Status written = outbox_->status();
         co_return !written.ok() && is_fatal(written.error().code) ? written : status;
     }
     for (const auto& [id, task] : tasks_) task->committed();
@@ -325,7 +330,7 @@ io::Task<Status> Worker::commit_positions(std::vector<client::CommittedPosition>
         const bool is_fenced = !SABOTAGED("removed-instance-commits");
         if (is_fenced && orders_.term != applied_.term) co_return tasks_lost();
         Status status;
-        if (context_.settings.is_exactly_once) {
+        if (context_.uses_transactions()) {
             client::GroupPositions sent{context_.plan().id};
             if (is_fenced) sent = {context_.plan().id, orders_.member_id, orders_.generation};
             sent.follows_generations = true;
@@ -334,7 +339,7 @@ io::Task<Status> Worker::commit_positions(std::vector<client::CommittedPosition>
                                           Offset(one.offset), LeaderEpoch(one.leader_epoch),
                                           one.metadata});
             }
-            status = co_await writer_->producer().send_positions(std::move(sent), limit);
+            status = co_await outbox_->producer().send_positions(std::move(sent), limit);
         } else {
             client::GroupMembership& group = inputs_->consumer().group();
             group.commit_as(orders_.member_id, orders_.generation);
@@ -363,19 +368,19 @@ std::size_t Worker::task_bytes() const {
     return bytes;
 }
 
-io::Task<void> Worker::replace_writer() {
-    if (writer_) co_await writer_->stop();
-    writer_ = std::make_unique<Writer>(&ports_, Prng(random_.next()), &context_, thread_,
+io::Task<void> Worker::replace_outbox() {
+    if (outbox_) co_await outbox_->stop();
+    outbox_ = std::make_unique<Outbox>(&ports_, Prng(random_.next()), &context_, thread_,
                                        [this] { wake(); });
-    if (context_.board->is_abandoned()) writer_->interrupt();
+    if (context_.board->is_abandoned()) outbox_->interrupt();
 }
 
 // Tries to end the open transaction, which would hold up the readers of its topics.
 io::Task<void> Worker::abort_transaction() {
-    if (!context_.settings.is_exactly_once) co_return;
-    co_await replace_writer();
+    if (!context_.uses_transactions()) co_return;
+    co_await replace_outbox();
     const Instant deadline = clock_.now() + longest_pause;
-    while (!writer_->is_ready() && writer_->status().ok() && clock_.now() < deadline) {
+    while (!outbox_->is_ready() && outbox_->status().ok() && clock_.now() < deadline) {
         co_await woken_.wait(&clock_, deadline);
     }
 }

@@ -75,7 +75,7 @@ private:
     std::size_t task_bytes() const;
 
     void drop_tasks();
-    io::Task<void> replace_writer();
+    io::Task<void> replace_outbox();
     io::Task<void> abort_transaction();
     void purge_if_due();
     void tell_progress();
@@ -93,7 +93,7 @@ private:
     std::unique_ptr<Reader> inputs_;
     std::unique_ptr<Reader> global_inputs_;
     std::unique_ptr<Restorer> restorer_;
-    std::unique_ptr<Writer> writer_;
+    std::unique_ptr<Outbox> outbox_;
     client::TaskGroup background_;
     TaskSet global_ids_;
     std::map<TaskId, std::unique_ptr<ActiveTask>> tasks_;  // Global ones too.

@@ -3,22 +3,19 @@
 #include <set>
 
 #include "application/errors.h"
-#include "application/transactional_ids.h"
 #include "client/record_cursor.h"
 #include "client/refusal.h"
 
 namespace pabal::application {
 namespace {
 
-client::Producer::Options producer_options(const Context& context, std::size_t thread) {
+client::Producer::Options producer_options(const Context& context, std::string transactional_id) {
     const Settings& settings = context.settings;
     client::Producer::Options options;
     options.brokers = settings.brokers;
     options.compression = settings.compression;
     options.delivery_timeout = options.transaction_timeout = settings.transaction_timeout;
-    if (settings.is_exactly_once) {
-        options.transactional_id = transactional_id(context.plan().id, context.process, thread);
-    }
+    options.transactional_id = std::move(transactional_id);
     return options;
 }
 
@@ -62,16 +59,18 @@ void parse_headers(ByteView block, std::vector<record::RecordHeader>* headers) {
 
 }  // namespace
 
-Writer::Writer(io::Ports* ports, Prng random, const Context* context, std::size_t thread,
+Writer::Writer(io::Ports* ports, Prng random, const Context* context, std::string transactional_id,
                std::function<void()> changed)
     : clock_(ports->clock),
       context_(*context),
+      is_transactional_(!transactional_id.empty()),
       changed_(std::move(changed)),
       pump_(&clock_, [this] { producer_.pump(); }),
       accumulator_(std::make_shared<client::RecordAccumulator>(
           accumulator_options(context_), random.fork("partitions"), [this] { return clock_.now(); },
           [this] { pump_.wake_at(Instant()); }, [this] { notify(); })),
-      producer_(ports, random, producer_options(context_, thread), accumulator_),
+      producer_(ports, random, producer_options(context_, std::move(transactional_id)),
+                accumulator_),
       tasks_(&clock_),
       topics_(context_.plan().topics.size()) {
     tasks_.start(keep_opening());
@@ -91,7 +90,7 @@ io::Task<void> Writer::keep_opening() {
 }
 
 io::Task<Status> Writer::open() {
-    if (context_.settings.is_exactly_once) {
+    if (is_transactional_) {
         auto fenced = co_await producer_.init_transactions(context_.settings.session_timeout);
         if (!fenced.ok()) co_return fenced;
     }

@@ -1,4 +1,4 @@
-// The producer of one thread, which takes the records of its tasks. After any failure its owner
+// A producer on one thread, which takes the records of its tasks. After any failure its owner
 // replaces it. The new one ends the open transaction when it starts, so that the brokers decide
 // whether a commit without a response has happened. The owner awaits `stop` before it destroys the
 // writer.
@@ -24,8 +24,9 @@ public:
         std::uint32_t index = 0;
     };
 
-    // Starts to look up the topics and to fence its predecessor. `changed` must only take note.
-    Writer(io::Ports* ports, Prng random, const Context* context, std::size_t thread,
+    // Starts to look up the topics and to fence its predecessor. The id is empty for a writer
+    // without transactions. `changed` must only take note.
+    Writer(io::Ports* ports, Prng random, const Context* context, std::string transactional_id,
            std::function<void()> changed);
 
     bool is_ready() const { return is_ready_; }
@@ -51,6 +52,7 @@ private:
 
     io::Clock& clock_;
     const Context& context_;
+    const bool is_transactional_;
     const std::function<void()> changed_;
     client::WakeTimer pump_;
     std::shared_ptr<client::RecordAccumulator> accumulator_;

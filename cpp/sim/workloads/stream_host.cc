@@ -21,7 +21,7 @@ StreamHost::StreamHost(Load* load, Client* keeper)
       machine_(load->scheduler, load->network, "instance-" + std::to_string(keeper->id()), 1 << 20,
                wall_skew(keeper->random())) {}
 
-void StreamHost::start(const streams::Layout& layout) {
+void StreamHost::start(const streams::Layout& layout, bool is_exactly_once) {
     Prng& random = keeper_.random();
     application::Settings settings;
     for (const std::string& host : load_.broker_hosts) {
@@ -29,6 +29,7 @@ void StreamHost::start(const streams::Layout& layout) {
     }
     settings.brokers.request_timeout = settings.brokers.connect_timeout = Duration::seconds(5);
     settings.state_directory = "/state-" + std::to_string(disk_count_);
+    settings.is_exactly_once = is_exactly_once;
     settings.thread_count = 1 + random.below(2);
     settings.standby_count = random.below(2);
     settings.session_timeout = Duration::seconds(2);

@@ -17,7 +17,7 @@ public:
 
     bool is_up() const { return instance_ != nullptr; }
     // Draws the number of threads and standbys, and the memory.
-    void start(const streams::Layout& layout);
+    void start(const streams::Layout& layout, bool is_exactly_once);
     // Makes the next start find an empty state directory.
     void replace_disk() { ++disk_count_; }
     io::Task<void> stop();

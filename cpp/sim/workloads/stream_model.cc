@@ -76,9 +76,11 @@ std::string rejections_of(std::int64_t id) {
 
 }  // namespace
 
-StreamModel::StreamModel(Ledger* ledger, bool uses_clock)
-    : ledger_(*ledger), uses_clock_(uses_clock) {
-    const auto plan = streams::make_plan(program_with(Duration::seconds(uses_clock ? 1 : 3600)));
+StreamModel::StreamModel(Ledger* ledger, Prng* random)
+    : ledger_(*ledger),
+      is_exactly_once_(random->chance(4, 5)),
+      uses_clock_(is_exactly_once_ && random->chance(1, 2)) {
+    const auto plan = streams::make_plan(program_with(Duration::seconds(uses_clock_ ? 1 : 3600)));
     ASSERT(plan.ok(), plan.error().message.c_str());
     layout_ = streams::lay_out(*plan, {{events, event_partitions}, {names, 2}}).value();
 }
@@ -102,13 +104,17 @@ void StreamModel::read(const std::string& topic, std::int32_t partition, WallTim
     } else if (topic == "copies") {
         ++effects_[copies_of(field("id"))];
     } else if (topic == "totals") {
-        effects_["the count of " + user_named(user)] = field("count");
+        // With at-least-once, a removed instance may write an older total after a newer one.
+        std::int64_t& count = effects_["the count of " + user_named(user)];
+        if (!is_exactly_once_ && field("count") < count) return;
+        count = field("count");
         effects_["the sum of " + user_named(user)] = field("sum");
     } else if (topic == "late") {
         ++windows_[rejections_of(field("id"))];
     } else {
         const std::string window = window_named(user, field("second"));
-        ledger_.each([&](Checker& checker) { checker.window_closed(window); });
+        if (is_exactly_once_)
+            ledger_.each([&](Checker& checker) { checker.window_closed(window); });
         add_sums(&windows_, window, field("count"), field("sum"));
     }
 }
@@ -134,13 +140,30 @@ Results StreamModel::expected_windows() const {
     return expected;
 }
 
+// With at-least-once, a result may be greater than expected, but not less.
+Results StreamModel::without_repeats(const Results& found, const Results& expected) const {
+    if (is_exactly_once_) return found;
+    Results clamped;
+    for (const auto& [name, value] : found) {
+        if (expected.contains(name)) clamped[name] = std::min(value, expected.at(name));
+    }
+    return clamped;
+}
+
 bool StreamModel::is_complete() const {
-    return effects_ == expected_effects() && windows_ == expected_windows();
+    const Results effects = expected_effects();
+    const Results windows = expected_windows();
+    return without_repeats(effects_, effects) == effects &&
+           without_repeats(windows_, windows) == windows;
 }
 
 void StreamModel::compare() const {
-    ledger_.each([&](Checker& checker) { checker.effects_read(effects_, expected_effects()); });
-    ledger_.each([&](Checker& checker) { checker.windows_read(windows_, expected_windows()); });
+    const Results effects = expected_effects();
+    const Results windows = expected_windows();
+    ledger_.each(
+        [&](Checker& one) { one.effects_read(without_repeats(effects_, effects), effects); });
+    ledger_.each(
+        [&](Checker& one) { one.windows_read(without_repeats(windows_, windows), windows); });
 }
 
 }  // namespace pabal::sim

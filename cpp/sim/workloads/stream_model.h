@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/prng.h"
 #include "sim/checkers/ledger.h"
 #include "streams/plan.h"
 
@@ -19,11 +20,11 @@ public:
     static constexpr std::int32_t event_partitions = 3;
     static constexpr int user_count = 12;
 
-    // With `uses_clock`, windows also close when the input is silent, so that it depends on the
-    // faults which events are late.
-    StreamModel(Ledger* ledger, bool uses_clock);
+    // Draws the guarantee, and whether windows also close when the input is silent.
+    StreamModel(Ledger* ledger, Prng* random);
 
     const streams::Layout& layout() const { return layout_; }
+    bool is_exactly_once() const { return is_exactly_once_; }
     // Returns the value of an event. Those of user -1 only move time on.
     static std::string event(std::int64_t id, int user, std::int64_t amount, WallTime time);
 
@@ -44,9 +45,11 @@ private:
     };
     Results expected_effects() const;
     Results expected_windows() const;
+    Results without_repeats(const Results& found, const Results& expected) const;
 
     Ledger& ledger_;
-    const bool uses_clock_;
+    const bool is_exactly_once_;
+    const bool uses_clock_;  // It then depends on the faults which events are late.
     streams::Layout layout_;
     std::map<std::int64_t, Event> events_;   // By id.
     std::map<std::int32_t, WallTime> seen_;  // By partition.

@@ -28,7 +28,7 @@ public:
           spec_(std::move(spec)),
           writer_(load.add_client()),
           ports_(writer_.ports()),
-          model_(&load.ledger, writer_.random().chance(1, 2)) {}
+          model_(&load.ledger, &writer_.random()) {}
 
     std::string name() const override { return "stream processors"; }
     int busy() const override { return busy_; }
@@ -198,7 +198,7 @@ private:
     io::Task<void> keep(Client* keeper) {
         StreamHost& host = *hosts_.emplace_back(std::make_unique<StreamHost>(&load_, keeper));
         while (!is_over_) {
-            if (!host.is_up()) host.start(model_.layout());
+            if (!host.is_up()) host.start(model_.layout(), model_.is_exactly_once());
             co_await rest(keeper, load_.stopping ? between_events : spec_.pause);
             host.check();
             if (!load_.stopping) co_await strike(keeper, &host);

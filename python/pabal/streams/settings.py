@@ -28,7 +28,8 @@ class StreamsSettings(ClientSettings, total=False):
     Attributes
     ----------
     processing_guarantee : "exactly_once_v2"
-        With ``"at_least_once"`` there are no transactions, and a crash may repeat results.
+        With ``"at_least_once"`` results are visible before their commit, and a crash may repeat
+        them. Only changelogs use transactions.
     commit_interval_ms : 100
         How often results, state and positions are committed.
     num_stream_threads : 1
