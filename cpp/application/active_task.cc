@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "application/commit_metadata.h"
 #include "application/errors.h"
 #include "base/probe.h"
 
@@ -175,46 +176,55 @@ bool ActiveTask::needs_commit() const {
            task_.has_changes(around_.clock->wall_now());
 }
 
-void ActiveTask::flush(std::vector<client::CommittedPosition>* positions) {
+void ActiveTask::flush() {
     if (!has_positions_) return;
     const bool has_changes = needs_commit();
     task_.flush(around_.clock->wall_now());
     // Records are never committed without positions, because only those are checked against the
     // group. Invariant: each-input-has-one-effect.
-    if (!has_changes && last_written_.empty()) return;
-    is_saved_ = false;
-    for (std::size_t index = 0; index < inputs_.size(); ++index) {
+    is_flushed_ = has_changes || !last_written_.empty();
+    for (std::size_t index = 0; index < inputs_.size() && is_flushed_; ++index) {
         Input& input = inputs_[index];
-        const client::Assigned& partition = *input.partition;
-        input.flushed = {input.committed.partition, input.position, partition.leader_epoch,
-                         task_.checkpoint(index), partition.topic_id};
-        // Invariant: position-belongs-to-one-topic.
-        if (!part_.is_global && !partition.is_replaced) positions->push_back(input.flushed);
+        input.flushed = {input.committed.partition, input.position, input.partition->leader_epoch,
+                         task_.checkpoint(index), input.partition->topic_id};
+    }
+}
+
+void ActiveTask::list_flushed(std::vector<client::CommittedPosition>* positions) {
+    if (!is_flushed_ || part_.is_global) return;
+    for (std::size_t place = 0; place < marks_.size(); ++place) {
+        const auto& store = around_.context->plan().stores[part_.stores[place]];
+        const auto last = last_written_.find(store.changelog);
+        if (last == last_written_.end()) continue;
+        // A mark that stays behind is harmless: reading a changelog again gives the same state.
+        const std::int64_t offset = last->second.delivery->offset(last->second.index);
+        if (offset >= 0)
+            marks_[place] = {marks_[place].topic_id, offset + 1, around_.clock->wall_now()};
+    }
+    for (const Input& input : inputs_) {
+        if (input.partition->is_replaced) continue;  // Invariant: position-belongs-to-one-topic.
+        positions->push_back(input.flushed);
+        positions->back().metadata = with_changelog_ends(input.flushed.metadata, marks_);
     }
 }
 
 void ActiveTask::committed() {
     if (!has_positions_) return;
     task_.committed();
-    const WallTime now = around_.clock->wall_now();
+    if (!std::exchange(is_flushed_, false)) return;
+    is_saved_ = false;
+    last_written_.clear();
     for (std::size_t index = 0; index < inputs_.size(); ++index) {
         Input& input = inputs_[index];
         input.committed = input.flushed;
         input.has_moved = false;
         if (!part_.is_global) continue;
-        marks_[index].offset = input.committed.offset;
-        marks_[index].checkpoint = input.committed.metadata;
-        if (input.position >= input.partition->last_stable_offset) marks_[index].as_of = now;
+        Mark& mark = marks_[index];
+        mark.offset = input.committed.offset;
+        mark.checkpoint = input.committed.metadata;
+        if (input.position >= input.partition->last_stable_offset)
+            mark.as_of = around_.clock->wall_now();
     }
-    for (std::size_t place = 0; place < marks_.size() && !part_.is_global; ++place) {
-        const auto& store = around_.context->plan().stores[part_.stores[place]];
-        const auto last = last_written_.find(store.changelog);
-        if (last == last_written_.end()) continue;
-        // A mark that stays behind is harmless: reading a changelog again gives the same state.
-        const std::int64_t offset = last->second.delivery->offset(last->second.index);
-        if (offset >= 0) marks_[place] = {marks_[place].topic_id, offset + 1, now};
-    }
-    last_written_.clear();
     note_catching_up();
 }
 

@@ -61,8 +61,9 @@ public:
     Status status() const;
 
     bool needs_commit() const;
-    // Flushes the task, and appends the positions that have to be committed with its records.
-    void flush(std::vector<client::CommittedPosition>* positions);
+    void flush();
+    // Appends the positions to commit. Called when the records of `flush` have been delivered.
+    void list_flushed(std::vector<client::CommittedPosition>* positions);
     void committed();
     bool is_saved() const { return is_saved_; }
     // Only allowed right after `committed`.
@@ -100,13 +101,14 @@ private:
     const streams::TaskId id_;
     const streams::Plan::Part& part_;
     std::vector<SavedPartition> saved_;                    // By store of the part.
-    std::vector<Mark> marks_;                              // As in `Start`, at the last commit.
+    std::vector<Mark> marks_;                              // As in `Start`, for the latest commit.
     std::map<std::size_t, Writer::Receipt> last_written_;  // By topic, since the last commit.
     std::vector<Input> inputs_;
     std::size_t batch_size_;  // In records.
     bool has_positions_ = false;
     bool has_caught_up_ = !part_.is_global;
     bool is_advancing_ = true;
+    bool is_flushed_ = false;  // It has a part in the running commit.
     bool is_saved_ = true;
     streams::Task task_;
 };

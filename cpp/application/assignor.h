@@ -52,6 +52,8 @@ struct Candidate {
     WallTime started_at;
     Outline outline;
     std::int32_t standby_count = 0;
+    // Grows when the member needs a new generation although nothing else has changed.
+    std::int32_t revision = 0;
     TaskSet held;  // It may still commit for these.
     TaskSet warm;  // Its standbys that have caught up.
     // The sums of the changelog offsets of its saved state.

@@ -101,6 +101,7 @@ Bytes encode_candidate(const Candidate& candidate, std::int32_t generation) {
     out.int64(candidate.started_at.milliseconds);
     write_outline(out, candidate.outline);
     out.int32(candidate.standby_count);
+    out.int32(candidate.revision);
     write_tasks(out, candidate.held);
     write_tasks(out, candidate.warm);
     out.array_count(candidate.saved.size());
@@ -126,6 +127,7 @@ std::optional<Candidate> decode_candidate(const Bytes& subscription) {
     candidate.started_at = WallTime{in.int64("started_at")};
     candidate.outline = read_outline(in);
     candidate.standby_count = in.int32("standby_count");
+    candidate.revision = in.int32("revision");
     candidate.held = read_tasks(in);
     candidate.warm = read_tasks(in);
     read_each(in, "saved", [&] {

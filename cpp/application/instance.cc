@@ -152,6 +152,7 @@ void Instance::ask(Query query, std::function<void(Answer)> answered) {
 
 Candidate Instance::candidate() {
     is_rebalancing_ = true;
+    candidate_.revision = revision_;
     candidate_.held = held();
     candidate_.warm = warm();
     candidate_.saved.clear();
@@ -174,7 +175,9 @@ void Instance::joined(const std::string& member_id, std::int32_t generation) {
     give_orders();
 }
 
-void Instance::assigned(const Assignment& assignment) {
+void Instance::assigned(const Assignment& assignment, BrokerId coordinator) {
+    coordinator_ = coordinator;
+    std::erase_if(released_, [&](const auto& one) { return one.second <= candidate_.revision; });
     is_rebalancing_ = false;
     share_ = assignment.share;
     const auto is_unknown = [&](TaskId task) {
@@ -219,8 +222,15 @@ void Instance::lost() {
 
 void Instance::progressed(std::size_t index, Progress progress) {
     Thread& thread = threads_[index];
+    const bool has_aborted = progress.abort_count != thread.progress.abort_count;
+    const bool is_current = progress.number == thread.orders.number;
     thread.progress = std::move(progress);
-    if (thread.progress.number == thread.orders.number) {
+    for (const TaskId task : thread.held) {
+        if (has_aborted || (is_current && !thread.orders.active.contains(task))) {
+            released_[task] = revision_ = candidate_.revision + 1;
+        }
+    }
+    if (is_current) {
         thread.used = thread.held = thread.orders.active;
         thread.used.insert(thread.orders.standby.begin(), thread.orders.standby.end());
     }
@@ -235,7 +245,8 @@ void Instance::reconsider() {
     const bool has_warmed_up = std::ranges::any_of(share_->awaited, [&](TaskId task) {
         return now_warm.contains(task) && !candidate_.warm.contains(task);
     });
-    if (has_warmed_up || !std::ranges::includes(held(), candidate_.held)) {
+    if (has_warmed_up || revision_ != candidate_.revision ||
+        !std::ranges::includes(held(), candidate_.held)) {
         is_rebalancing_ = true;
         membership_.rejoin();
     }
@@ -249,14 +260,22 @@ void Instance::reconsider() {
 void Instance::give_orders() {
     for (std::size_t index = 0; index < threads_.size() && share_; ++index) {
         Thread& thread = threads_[index];
-        Orders orders{thread.orders.number, term_, member_id_, generation_};
+        Orders orders{thread.orders.number, term_,        member_id_,
+                      generation_,          coordinator_, thread.progress.abort_count};
         for (const auto& [task, place] : thread_of_) {
             const bool is_elsewhere = std::ranges::any_of(threads_, [&](const Thread& other) {
                 return &other != &thread && other.used.contains(task);
             });
             if (place != index || is_elsewhere) continue;
-            if (share_->active.contains(task)) orders.active.insert(task);
-            if (share_->standby.contains(task)) orders.standby.insert(task);
+            // Invariant: each-input-has-one-effect.
+            const bool is_active = share_->active.contains(task);
+            const bool is_leaving =
+                thread.held.contains(task) && !thread.orders.active.contains(task);
+            if (is_active && !is_leaving && !released_.contains(task)) {
+                orders.active.insert(task);
+            } else if (is_active || share_->standby.contains(task)) {
+                orders.standby.insert(task);
+            }
         }
         orders.speaks_for_globals = first_task_ ? orders.active.contains(*first_task_) : index == 0;
         if (orders == thread.orders) continue;

@@ -1,6 +1,10 @@
 // One instance of a stream processing application. Its first shard keeps it in the group and hands
 // the tasks of each assignment to the workers, which have a shard each. A task goes to a worker, or
 // back to the group, only after its last worker has released it.
+//
+// A former coordinator that is cut off from its cluster still answers, with old positions. So a
+// task starts only after a rebalance that began after its last release, and takes its positions
+// from the coordinator of that rebalance, which could not have completed it without its replicas.
 #pragma once
 
 #include <functional>
@@ -59,7 +63,7 @@ private:
 
     Candidate candidate() override;
     void joined(const std::string& member_id, std::int32_t generation) override;
-    void assigned(const Assignment& assignment) override;
+    void assigned(const Assignment& assignment, BrokerId coordinator) override;
     void lost() override;
     void failed(const Error& error) override;
 
@@ -84,6 +88,11 @@ private:
     std::int32_t generation_ = -1;
     std::uint64_t term_ = 0;
     std::optional<Share> share_;  // Nothing until the first assignment.
+    BrokerId coordinator_ = no_broker;
+    // The tasks that cannot start before the next assignment, with the revision of the candidate
+    // that it needs.
+    std::map<TaskId, std::int32_t> released_;
+    std::int32_t revision_ = 0;
     std::map<TaskId, std::size_t> thread_of_;
     std::optional<TaskId> first_task_;  // Of the group; its thread speaks for the global tasks.
     bool is_rebalancing_ = true;

@@ -131,7 +131,8 @@ io::Task<Status> Membership::join() {
     if (is_stopping_) co_return Status();
     const auto assignment = decode_assignment(synced->assignment);
     if (!assignment) co_return Error{ErrorCode::inconsistent_group_protocol, ""};
-    listener_.assigned(*assignment);
+    assigned_by_ = broker;
+    listener_.assigned(*assignment, broker);
     if (context_.uses_transactions()) tasks_.start(fence_orphans(assignment->peers));
     co_return Status();
 }
@@ -173,6 +174,8 @@ io::Task<Status> Membership::beat() {
     const auto found = co_await coordinator();
     if (!found.ok()) co_return found.error();
     const BrokerId broker = *found;
+    // Tasks can start only with positions from the coordinator that has assigned them.
+    if (broker != assigned_by_) co_return Error{ErrorCode::rebalance_in_progress, ""};
     wire::HeartbeatRequest request;
     request.group_id = group_;
     request.generation_id = generation_;

@@ -29,7 +29,8 @@ public:
         virtual Candidate candidate() = 0;
         // The member may commit in this generation for the tasks that it holds.
         virtual void joined(const std::string& member_id, std::int32_t generation) = 0;
-        virtual void assigned(const Assignment& assignment) = 0;
+        // `coordinator` has replicated this assignment, so it knows all commits before the join.
+        virtual void assigned(const Assignment& assignment, BrokerId coordinator) = 0;
         // Other members may have its tasks.
         virtual void lost() = 0;
         virtual void failed(const Error& error) = 0;
@@ -65,6 +66,7 @@ private:
     client::TaskGroup tasks_;
     io::Condition changed_;
     std::optional<BrokerId> coordinator_;
+    BrokerId assigned_by_ = no_broker;
     std::string member_id_;
     std::int32_t generation_ = -1;
     std::uint64_t join_count_ = 0;  // Responses from before the latest join are ignored.

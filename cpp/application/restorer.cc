@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "application/commit_metadata.h"
 #include "application/errors.h"
 #include "base/probe.h"
 
@@ -10,6 +11,8 @@ namespace {
 
 // A lookup that has to wait, as for an open transaction, lets new tasks join it after this time.
 constexpr Duration lookup_timeout = Duration::seconds(5);
+// A changelog that ends before its last commit for this long has lost those records for good.
+constexpr Duration loss_patience = Duration::seconds(30);
 constexpr Duration standby_write_interval = Duration::seconds(1);
 // A standby that lacks no more records than this can take over within moments.
 constexpr std::int64_t warm_lag = 10'000;
@@ -31,7 +34,8 @@ Restorer::Restorer(io::Ports* ports, const Context* context, std::size_t thread,
     tasks_.start(keep_looking_up());
 }
 
-void Restorer::follow(const TaskSet& standby, const TaskSet& starting) {
+void Restorer::follow(const TaskSet& standby, const TaskSet& starting, BrokerId coordinator) {
+    coordinator_ = coordinator;
     std::erase_if(followers_, [&](const auto& entry) {
         const bool stays = standby.contains(entry.first) || starting.contains(entry.first);
         if (!stays) drop(entry.second.get());
@@ -44,6 +48,7 @@ void Restorer::follow(const TaskSet& standby, const TaskSet& starting) {
             if (follower->is_starting == starting.contains(id)) continue;
             follower->is_starting = !follower->is_starting;
             follower->start.reset();
+            follower->short_since.reset();
             ++follower->version;
         }
     }
@@ -85,7 +90,11 @@ io::Task<void> Restorer::keep_looking_up() {
         changed_();
         failures = found.ok() ? 0 : failures + 1;
         if (failures == 0) continue;
-        co_await reader_.consumer().brokers().wait_to_retry(failures, Instant::never());
+        client::Brokers& brokers = reader_.consumer().brokers();
+        co_await brokers.wait_to_retry(failures, Instant::never());
+        std::vector<std::string> no_topics;
+        auto ignored = co_await brokers.refresh(std::move(no_topics));
+        static_cast<void>(ignored);  // The coordinator's address may have been missing.
     }
 }
 
@@ -247,29 +256,47 @@ io::Task<Status> Restorer::fetch_positions(Followers followers) {
             inputs.push_back(context_.named(input.topic, input.partition));
         }
     }
-    auto committed =
-        co_await reader_.consumer().group().committed(std::move(inputs), lookup_timeout);
+    auto committed = co_await reader_.consumer().group().committed(std::move(inputs),
+                                                                   lookup_timeout, coordinator_);
     if (!committed.ok()) co_return committed.error();
     std::vector<client::NamedPartition> changelogs = copied_by(followers);
     const auto ends = co_await list_ends(std::move(changelogs), true);
     if (!ends.ok()) co_return ends.error();
+    Status status;
     for (std::size_t index = 0; index < followers.size(); ++index) {
-        Follower& follower = *followers[index];
-        if (follower.version != versions[index]) continue;
-        Start& start = follower.start.emplace(Start{.id = follower.id});
-        for (const auto& input : streams::inputs_of(context_.layout, follower.id)) {
-            const client::NamedPartition name = context_.named(input.topic, input.partition);
-            start.positions.push_back(*std::ranges::lower_bound(
-                *committed, name, {}, &client::CommittedPosition::partition));
-            const bool has_end = source_ends_ && source_ends_->contains(name);
-            start.ends.push_back(has_end ? source_ends_->at(name) : -1);
-        }
-        for (Copy& copy : follower.copies) {
-            copy.end = ends->at(context_.named(copy.topic, follower.id.partition));
-            if (SABOTAGED("task-starts-before-it-is-restored")) copy.end = 0;
-        }
+        if (followers[index]->version != versions[index]) continue;
+        const Status taken = take_positions(followers[index].get(), *committed, *ends);
+        if (!taken.ok()) status = taken;
     }
-    co_return Status();
+    co_return status;
+}
+
+Status Restorer::take_positions(Follower* follower,
+                                const std::vector<client::CommittedPosition>& committed,
+                                const Offsets& ends) {
+    Start start{.id = follower->id};
+    ChangelogEnds committed_ends;
+    for (const auto& input : streams::inputs_of(context_.layout, follower->id)) {
+        const client::NamedPartition name = context_.named(input.topic, input.partition);
+        start.positions.push_back(
+            *std::ranges::lower_bound(committed, name, {}, &client::CommittedPosition::partition));
+        take_changelog_ends(&start.positions.back().metadata, &committed_ends);
+        const bool has_end = source_ends_ && source_ends_->contains(name);
+        start.ends.push_back(has_end ? source_ends_->at(name) : -1);
+    }
+    for (Copy& copy : follower->copies) {
+        copy.end = ends.at(context_.named(copy.topic, follower->id.partition));
+        if (copy.end < committed_ends[copy.mark.topic_id]) {
+            REACHED("changelog-ends-before-its-commit");
+            const Instant now = ports_.clock.now();
+            if (!follower->short_since) follower->short_since = now;
+            if (now < *follower->short_since + loss_patience)
+                return Error{ErrorCode::not_leader_or_follower, ""};
+        }
+        if (SABOTAGED("task-starts-before-it-is-restored")) copy.end = 0;
+    }
+    follower->start = std::move(start);
+    return {};
 }
 
 // --- Copying
@@ -419,7 +446,7 @@ void Restorer::report(std::vector<TaskReport>* reports) const {
 
 io::Task<void> Restorer::stop() {
     is_stopping_ = true;
-    follow({}, {});
+    follow({}, {}, no_broker);
     reader_.consumer().brokers().close();
     co_await tasks_.ended();
     co_await reader_.stop();

@@ -25,8 +25,9 @@ public:
     Restorer(io::Ports* ports, const Context* context, std::size_t thread, Totals* totals,
              std::function<void()> changed);
 
-    // Replaces its tasks. No other thread or instance may commit for those in `starting` any more.
-    void follow(const TaskSet& standby, const TaskSet& starting);
+    // Replaces its tasks. No other thread or instance may commit for those in `starting` any more,
+    // and `coordinator` has their last commits.
+    void follow(const TaskSet& standby, const TaskSet& starting, BrokerId coordinator);
     // Forgets the committed positions that it has fetched, because others may have committed since.
     void forget_positions();
     // Copies a batch of each changelog. Returns true if there may be more to do.
@@ -66,6 +67,7 @@ private:
         bool is_writing = false;
         std::uint64_t version = 0;   // A lookup counts only for the version at which it began.
         std::optional<Start> start;  // Without marks, unless the task is global.
+        std::optional<Instant> short_since;  // A changelog has ended before its commit.
     };
     using Followers = std::vector<std::shared_ptr<Follower>>;
     using Offsets = std::map<client::NamedPartition, std::int64_t>;
@@ -79,6 +81,9 @@ private:
     IoStatus open(Follower* follower, const Offsets& ends);
     IoStatus open_global(Follower* follower, const Offsets& ends);
     io::Task<Status> fetch_positions(Followers followers);
+    Status take_positions(Follower* follower,
+                          const std::vector<client::CommittedPosition>& committed,
+                          const Offsets& ends);
     std::vector<client::NamedPartition> copied_by(const Followers& followers) const;
 
     bool read(Copy* copy);
@@ -95,6 +100,7 @@ private:
     client::TaskGroup tasks_;
     io::Condition progress_;
     std::map<TaskId, std::shared_ptr<Follower>> followers_;
+    BrokerId coordinator_ = no_broker;
     Followers writing_;
     std::map<std::string, TopicId> topic_ids_;  // As first seen.
     std::optional<Offsets> source_ends_;        // If the application stops there.

@@ -65,12 +65,12 @@ io::Task<Status> Worker::run() {
         ++report_.totals.abort_count;
         report_.last_abort = std::exchange(status, Status()).error().message;
         drop_tasks();
+        follow_missing();
         co_await replace_outbox();
         const Duration pause =
             client::retry_backoff(first_pause, longest_pause, ++failure_count_, &random_);
         io::Sleep sleep(clock_, clock_.now() + pause);
         co_await sleep;
-        follow_missing();
     }
     if (status.ok() && !tasks_.empty()) {
         status = co_await commit();
@@ -185,10 +185,13 @@ io::Task<Status> Worker::apply_orders() {
 
 // Has the restorer prepare the tasks that should run and do not.
 void Worker::follow_missing() {
-    TaskSet missing = applied_.active;
+    TaskSet standby = applied_.standby;
+    TaskSet missing;
+    (applied_.abort_count == report_.totals.abort_count ? missing : standby)
+        .insert(applied_.active.begin(), applied_.active.end());
     if (applied_.number > 0) missing.insert(global_ids_.begin(), global_ids_.end());
     std::erase_if(missing, [&](TaskId id) { return tasks_.contains(id); });
-    restorer_->follow(applied_.standby, missing);
+    restorer_->follow(standby, missing, applied_.coordinator);
 }
 
 void Worker::start_ready_tasks() {
@@ -248,7 +251,6 @@ void Worker::drop_tasks() {
     // The others refer to the global ones.
     std::erase_if(tasks_, [&](const auto& entry) { return !global_ids_.contains(entry.first); });
     tasks_.clear();
-    restorer_->forget_positions();
 }
 
 Answer Worker::answer(TaskId task, const Query& query) {
@@ -290,26 +292,20 @@ io::Task<Status> Worker::commit_if_due() {
 
 io::Task<Status> Worker::commit() {
     const Instant began = clock_.now();
-    const bool is_in_transaction = context_.uses_transactions();
-    std::vector<client::CommittedPosition> positions;
-    for (const auto& [id, task] : tasks_) task->flush(&positions);
+    for (const auto& [id, task] : tasks_) task->flush();
     Status status = check();
+    if (status.ok()) status = co_await outbox_->delivered();
     if (!status.ok()) co_return status;
     if (context_.board->is_abandoned()) co_return tasks_lost();
+    std::vector<client::CommittedPosition> positions;
+    for (const auto& [id, task] : tasks_) task->list_flushed(&positions);
     const bool has_positions = !positions.empty();
-    // Within a transaction, the positions need not wait for the records.
-    if (!is_in_transaction) status = co_await outbox_->delivered();
-    if (status.ok() && has_positions) status = co_await commit_positions(std::move(positions));
-    if (status.ok() && is_in_transaction) status = co_await outbox_->delivered();
-    if (status.ok() && is_in_transaction) {
+    if (has_positions) status = co_await commit_positions(std::move(positions));
+    if (status.ok() && context_.uses_transactions()) {
         const Duration limit = context_.settings.transaction_timeout;
         status = co_await outbox_->producer().end_transaction(true, limit);
     }
-    if (!status.ok()) {
-        // A refused record says more than the transaction that failed because of it.
-        const Status written = outbox_->status();
-        co_return !written.ok() && is_fatal(written.error().code) ? written : status;
-    }
+    if (!status.ok()) co_return status;
     for (const auto& [id, task] : tasks_) task->committed();
     failure_count_ = 0;
     next_report_ = Instant();
@@ -397,7 +393,7 @@ void Worker::purge_if_due() {
 
 void Worker::tell_progress() {
     if (restorer_->is_releasing()) return;
-    Progress progress{applied_.number, restorer_->warm()};
+    Progress progress{applied_.number, report_.totals.abort_count, restorer_->warm()};
     progress.is_running =
         tasks_.size() == applied_.active.size() + global_ids_.size() && are_globals_ready();
     progress.is_finished = progress.is_running && context_.settings.stops_at_end &&

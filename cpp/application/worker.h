@@ -1,6 +1,7 @@
 // One thread of an instance: it runs the tasks that it is given, and commits for all of them in one
-// transaction. If anything goes wrong that may pass, it drops its tasks and starts them again from
-// their last commit. It shares nothing with other workers but the store. Lives on its own shard.
+// transaction. If anything goes wrong that may pass, it drops its tasks, which then start again
+// from their last commit. It shares nothing with other workers but the store. Lives on its own
+// shard.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +26,9 @@ struct Orders {
     std::uint64_t term = 0;
     std::string member_id;
     std::int32_t generation = -1;
+    BrokerId coordinator = no_broker;  // Tasks start with the positions that it has.
+    // The aborts that the instance knows of. After a later one, no task of these orders may start.
+    std::uint64_t abort_count = 0;
     TaskSet active;
     TaskSet standby;
     bool speaks_for_globals = false;
@@ -35,6 +39,7 @@ struct Orders {
 // What a worker tells the instance.
 struct Progress {
     std::uint64_t number = 0;  // It has released all tasks that are not in these orders.
+    std::uint64_t abort_count = 0;
     TaskSet warm;
     bool is_running = false;   // All active tasks of these orders have started.
     bool is_finished = false;  // They have also reached the ends of their inputs.

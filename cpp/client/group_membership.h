@@ -69,9 +69,10 @@ public:
     // topic are left out. Errors: those of the coordinator; unknown_member_id if the member was
     // removed from the group; request_timed_out.
     io::Task<Status> commit(std::vector<CommittedPosition> positions, Duration timeout);
-    // Returns the committed offsets of these partitions, sorted by partition.
+    // Returns the committed offsets of these partitions, sorted by partition. With `from`, asks
+    // only that broker, and fails if it is not the coordinator.
     io::Task<Result<std::vector<CommittedPosition>>> committed(
-        std::vector<NamedPartition> partitions, Duration timeout);
+        std::vector<NamedPartition> partitions, Duration timeout, BrokerId from = no_broker);
 
     // Lets a consumer that is not subscribed commit for a member that its owner keeps in the group.
     void commit_as(std::string member_id, std::int32_t generation) {
@@ -178,10 +179,11 @@ private:
     // Takes the next step from `owned_` to `target_`.
     io::Task<void> reconcile();
     // Sends the request about `topics` that `make` returns. Repeats it while the coordinator is
-    // unavailable or `judge` asks for it.
+    // unavailable or `judge` asks for it. With `only`, no other broker gets it.
     template <class Response, class Make, class Judge>
     io::Task<Result<Response>> call_coordinator(std::set<std::string> topics, Make make,
-                                                Judge judge, Instant deadline);
+                                                Judge judge, Instant deadline,
+                                                BrokerId only = no_broker);
     io::Task<Status> send_commit(std::vector<CommittedPosition> positions, std::uint64_t loss_count,
                                  Instant deadline);
     Error removed_from_group() const;

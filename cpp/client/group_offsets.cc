@@ -22,7 +22,7 @@ bool is_unknown_topic(ErrorCode code) {
 template <class Response, class Make, class Judge>
 io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::string> topics,
                                                              Make make, Judge judge,
-                                                             Instant deadline) {
+                                                             Instant deadline, BrokerId only) {
     Error last{ErrorCode::request_timed_out, "group " + options_.group_id + " has no coordinator"};
     // Offsets are committed and fetched by topic id.
     bool needs_metadata = std::any_of(topics.begin(), topics.end(), [&](const std::string& name) {
@@ -37,6 +37,10 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
             std::vector<std::string> names(topics.begin(), topics.end());
             auto refreshed = co_await brokers_.refresh(std::move(names), deadline);
             if (!refreshed.ok()) co_return refreshed.error();
+        }
+        if (only != no_broker) {
+            if (attempt > 0 && !coordinator_) break;
+            coordinator_ = only;
         }
         auto coordinator = co_await find_coordinator(deadline);
         if (!coordinator.ok()) {
@@ -161,7 +165,7 @@ io::Task<Status> GroupMembership::send_commit(std::vector<CommittedPosition> pos
 }
 
 io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::committed(
-    std::vector<NamedPartition> partitions, Duration timeout) {
+    std::vector<NamedPartition> partitions, Duration timeout, BrokerId from) {
     std::sort(partitions.begin(), partitions.end());
     std::set<std::string> topics;
     for (const auto& partition : partitions) topics.insert(partition.topic);
@@ -221,7 +225,7 @@ io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::committed(
         return verdict;
     };
     auto response = co_await call_coordinator<wire::OffsetFetchResponse>(std::move(topics), make,
-                                                                         judge, deadline);
+                                                                         judge, deadline, from);
     if (!response.ok()) co_return response.error();
     std::vector<CommittedPosition> positions;
     for (const auto& partition : partitions) {

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "application/commit_metadata.h"
 #include "application/saved_partition.h"
 #include "application/state_directory.h"
 #include "application/transactional_ids.h"
@@ -77,6 +78,17 @@ TEST(Mark, state_fits_only_a_changelog_that_continues_it) {
     EXPECT_FALSE(mark.fits(id, 99, WallTime{0}, retention));
     EXPECT_FALSE(mark.fits(id, 500, WallTime{61'000}, retention));
     EXPECT_TRUE(mark.fits(id, 101, WallTime{61'000}, retention));
+}
+
+TEST(CommitMetadata, the_checkpoint_comes_back_without_the_ends_of_the_changelogs) {
+    const TopicId one(Uuid{{1}});
+    const TopicId other(Uuid{{2}});
+    const std::vector<Mark> marks = {{one, 17}, {TopicId(), 5}, {other, 0}};
+    std::string metadata = with_changelog_ends("12 34", marks);
+    ChangelogEnds ends = {{other, 3}};
+    take_changelog_ends(&metadata, &ends);
+    EXPECT_EQ(metadata, "12 34");
+    EXPECT_EQ(ends, (ChangelogEnds{{one, 17}, {other, 3}}));
 }
 
 TEST(TransactionalIds, only_own_ids_without_a_thread_are_orphans) {
