@@ -44,7 +44,7 @@ ActiveTask::ActiveTask(Surroundings surroundings, Start start)
         const std::int64_t reset_to =
             is_users ? context.settings.reset_to : client::Assigned::log_start;
         inputs_.push_back({source.topic, around_.reader->add(position, reset_to), position,
-                           position, position.offset, start.ends[index]});
+                           position, position.offset, position.leader_epoch, start.ends[index]});
         // After a crash, the end would be another one.
         inputs_.back().has_moved = position.offset < 0 && reset_to == client::Assigned::log_end;
         if (position.metadata.empty() || SABOTAGED("task-forgets-its-time")) continue;
@@ -127,6 +127,7 @@ bool ActiveTask::read(std::size_t index) {
     while (!records.empty() && records.back().offset >= end)
         records = records.first(records.size() - 1);
     input.position = std::min(partition->position, end);
+    input.leader_epoch = partition->leader_epoch;
     input.has_moved = true;
     if (!records.empty()) process(index, records);
     return true;
@@ -185,7 +186,7 @@ void ActiveTask::flush() {
     is_flushed_ = has_changes || !last_written_.empty();
     for (std::size_t index = 0; index < inputs_.size() && is_flushed_; ++index) {
         Input& input = inputs_[index];
-        input.flushed = {input.committed.partition, input.position, input.partition->leader_epoch,
+        input.flushed = {input.committed.partition, input.position, input.leader_epoch,
                          task_.checkpoint(index), input.partition->topic_id};
     }
 }

@@ -83,7 +83,8 @@ private:
         Reader::Partition partition;
         client::CommittedPosition committed;
         client::CommittedPosition flushed;
-        std::int64_t position = -1;  // After the processed records; -1 while it is looked up.
+        std::int64_t position = -1;      // After the processed records; -1 while it is looked up.
+        std::int32_t leader_epoch = -1;  // Of the record before the position.
         std::int64_t end = -1;
         bool has_moved = false;  // Since the last commit.
         bool is_finished = false;

@@ -410,6 +410,12 @@ void Consumer::take_failure(const wire::FetchResponse::PartitionData& data,
         postpone(target, data.error_code, leader_known);
         return;
     }
+    // A former leader lacks the records of later epochs, so its answer says nothing (KIP-320).
+    if (target.leader_epoch != no_leader_epoch &&
+        target.leader_epoch < target.partition->fetch_epoch) {
+        postpone(target, ErrorCode::not_leader_or_follower, false);
+        return;
+    }
     const auto lock = records_->lock();
     Assigned& partition = *target.partition;
     if (partition.version != target.version) return;
