@@ -482,7 +482,8 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
     {
         const auto lock = records_->lock();
         Assigned& partition = *target.partition;
-        if (partition.version != target.version) return;
+        // After a change of the leader, two brokers may answer a fetch from the same offset.
+        if (partition.version != target.version || partition.fetch_offset != target.offset) return;
         partition.checked_epoch = target.leader_epoch;
         if (!batches->empty()) {
             partition.fetch_epoch = LeaderEpoch(batches->back()->leader_epoch);
