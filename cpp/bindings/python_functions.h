@@ -10,9 +10,9 @@
 
 namespace pabal::bindings {
 
-// Takes a `Call` of pabal.streams.functions.
+// Takes a `Call` of pabal.streams.functions.stateless.
 std::shared_ptr<streams::Function> function_from(pybind11::handle call);
-// Takes a `KeyedCall` of pabal.streams.keyed_functions.
+// Takes a `KeyedCall` of pabal.streams.functions.keyed.
 std::shared_ptr<streams::KeyedFunction> keyed_function_from(pybind11::handle call);
 
 // Throws the exception, such as KeyboardInterrupt, with which a function has stopped a task on this

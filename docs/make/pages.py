@@ -57,6 +57,7 @@ FIRST = (
     "registry",
     "streams",
     "streams-expressions",
+    "streams-functions",
     "streams-running",
     "notebooks",
     "testing",

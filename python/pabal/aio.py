@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from pabal.cluster import Cluster
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
     from pabal.streams import Streams, StreamsSettings
-    from pabal.streams.awaited import AsyncRunning
+    from pabal.streams.live.awaited import AsyncRunning
 
 __all__ = ["Admin", "Consumer", "Producer", "Worker", "start"]
 
@@ -655,6 +655,6 @@ def start(
     >>> asyncio.run(main())
     {'value': 2.5}
     """
-    from pabal.streams.awaited import AsyncRunning
+    from pabal.streams.live.awaited import AsyncRunning
 
     return AsyncRunning(functools.partial(program.start, servers, **settings))

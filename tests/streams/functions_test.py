@@ -24,7 +24,8 @@ from google.protobuf.type_pb2 import EnumValue
 from pabal import Cluster
 from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufDeserializer, ProtobufSerializer
 from pabal.serializers import RegistryUnavailableError, json_serializer
-from pabal.streams import Context, Stream, Streams, TestDriver, col, slow_functions
+from pabal.streams import Context, Stream, Streams, TestDriver, col
+from pabal.streams.functions import slow
 from streams.orders import Invoice, Order, Run, orders
 
 
@@ -352,7 +353,7 @@ def test_a_slow_function_is_reported_with_its_line(
     async def async_stuck(order: Order) -> bool:
         return await asyncio.to_thread(reported.wait, 60)
 
-    monkeypatch.setattr(slow_functions, "_FIRST_REPORT", 0)
+    monkeypatch.setattr(slow, "_FIRST_REPORT", 0)
     monkeypatch.setattr(logging.getLogger("pabal.streams"), "filters", [note])
     run = Run(lambda rows: getattr(rows, step)(stuck if step == "map" else async_stuck))
     assert run.results(*orders(1)) == [True]

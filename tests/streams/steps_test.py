@@ -94,7 +94,10 @@ def test_grouping_by_the_column_of_a_join_needs_no_second_repartitioning(shop: S
     assert "2 repartition topics" in shop.describe()
     test = TestDriver(shop, partitions=3)
     test.send("in", *(Item(name=name) for name in ("tea", "toast", "tart", "tea")))
-    assert (test.table("sums")["tea"], test.table("by-initial")["t"]) == ({"price": 2}, {"price": 4})
+    assert (test.table("sums")["tea"], test.table("by-initial")["t"]) == (
+        {"price": 2},
+        {"price": 4},
+    )
 
 
 def test_a_source_with_another_hash_is_repartitioned(shop: Streams) -> None:

@@ -18,17 +18,17 @@ from pabal.command.parser import CommandParser, name_value_pairs, whole
 from pabal.command.program_loading import load_program, program_id
 from pabal.command.terminal import counted, print_json, print_table
 from pabal.errors import PabalError
-from pabal.streams import remote
 from pabal.streams.changes import require_compatible
-from pabal.streams.clients import Clients
+from pabal.streams.live import remote
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.program_topic import ProgramTopic
+from pabal.streams.live.reset import reset
+from pabal.streams.live.routes import DEFAULT_ROWS, MOST_ROWS
+from pabal.streams.live.topics import Preparation
 from pabal.streams.program import Streams
-from pabal.streams.program_topic import ProgramTopic
 from pabal.streams.reports import TASK_COLUMNS, Report, task_rows
-from pabal.streams.reset import reset
-from pabal.streams.routes import DEFAULT_ROWS, MOST_ROWS
 from pabal.streams.settings import STREAMS, merged_settings
 from pabal.streams.times import PARTITION_COLUMNS, WINDOW_COLUMNS, times_of
-from pabal.streams.topics import Preparation
 
 __all__ = ["add_options"]
 

@@ -13,8 +13,8 @@ A program is a `Streams`. docs/streams.md is the manual.
 """
 
 from pabal.streams.changes import IncompatibleProgramError, StateChange
-from pabal.streams.context import Context
-from pabal.streams.expression_functions import (
+from pabal.streams.expressions.expr import Expr
+from pabal.streams.expressions.functions import (
     coalesce,
     col,
     concat_str,
@@ -27,22 +27,22 @@ from pabal.streams.expression_functions import (
 )
 
 # Not in `__all__`, so that `import *` does not hide Python's own.
-from pabal.streams.expression_functions import len as len
-from pabal.streams.expressions import Expr
+from pabal.streams.expressions.functions import len as len
 from pabal.streams.failures import FailedRecordError, Failure
 from pabal.streams.flow import Flow
+from pabal.streams.functions.context import Context
 from pabal.streams.grouped import Grouped, Windowed
+from pabal.streams.live.reset import Leftovers
+from pabal.streams.live.running import Running
+from pabal.streams.live.topics import UnsuitableTopicError
+from pabal.streams.offline.testing import OutputRecord, TestClock, TestDriver
 from pabal.streams.program import Streams
 from pabal.streams.queries import TableView
 from pabal.streams.reports import StreamsError
-from pabal.streams.reset import Leftovers
-from pabal.streams.running import Running
 from pabal.streams.settings import StreamsSettings
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
-from pabal.streams.testing import OutputRecord, TestClock, TestDriver
 from pabal.streams.times import OpenWindow, PartitionTime, Times
-from pabal.streams.topics import UnsuitableTopicError
 from pabal.streams.windows import Window, hopping, session, tumbling
 
 __all__ = [

@@ -10,19 +10,20 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from pabal.arguments import mapping_of, text, topic_name
 from pabal.duration import Duration
 from pabal.serializers import Serializer
-from pabal.streams import functions, preview
-from pabal.streams.column_types import Type
-from pabal.streams.expression_outputs import named_expressions
-from pabal.streams.expressions import Expr, IntoExpr, column, column_or_literal
+from pabal.streams.expressions.expr import Expr, IntoExpr, column, column_or_literal
+from pabal.streams.expressions.outputs import named_expressions
+from pabal.streams.functions import stateless
 from pabal.streams.grouped import Grouped
 from pabal.streams.node import Exprs, Node, key_of, labelled
-from pabal.streams.row_types import typed
+from pabal.streams.offline import preview
+from pabal.streams.rows.column_types import Type
+from pabal.streams.rows.row_types import typed
 from pabal.streams.windows import microseconds
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    from pabal.streams.clients import Servers
+    from pabal.streams.live.clients import Servers
     from pabal.streams.table import Table
 
 T = TypeVar("T")
@@ -66,7 +67,7 @@ class Flow(Generic[T]):
         node = self._node
         for given in (condition, *more):
             if callable(given):
-                node = node.call(functions.filter_call(given, node.rows))
+                node = node.call(stateless.filter_call(given, node.rows))
             else:
                 node = filtered(node, condition_of(given, "filter"))
         return type(self)(node)
@@ -82,7 +83,7 @@ class Flow(Generic[T]):
         >>> results = text.apply(words=["tea"])
         tea
         """
-        return type(self)(self._node.call(functions.peek_call(function, self._node.rows)).keep())
+        return type(self)(self._node.call(stateless.peek_call(function, self._node.rows)).keep())
 
     def group_by(self, *by: Exprs, **named: IntoExpr) -> Grouped[T]:
         """Group the rows by columns or expressions, which become the key of the results.
@@ -141,7 +142,7 @@ class Flow(Generic[T]):
         """
         node, topic = self._node, topic_name(topic)
         if serializer is not None:
-            node = node.call(functions.serializer_call(serializer, node.rows, topic))
+            node = node.call(stateless.serializer_call(serializer, node.rows, topic))
         node.then("sink", f"to({topic})", topic=topic, format=node.format).keep()
 
     def head(self, n: int = 5, *, servers: Servers | None = None) -> preview.Preview:

@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
 from pabal.duration import Duration
-from pabal.streams.expression_outputs import named_expressions, split_aggregates
-from pabal.streams.expressions import IntoExpr, column
-from pabal.streams.keyed_functions import fold_call, process_call
+from pabal.streams.expressions.expr import IntoExpr, column
+from pabal.streams.expressions.outputs import named_expressions, split_aggregates
+from pabal.streams.functions.keyed import fold_call, process_call
 from pabal.streams.node import Columns, Exprs, Node, Row, labelled, late_topic
 from pabal.streams.windows import Window, microseconds
 

@@ -7,7 +7,7 @@ from typing import Literal, get_args
 
 from pabal.arguments import text
 from pabal.duration import Duration
-from pabal.streams.expression_functions import record
+from pabal.streams.expressions.functions import record
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.windows import microseconds
 

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, Any
 
 from pabal.arguments import text, topic_name
 from pabal.errors import InvalidTopicError
-from pabal.streams.expression_functions import record
-from pabal.streams.expression_outputs import named_expressions
-from pabal.streams.expressions import Expr, IntoExpr
-from pabal.streams.row_types import RowType, untyped
+from pabal.streams.expressions.expr import Expr, IntoExpr
+from pabal.streams.expressions.functions import record
+from pabal.streams.expressions.outputs import named_expressions
+from pabal.streams.rows.row_types import RowType, untyped
 from pabal.streams.steps import Step
 
 if TYPE_CHECKING:
-    from pabal.streams.column_types import Format
-    from pabal.streams.functions import Call
-    from pabal.streams.keyed_functions import KeyedCall
+    from pabal.streams.functions.keyed import KeyedCall
+    from pabal.streams.functions.stateless import Call
     from pabal.streams.program import Streams
+    from pabal.streams.rows.column_types import Format
 
 Columns = Sequence[tuple[str, Expr]]
 Exprs = IntoExpr | Iterable[IntoExpr]

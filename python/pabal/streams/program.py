@@ -9,27 +9,30 @@ from pabal import _core
 from pabal.arguments import flag, topic_name
 from pabal.duration import Duration
 from pabal.serializers import Deserializer
-from pabal.streams import applying, description, drawing, functions, running
-from pabal.streams.clients import Clients
-from pabal.streams.expressions import Expr, column_or_literal
+from pabal.streams import description, drawing
+from pabal.streams.expressions.expr import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError
 from pabal.streams.flow import HISTORY, stored
+from pabal.streams.functions import stateless
+from pabal.streams.functions.worker_guard import refuse_in_worker
+from pabal.streams.live import running
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.reset import Leftovers, reset
+from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
-from pabal.streams.reset import Leftovers, reset
-from pabal.streams.row_types import RowType, row_type
+from pabal.streams.offline import applying
+from pabal.streams.rows.row_types import RowType, row_type
 from pabal.streams.settings import checked_settings, merged_settings
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
-from pabal.streams.topics import Preparation
 from pabal.streams.windows import microseconds
-from pabal.streams.worker_guard import refuse_in_worker
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
     from pabal.streams.changes import StateChange
-    from pabal.streams.clients import Servers
+    from pabal.streams.live.clients import Servers
     from pabal.streams.settings import StreamsSettings
 
 __all__ = ["Streams"]
@@ -345,7 +348,7 @@ class Streams:
             "is_global": is_global,
             "repartitions": flag(repartition, "repartition"),
         }
-        call = None if deserializer is None else functions.deserializer_call(deserializer, rows)
+        call = None if deserializer is None else stateless.deserializer_call(deserializer, rows)
         step = self._steps.add(Step("source", f"from({topic})", options=options, call=call))
         self._source_types[topic] = rows if deserializer is None else row_type(bytes)
         return Node(self, step, rows, rows.format)

@@ -11,8 +11,8 @@ from pabal import _core
 from pabal.streams.cells import Run, current_run
 
 if TYPE_CHECKING:
-    from pabal.streams.functions import Call
-    from pabal.streams.keyed_functions import KeyedCall
+    from pabal.streams.functions.keyed import KeyedCall
+    from pabal.streams.functions.stateless import Call
 
 
 @dataclass(eq=False)

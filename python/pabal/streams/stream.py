@@ -7,10 +7,10 @@ from typing import Any, TypeVar
 
 from pabal.arguments import text
 from pabal.duration import Duration
-from pabal.streams import functions
-from pabal.streams.expression_functions import when
-from pabal.streams.expressions import Expr, IntoExpr, column
+from pabal.streams.expressions.expr import Expr, IntoExpr, column
+from pabal.streams.expressions.functions import when
 from pabal.streams.flow import Flow, condition_of, filtered
+from pabal.streams.functions import stateless
 from pabal.streams.joins import How, Join
 from pabal.streams.node import Exprs, Row, key_of, labelled
 from pabal.streams.table import Table
@@ -204,7 +204,7 @@ class Stream(Flow[T]):
         >>> text.apply(words=["tea"])["sizes"]
         [3]
         """
-        call = functions.map_call(function, self._node.rows, returns=returns, processes=processes)
+        call = stateless.map_call(function, self._node.rows, returns=returns, processes=processes)
         return Stream(self._node.call(call))
 
     def flat_map(
@@ -220,7 +220,7 @@ class Stream(Flow[T]):
         >>> text.apply(lines=["green tea"])["words"]
         ['green', 'tea']
         """
-        call = functions.flat_map_call(function, self._node.rows, returns=returns)
+        call = stateless.flat_map_call(function, self._node.rows, returns=returns)
         return Stream(self._node.call(call))
 
     def map_batches(
@@ -243,7 +243,7 @@ class Stream(Flow[T]):
         [2, 4]
         """
         rows = self._node.rows
-        call = functions.map_batches_call(function, rows, returns=returns, processes=processes)
+        call = stateless.map_batches_call(function, rows, returns=returns, processes=processes)
         return Stream(self._node.call(call))
 
     def map_async(
@@ -268,7 +268,7 @@ class Stream(Flow[T]):
         >>> text.apply(words=["tea"])["loud"]
         ['TEA']
         """
-        call = functions.map_async_call(
+        call = stateless.map_async_call(
             function, self._node.rows, returns=returns, at_once=at_once, timeout=timeout
         )
         return Stream(self._node.call(call))

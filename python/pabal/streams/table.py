@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from pabal.streams import functions
-from pabal.streams.expressions import IntoExpr
+from pabal.streams.expressions.expr import IntoExpr
 from pabal.streams.flow import Flow
+from pabal.streams.functions import stateless
 from pabal.streams.joins import How, Join
 from pabal.streams.node import Exprs, Row
 
@@ -55,7 +55,7 @@ class Table(Flow[T]):
     def map(self, function: Callable[[T], U], *, returns: object = None) -> Table[U]:
         """Call a function for each new row, like `Stream.map`. It does not see deletions."""
         return Table(
-            self._node.call(functions.map_call(function, self._node.rows, returns=returns))
+            self._node.call(stateless.map_call(function, self._node.rows, returns=returns))
         )
 
     def join(

@@ -1,0 +1,1 @@
+"""Expressions over columns: `col`, its methods and the functions that combine them."""

@@ -1,0 +1,404 @@
+"""`Expr`: a computation over columns, as a tree that the core checks and runs.
+
+`cpp/bindings/expression_object.cc` reads the tree. `expression_functions` has the functions that
+start one.
+"""
+
+from __future__ import annotations
+
+import builtins
+from collections.abc import Iterable
+from datetime import date, datetime, timedelta, timezone
+from enum import Enum
+from numbers import Integral
+from typing import Literal, NoReturn, TypeAlias
+
+from pabal import _core
+from pabal.streams.expressions.namespaces import (
+    DateTimeFunctions,
+    ListFunctions,
+    StringFunctions,
+    StructFunctions,
+)
+from pabal.streams.rows.column_types import Type
+
+Scalar: TypeAlias = bool | int | float | str | bytes | datetime | date | timedelta | Enum | None
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_MICROSECOND = timedelta(microseconds=1)
+_SCALAR_TYPES: dict[type, Type] = {
+    bool: Type("boolean"),  # Comes before int, its base class.
+    int: Type("integer"),
+    float: Type("real"),
+    str: Type("text"),
+    bytes: Type("bytes"),
+    datetime: Type("timestamp"),
+    timedelta: Type("duration"),
+}
+
+
+class Expr:
+    """A computation that gives a value for each row. Names and behavior are those of Polars.
+
+    Start one with `col`, `lit`, `when` or `record`, and combine it with ``+ - * / // % **``,
+    comparisons, and ``& | ~``. An operation on a null gives null. Types are checked when the
+    expression is given to a step. docs/streams-expressions.md lists all methods.
+
+    Examples
+    --------
+    >>> from pabal.streams import col
+    >>> (col("price") * col("quantity")).round(2) > 100
+    (col("price") * col("quantity")).round(2) > 100
+    """
+
+    __slots__ = ("_arguments", "_function", "_name", "_type", "_value")
+
+    def __init__(
+        self,
+        function: builtins.str,
+        arguments: Iterable[Expr] = (),
+        *,
+        value: float | builtins.str | bytes | None = None,
+        type: Type | None = None,
+        name: builtins.str | None = None,
+    ) -> None:
+        # The first four are the fields of `Expression` in cpp/columns/expression.h.
+        self._function = function
+        self._arguments = tuple(arguments)
+        self._value = value
+        self._type = type
+        self._name: builtins.str = self._arguments[0]._name if name is None else name
+
+    def _call(self, function: builtins.str, *arguments: IntoExpr, **options: Scalar) -> Expr:
+        return call(function, self, *arguments, **options)
+
+    def __repr__(self) -> builtins.str:
+        return _core.expression_text(self)
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError(
+            "an expression has no truth value: write & for 'and', | for 'or', ~ for 'not' and "
+            "is_in for 'in', with parentheses around comparisons, as in "
+            '(col("a") > 1) & (col("b") < 2)'
+        )
+
+    def __add__(self, other: IntoExpr) -> Expr:
+        return call("add", self, other)
+
+    def __radd__(self, other: IntoExpr) -> Expr:
+        return call("add", other, self)
+
+    def __sub__(self, other: IntoExpr) -> Expr:
+        return call("subtract", self, other)
+
+    def __rsub__(self, other: IntoExpr) -> Expr:
+        return call("subtract", other, self)
+
+    def __mul__(self, other: IntoExpr) -> Expr:
+        return call("multiply", self, other)
+
+    def __rmul__(self, other: IntoExpr) -> Expr:
+        return call("multiply", other, self)
+
+    def __truediv__(self, other: IntoExpr) -> Expr:
+        return call("divide", self, other)
+
+    def __rtruediv__(self, other: IntoExpr) -> Expr:
+        return call("divide", other, self)
+
+    def __floordiv__(self, other: IntoExpr) -> Expr:
+        return call("floor_divide", self, other)
+
+    def __rfloordiv__(self, other: IntoExpr) -> Expr:
+        return call("floor_divide", other, self)
+
+    def __mod__(self, other: IntoExpr) -> Expr:
+        return call("modulo", self, other)
+
+    def __rmod__(self, other: IntoExpr) -> Expr:
+        return call("modulo", other, self)
+
+    def __pow__(self, other: IntoExpr) -> Expr:
+        return call("pow", self, other)
+
+    def __rpow__(self, other: IntoExpr) -> Expr:
+        return call("pow", other, self)
+
+    def __and__(self, other: IntoExpr) -> Expr:
+        return call("and", self, other)
+
+    def __rand__(self, other: IntoExpr) -> Expr:
+        return call("and", other, self)
+
+    def __or__(self, other: IntoExpr) -> Expr:
+        return call("or", self, other)
+
+    def __ror__(self, other: IntoExpr) -> Expr:
+        return call("or", other, self)
+
+    def __eq__(self, other: IntoExpr) -> Expr:  # type: ignore[override]
+        return call("equal", self, other)
+
+    def __ne__(self, other: IntoExpr) -> Expr:  # type: ignore[override]
+        return call("not_equal", self, other)
+
+    def __lt__(self, other: IntoExpr) -> Expr:
+        return call("less", self, other)
+
+    def __le__(self, other: IntoExpr) -> Expr:
+        return call("less_equal", self, other)
+
+    def __gt__(self, other: IntoExpr) -> Expr:
+        return call("greater", self, other)
+
+    def __ge__(self, other: IntoExpr) -> Expr:
+        return call("greater_equal", self, other)
+
+    def __neg__(self) -> Expr:
+        return call("negate", self)
+
+    def __invert__(self) -> Expr:
+        return call("not", self)
+
+    def __abs__(self) -> Expr:
+        return call("abs", self)
+
+    def alias(self, name: builtins.str) -> Expr:
+        """Name the resulting column. By default it has the name of the first column read."""
+        if not isinstance(name, builtins.str):
+            raise TypeError(f"alias takes a str, not {type(name).__name__}")
+        return Expr(self._function, self._arguments, value=self._value, type=self._type, name=name)
+
+    def cast(self, dtype: type, *, strict: bool = True) -> Expr:
+        """Convert to `bool`, `int`, `float`, `str`, `bytes`, `datetime` or `timedelta`.
+
+        A value that cannot be converted fails its row, or becomes null if `strict` is false.
+        """
+        if dtype not in _SCALAR_TYPES:
+            raise TypeError(
+                f"cannot cast to {dtype!r}: expected bool, int, float, str, bytes, datetime or "
+                "timedelta"
+            )
+        options = _options(strict=None if strict else False)
+        return Expr("cast", [self, *options], type=_SCALAR_TYPES[dtype])
+
+    def is_null(self) -> Expr:
+        """Return whether the value is null."""
+        return call("is_null", self)
+
+    def is_not_null(self) -> Expr:
+        """Return whether the value is not null."""
+        return call("is_not_null", self)
+
+    def is_nan(self) -> Expr:
+        """Return whether the number is NaN."""
+        return call("is_nan", self)
+
+    def fill_null(self, value: IntoExpr) -> Expr:
+        """Replace nulls with `value`."""
+        return call("fill_null", self, value)
+
+    def is_in(self, other: Expr | Iterable[Scalar]) -> Expr:
+        """Return whether the value is among the given ones, or in a column of lists."""
+        if isinstance(other, Expr):
+            return call("list.contains", other, self, nulls_equal=False).alias(self._name)
+        if isinstance(other, builtins.str | bytes) or not isinstance(other, Iterable):
+            raise TypeError(f"is_in takes a collection or an expression, not {other!r}")
+        # State is tagged with the text of expressions, so the order of a set must not show.
+        values = sorted(other, key=repr) if isinstance(other, set | frozenset) else other
+        return call("is_in", self, *values)
+
+    def is_between(
+        self,
+        lower_bound: IntoExpr,
+        upper_bound: IntoExpr,
+        closed: Literal["both", "left", "right", "none"] = "both",
+    ) -> Expr:
+        """Return whether the value lies between the bounds. A `str` names a column."""
+        if closed not in ("both", "left", "right", "none"):
+            raise ValueError(f"closed must be 'both', 'left', 'right' or 'none', not {closed!r}")
+        lower, upper = column_or_literal(lower_bound), column_or_literal(upper_bound)
+        return call(
+            "and",
+            call("greater_equal" if closed in ("both", "left") else "greater", self, lower),
+            call("less_equal" if closed in ("both", "right") else "less", self, upper),
+        )
+
+    def abs(self) -> Expr:
+        """Return the absolute value of a number or duration."""
+        return call("abs", self)
+
+    def round(self, decimals: int = 0) -> Expr:
+        """Round to `decimals` digits after the point; a half goes to the even neighbor."""
+        return call("round", self, decimals)
+
+    def floor(self) -> Expr:
+        """Round down. A float stays a float."""
+        return call("floor", self)
+
+    def ceil(self) -> Expr:
+        """Round up. A float stays a float."""
+        return call("ceil", self)
+
+    def clip(self, lower_bound: IntoExpr = None, upper_bound: IntoExpr = None) -> Expr:
+        """Replace a value outside the bounds with the bound. A `str` names a column."""
+        return call("clip", self, column_or_literal(lower_bound), column_or_literal(upper_bound))
+
+    def sqrt(self) -> Expr:
+        """Return the square root."""
+        return call("sqrt", self)
+
+    def log(self, base: float | Expr | None = None) -> Expr:
+        """Return the logarithm, by default the natural one."""
+        return call("log", self) if base is None else call("log", self, base)
+
+    def exp(self) -> Expr:
+        """Return e to the power of the value."""
+        return call("exp", self)
+
+    def pow(self, exponent: float | builtins.str | Expr) -> Expr:
+        """Raise to a power, like ``**``. A `str` names a column."""
+        return call("pow", self, column_or_literal(exponent))
+
+    def filter(self, condition: Expr) -> Expr:
+        """Let the aggregate that follows see only the rows that meet `condition`.
+
+        Examples
+        --------
+        >>> from pabal.streams import col
+        >>> refunds = col("amount").filter(col("amount") < 0).sum()
+        """
+        return call("filter", self, column_or_literal(condition))
+
+    def count(self) -> Expr:
+        """Aggregate to the number of values that are not null."""
+        return call("count", self)
+
+    def len(self) -> Expr:
+        """Aggregate to the number of rows."""
+        return call("len", self)
+
+    def sum(self) -> Expr:
+        """Aggregate to the sum."""
+        return call("sum", self)
+
+    def mean(self) -> Expr:
+        """Aggregate to the arithmetic mean."""
+        return call("mean", self)
+
+    def min(self) -> Expr:
+        """Aggregate to the smallest value."""
+        return call("min", self)
+
+    def max(self) -> Expr:
+        """Aggregate to the greatest value."""
+        return call("max", self)
+
+    def first(self) -> Expr:
+        """Aggregate to the value of the row with the earliest timestamp."""
+        return call("first", self)
+
+    def last(self) -> Expr:
+        """Aggregate to the value of the row with the latest timestamp."""
+        return call("last", self)
+
+    def std(self) -> Expr:
+        """Aggregate to the standard deviation of a sample."""
+        return call("std", self)
+
+    def var(self) -> Expr:
+        """Aggregate to the variance of a sample."""
+        return call("var", self)
+
+    def any(self) -> Expr:
+        """Aggregate to whether any value is true."""
+        return call("any", self)
+
+    def all(self) -> Expr:
+        """Aggregate to whether no value is false."""
+        return call("all", self)
+
+    def n_unique(self) -> Expr:
+        """Aggregate to the number of different values."""
+        return call("n_unique", self)
+
+    @property
+    def str(self) -> StringFunctions:
+        """The functions of texts."""
+        return StringFunctions(self)
+
+    @property
+    def dt(self) -> DateTimeFunctions:
+        """The functions of timestamps and durations."""
+        return DateTimeFunctions(self)
+
+    @property
+    def list(self) -> ListFunctions:
+        """The functions of lists."""
+        return ListFunctions(self)
+
+    @property
+    def struct(self) -> StructFunctions:
+        """The functions of structures."""
+        return StructFunctions(self)
+
+
+IntoExpr: TypeAlias = Expr | Scalar
+
+
+def call(function: str, *arguments: IntoExpr, **options: Scalar) -> Expr:
+    """Apply a function of the core. Options that are None keep their defaults."""
+    given = [one if isinstance(one, Expr) else literal(one) for one in arguments]
+    return Expr(function, given + _options(**options))
+
+
+def _options(**options: Scalar) -> list[Expr]:
+    return [
+        Expr("option", [literal(value)], value=name)
+        for name, value in options.items()
+        if value is not None
+    ]
+
+
+def column(name: str) -> Expr:
+    """Return the expression that reads a column."""
+    return Expr("col", value=name, name=name)
+
+
+def column_or_literal(value: IntoExpr) -> Expr:
+    """Return `value` as an expression. A `str` names a column."""
+    if isinstance(value, Expr):
+        return value
+    return (
+        column(value) if isinstance(value, str) and not isinstance(value, Enum) else literal(value)
+    )
+
+
+def literal(value: object) -> Expr:
+    """Return the expression for a constant."""
+    if isinstance(value, Enum):
+        return literal(value.value)
+    if value is None:
+        return Expr("lit", name="literal")
+    if isinstance(value, Integral) and not isinstance(value, int):
+        value = int(value)  # Such as NumPy's.
+    if isinstance(value, date) and not isinstance(value, datetime):
+        value = datetime(value.year, value.month, value.day)
+    kind = next((kind for cls, kind in _SCALAR_TYPES.items() if isinstance(value, cls)), None)
+    stored = value
+    if isinstance(value, datetime):
+        aware = value if value.utcoffset() is not None else value.replace(tzinfo=timezone.utc)
+        stored = (aware - _EPOCH) // _MICROSECOND
+    elif isinstance(value, timedelta):
+        stored = value // _MICROSECOND
+    if not isinstance(stored, int | float | str | bytes):
+        if hasattr(value, "then"):
+            raise TypeError("when(...) needs a .then(...) before it can be used")
+        hint = "; use map to call a function" if callable(value) else ""
+        raise TypeError(
+            f"cannot use a {type(value).__name__} in an expression: expected an expression, None, "
+            f"bool, int, float, str, bytes, datetime, date, timedelta or Enum{hint}"
+        )
+    if isinstance(stored, int) and not -(2**63) <= stored < 2**63:
+        raise ValueError(f"cannot use {value!r} in an expression: it does not fit into 64 bits")
+    return Expr("lit", value=stored, type=kind, name="literal")

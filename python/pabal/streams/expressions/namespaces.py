@@ -1,0 +1,227 @@
+"""The functions behind ``Expr.str``, ``Expr.dt``, ``Expr.list`` and ``Expr.struct``."""
+
+from __future__ import annotations
+
+import re
+from datetime import timedelta
+from typing import TYPE_CHECKING, Literal
+
+if TYPE_CHECKING:
+    from pabal.streams.expressions.expr import Expr, IntoExpr
+
+_UNIT_MICROSECONDS = {
+    "us": 1,
+    "ms": 1000,
+    "s": 1_000_000,
+    "m": 60_000_000,
+    "h": 3_600_000_000,
+    "d": 86_400_000_000,
+}
+
+
+class _Namespace:
+    __slots__ = ("_of",)
+
+    def __init__(self, of: Expr) -> None:
+        self._of = of
+
+
+class StringFunctions(_Namespace):
+    r"""The functions of texts. Positions and lengths count characters.
+
+    Patterns are constants in the syntax of RE2. ``\w``, ``\d`` and ``\s`` match all of Unicode.
+
+    Examples
+    --------
+    >>> from pabal.streams import col
+    >>> words = col("line").str.to_lowercase().str.extract_all(r"\w+")
+    """
+
+    def to_lowercase(self) -> Expr:
+        """Convert to lower case."""
+        return self._of._call("str.to_lowercase")
+
+    def to_uppercase(self) -> Expr:
+        """Convert to upper case."""
+        return self._of._call("str.to_uppercase")
+
+    def len_chars(self) -> Expr:
+        """Return the number of characters."""
+        return self._of._call("str.len_chars")
+
+    def len_bytes(self) -> Expr:
+        """Return the number of bytes in UTF-8."""
+        return self._of._call("str.len_bytes")
+
+    def contains(self, pattern: str | Expr, *, literal: bool = False) -> Expr:
+        """Return whether the pattern occurs. With `literal` it is plain text, or an expression."""
+        return self._of._call("str.contains", pattern, literal=literal or None)
+
+    def starts_with(self, prefix: str | Expr) -> Expr:
+        """Return whether the text begins with `prefix`."""
+        return self._of._call("str.starts_with", prefix)
+
+    def ends_with(self, suffix: str | Expr) -> Expr:
+        """Return whether the text ends with `suffix`."""
+        return self._of._call("str.ends_with", suffix)
+
+    def strip_chars(self, characters: str | None = None) -> Expr:
+        """Remove these characters, by default white space, from both ends."""
+        return self._of._call("str.strip_chars", *([] if characters is None else [characters]))
+
+    def slice(self, offset: int | Expr, length: int | Expr | None = None) -> Expr:
+        """Return `length` characters, or the rest. A negative `offset` counts from the end."""
+        return self._of._call("str.slice", offset, length)
+
+    def split(self, by: str | Expr) -> Expr:
+        """Return the list of the parts between the occurrences of the plain text `by`."""
+        return self._of._call("str.split", by)
+
+    def replace(self, pattern: str, value: str, *, literal: bool = False) -> Expr:
+        """Replace the first match. In `value`, ``$1`` and ``${name}`` stand for groups."""
+        return self._of._call("str.replace", pattern, value, literal=literal or None)
+
+    def replace_all(self, pattern: str, value: str, *, literal: bool = False) -> Expr:
+        """Replace all matches. In `value`, ``$1`` and ``${name}`` stand for groups."""
+        return self._of._call("str.replace_all", pattern, value, literal=literal or None)
+
+    def extract(self, pattern: str, group_index: int = 1) -> Expr:
+        """Return a group of the first match, or null. Group 0 is the whole match."""
+        return self._of._call("str.extract", pattern, group_index)
+
+    def extract_all(self, pattern: str) -> Expr:
+        """Return the list of all matches."""
+        return self._of._call("str.extract_all", pattern)
+
+    def to_datetime(self, format: str | None = None, *, strict: bool = True) -> Expr:
+        """Parse a timestamp, by default in ISO 8601. Without an offset it is in UTC.
+
+        `format` may contain ``%Y %y %m %b %B %d %H %M %S %.f %z %F %T %%``. Other text fails its
+        row, or becomes null if `strict` is false.
+        """
+        given = [] if format is None else [format]
+        return self._of._call("str.to_datetime", *given, strict=None if strict else False)
+
+    def to_integer(self, *, base: int = 10, strict: bool = True) -> Expr:
+        """Parse an integer. Other text fails its row, or becomes null if `strict` is false."""
+        return self._of._call(
+            "str.to_integer", base=None if base == 10 else base, strict=None if strict else False
+        )
+
+
+class DateTimeFunctions(_Namespace):
+    """The functions of timestamps, in UTC, and of durations.
+
+    Examples
+    --------
+    >>> from pabal.streams import col, record
+    >>> is_weekend = record.timestamp.dt.weekday() >= 6
+    >>> delay = (record.timestamp - col("sold_at")).dt.total_seconds()
+    """
+
+    def year(self) -> Expr:
+        """Return the year."""
+        return self._of._call("dt.year")
+
+    def month(self) -> Expr:
+        """Return the month, from 1 to 12."""
+        return self._of._call("dt.month")
+
+    def day(self) -> Expr:
+        """Return the day of the month, from 1 to 31."""
+        return self._of._call("dt.day")
+
+    def hour(self) -> Expr:
+        """Return the hour, from 0 to 23."""
+        return self._of._call("dt.hour")
+
+    def minute(self) -> Expr:
+        """Return the minute, from 0 to 59."""
+        return self._of._call("dt.minute")
+
+    def second(self) -> Expr:
+        """Return the second, from 0 to 59."""
+        return self._of._call("dt.second")
+
+    def weekday(self) -> Expr:
+        """Return the day of the week, from 1 for Monday to 7 for Sunday."""
+        return self._of._call("dt.weekday")
+
+    def truncate(self, every: str | timedelta) -> Expr:
+        """Round down to a multiple of a `timedelta`, or of a text such as "15m" or "1h30m".
+
+        The units are us, ms, s, m, h and d; and, not combined with others, w (weeks from Monday),
+        mo, q and y.
+        """
+        if isinstance(every, timedelta):
+            return self._of._call("dt.truncate", every)
+        if re.fullmatch(r"[0-9]+(w|mo|q|y)", every):
+            return self._of._call("dt.truncate", every)
+        if not re.fullmatch(r"([0-9]+(us|ms|s|m|h|d))+", every):
+            raise ValueError(f"invalid interval {every!r}: expected e.g. 15m, 1h30m, 1d, 1w or 1mo")
+        parts = re.findall(r"([0-9]+)([a-z]+)", every)
+        total = sum(int(count) * _UNIT_MICROSECONDS[unit] for count, unit in parts)
+        return self._of._call("dt.truncate", timedelta(microseconds=total))
+
+    def epoch(self, time_unit: Literal["ns", "us", "ms", "s", "d"] = "us") -> Expr:
+        """Return the time since 1970 as an integer, rounded down."""
+        return self._of._call("dt.epoch", time_unit)
+
+    def total_seconds(self, *, fractional: bool = False) -> Expr:
+        """Return the whole seconds of a duration, or a float if `fractional` is true."""
+        return self._of._call("dt.total_seconds", fractional=fractional or None)
+
+
+class ListFunctions(_Namespace):
+    """The functions of lists.
+
+    Examples
+    --------
+    >>> from pabal.streams import col
+    >>> domain = col("email").str.split("@").list.last()
+    """
+
+    def len(self) -> Expr:
+        """Return the number of items, including nulls."""
+        return self._of._call("list.len")
+
+    def get(self, index: int | Expr, *, null_on_oob: bool = False) -> Expr:
+        """Return an item. A negative `index` counts from the end.
+
+        An index that is out of bounds fails its row, or gives null if `null_on_oob` is true.
+        """
+        return self._of._call("list.get", index, null_on_oob=null_on_oob or None)
+
+    def first(self) -> Expr:
+        """Return the first item, or null if there is none."""
+        return self.get(0, null_on_oob=True)
+
+    def last(self) -> Expr:
+        """Return the last item, or null if there is none."""
+        return self.get(-1, null_on_oob=True)
+
+    def contains(self, item: IntoExpr) -> Expr:
+        """Return whether the list has this item, which may be null."""
+        return self._of._call("list.contains", item)
+
+    def join(self, separator: str | Expr) -> Expr:
+        """Join the texts of a list, leaving out nulls."""
+        return self._of._call("list.join", separator)
+
+    def sum(self) -> Expr:
+        """Return the sum of the items, leaving out nulls."""
+        return self._of._call("list.sum")
+
+
+class StructFunctions(_Namespace):
+    """The functions of structures, such as nested dataclasses.
+
+    Examples
+    --------
+    >>> from pabal.streams import col
+    >>> city = col("address").struct.field("city")
+    """
+
+    def field(self, name: str) -> Expr:
+        """Return a field, as a column of that name."""
+        return self._of._call("struct.field", name).alias(name)

@@ -1,0 +1,1 @@
+"""The user's functions as steps, and the runners that call them for a batch."""

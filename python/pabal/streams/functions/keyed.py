@@ -1,0 +1,176 @@
+"""Functions with state for each key: ``process`` and ``fold``."""
+
+from __future__ import annotations
+
+import types
+import typing
+from collections import abc
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from pabal import _core
+from pabal.streams.functions.context import RECORD_COLUMNS, Context
+from pabal.streams.functions.keyed_runner import KeyedRunner, Slot
+from pabal.streams.functions.signatures import UNKNOWN, Signature, item_of
+from pabal.streams.rows.annotated_types import value_type
+from pabal.streams.rows.class_fields import class_fields
+from pabal.streams.rows.column_types import Schema
+from pabal.streams.rows.row_types import RowType
+from pabal.streams.rows.type_hints import shown
+from pabal.streams.rows.value_types import FieldError, Member, ValueType, raise_first
+
+__all__ = ["KeyedCall", "fold_call", "process_call"]
+
+
+@dataclass(frozen=True)
+class KeyedCall:
+    """The function of a step with keys. The extension's ``keyed_function_from`` takes this."""
+
+    label: str
+    result: RowType  # For a fold, its schema and format are also those of the state.
+    state_fields: Schema
+    columns: Schema  # Of the input.
+    record_columns: Sequence[str]  # Those that the function reads, e.g. "@offset".
+    key: Schema  # Empty if the function does not read the key.
+    open: Callable[[], KeyedRunner]
+
+
+def process_call(
+    processor: type, rows: RowType, key: Schema, *, returns: object = None
+) -> KeyedCall:
+    """One object of a class for each key, with the methods ``on_record`` and ``on_time``.
+
+    Raises
+    ------
+    TypeError
+        If the class does not fit.
+    """
+    state = _state_type(processor)
+    methods = {
+        name: Signature("process", getattr(processor, name), f"{processor.__name__}.{name}")
+        for name in ("on_record", "on_time")
+        if hasattr(processor, name)
+    }
+    label = f"process({processor.__name__})"
+    if "on_record" not in methods:
+        raise TypeError(f"{label}: the class needs a method on_record(self, row, context)")
+    on_record = _method(methods["on_record"], "self", "row")
+    on_time = _method(methods["on_time"], "self") if "on_time" in methods else None
+    result = methods["on_record"].result(returns or _result_of(label, methods.values()))
+    is_list = result.format == "plain" and result.schema[0].type.kind == "list"
+
+    def results(returned: Any) -> Iterable[object]:
+        if isinstance(returned, abc.Iterator) or (type(returned) in (list, tuple) and not is_list):
+            return typing.cast("Iterable[object]", returned)
+        return () if returned is None else (returned,)
+
+    members = (Member("fields", "value", state), Member("timers", "timers", value_type(list[int])))
+    stored = ValueType("state", "structure", members=members, build=Slot)
+    slots = RowType(Slot, "state", stored.type.fields, "json", stored)
+
+    def encode(slot: Slot) -> bytes | None:
+        frame, errors = slots.codec.frame((slot,))
+        raise_first(errors, "fields")
+        return frame.encode("json")[0]
+
+    runner = KeyedRunner(
+        label,
+        methods["on_record"].rows(rows, 1),
+        result,
+        new_value=processor,
+        encode=encode,
+        decode=slots.decode,
+        on_record=lambda slot, row, context: results(on_record(slot.value, row, context)),
+        on_time=on_time and (lambda slot, context: results(on_time(slot.value, context))),
+    )
+    fields = state.type.fields
+    return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, lambda: runner)
+
+
+def _state_type(processor: type) -> ValueType:
+    found = class_fields(processor)
+    if found is None or issubclass(processor, dict | tuple):
+        raise TypeError(
+            f"process() needs a dataclass, whose fields are the state, not {shown(processor)}"
+        )
+    for field in found.fields:
+        if field.make_default is None:
+            raise TypeError(
+                f"process({processor.__name__}): the field {field.attribute} needs a default, "
+                "with which a new key starts"
+            )
+    return value_type(processor)
+
+
+def _method(signature: Signature, *arguments: str) -> Callable[..., object]:
+    """Return a function that takes ``arguments`` and a context, which the method may leave out."""
+    signature.check_not_async()
+    if signature.accepts(*arguments, "context"):
+        return signature.function
+    if not signature.accepts(*arguments):
+        signature.check_arguments(*arguments, "context")
+    return lambda *given: signature.function(*given[:-1])
+
+
+def _result_of(label: str, methods: Iterable[Signature]) -> object:
+    """The one type of rows that the annotations of the methods name."""
+    found: list[object] = []
+    for returned in (method.returned() for method in methods):
+        is_union = typing.get_origin(returned) in (typing.Union, types.UnionType)
+        for choice in typing.get_args(returned) if is_union else (returned,):
+            row = item_of(choice) or choice
+            if row not in (UNKNOWN, types.NoneType, *found):
+                found.append(row)
+    if len(found) > 1:
+        raise TypeError(
+            f"{label}: the results must be of one type, not {' and '.join(map(shown, found))}"
+        )
+    return found[0] if found else UNKNOWN
+
+
+def fold_call(
+    initial: object, function: Callable[..., Any], rows: RowType, *, returns: object = None
+) -> KeyedCall:
+    """A total for each key, whose next value is ``function(total, row)``.
+
+    Each key starts with a copy of ``initial``. Its type is that of the totals, unless the function
+    or ``returns`` names one.
+
+    Raises
+    ------
+    TypeError
+        If the function or ``initial`` does not fit.
+    """
+    signature = Signature("fold", function)
+    signature.check_not_async()
+    signature.check_arguments("total", "row")
+    annotation = signature.returned() if returns is None else returns
+    result = signature.result(type(initial) if annotation is UNKNOWN else annotation)
+
+    def encode(slot: Slot) -> bytes | None:
+        if slot.value is None:
+            raise FieldError("", f"expected {result.name}, got None")
+        frame, errors = result.codec.frame((slot.value,))
+        raise_first(errors)
+        return frame.encode(result.format)[0]
+
+    def on_record(slot: Slot, row: object, _: Context) -> Iterable[object]:
+        slot.value = function(slot.value, row)
+        return ()
+
+    try:
+        first = encode(Slot(initial, []))
+    except FieldError as error:
+        raise TypeError(f"{signature.label}: the initial value is invalid: {error}") from None
+    start = _core.Frame.decode(result.format, result.schema, [first])
+    runner = KeyedRunner(
+        signature.label,
+        signature.rows(rows, 1),
+        None,
+        new_value=lambda: result.objects(start)[0],
+        encode=encode,
+        decode=lambda states: [Slot(value, []) for value in result.decode(states)],
+        on_record=on_record,
+    )
+    return KeyedCall(signature.label, result, result.schema, rows.schema, (), (), lambda: runner)

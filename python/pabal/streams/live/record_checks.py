@@ -1,0 +1,98 @@
+"""The checks before a start that read records: how keys are partitioned, and if state is left."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+
+from pabal import _core
+from pabal.descriptions import TopicPartition
+from pabal.errors import PabalError
+from pabal.explore import partition_for
+from pabal.real_time import monotonic
+from pabal.streams.live.clients import Clients
+
+_SAMPLED_PARTITIONS = 8
+_SAMPLED_RECORDS = 16
+_SAMPLE_SECONDS = 2.0
+
+
+class UnsuitableTopicError(PabalError):
+    """A topic is missing, or its partitions or records do not suit the program."""
+
+
+def check_hashes(clients: Clients, plan: _core.Plan, counts: Mapping[str, int]) -> None:
+    """Refuse a source whose newest records are not where Kafka's default hash puts their keys.
+
+    ``counts`` has the numbers of partitions of the topics that exist.
+    """
+
+    def right_partition(record: _core.Record) -> int:
+        if record.key is None:
+            return record.partition
+        return partition_for(record.key, counts[record.topic])
+
+    names = [one.name for one in plan.topics if one.kind == "source" and one.needs_default_hash]
+    ends = _ends(clients, (name for name in names if counts[name] > 1))
+    ranges = {at: range(max(0, end - _SAMPLED_RECORDS), end) for at, end in ends.items()}
+    record = _find(clients, ranges, lambda record: right_partition(record) != record.partition)
+    if record is not None:
+        key = record.key[:80].decode(errors="backslashreplace")
+        raise UnsuitableTopicError(
+            f"{record.topic} is not partitioned by Kafka's default hash: the key {key!r} is in "
+            f"partition {record.partition}, not in {right_partition(record)}, so it would not meet "
+            "its other records. Produce with the murmur2 partitioner (in librdkafka and "
+            "confluent-kafka, partitioner=murmur2_random), or read the topic with repartition=True"
+        )
+
+
+def check_positions(clients: Clients, plan: _core.Plan, counts: Mapping[str, int]) -> None:
+    """Refuse committed state whose positions are gone: its records would be counted again."""
+    names = [one.name for one in plan.topics if one.kind == "changelog" and one.name in counts]
+
+    def has_positions() -> bool:
+        # The first commit of a member may reach the changelogs before it reaches the group.
+        return bool(clients.admin.list_group_offsets(plan.id) or clients.member_count(plan.id))
+
+    # Without transactions, a crash before the first commit leaves the same traces.
+    is_exact = clients.settings["processing_guarantee"] == "exactly_once_v2"
+    if not names or not is_exact or has_positions():
+        return
+    ranges = {at: range(end) for at, end in _ends(clients, names).items()}
+    record = _find(clients, ranges, lambda _: True, isolation_level="read_committed")
+    if record is not None and not has_positions():
+        raise UnsuitableTopicError(
+            f"{record.topic} has state, but the group {plan.id} has no committed offsets: they "
+            "have expired or were deleted, so records would be counted twice. Start over with "
+            "`pabal streams reset`, or set the offsets with `pabal group reset`"
+        )
+
+
+def _ends(clients: Clients, topics: Iterable[str]) -> dict[TopicPartition, int]:
+    """The end offsets of some of each topic's partitions that have had records."""
+    ends: dict[TopicPartition, int] = {}
+    for topic in topics:
+        filled = [(at, end) for at, end in clients.admin.list_offsets(topic).items() if end]
+        ends |= filled[:_SAMPLED_PARTITIONS]
+    return ends
+
+
+def _find(
+    clients: Clients,
+    ranges: Mapping[TopicPartition, range],
+    is_wanted: Callable[[_core.Record], bool],
+    **settings: object,
+) -> _core.Record | None:
+    """Read these offsets, for a limited time, until a record is wanted."""
+    if not ranges:
+        return None
+    deadline = monotonic() + _SAMPLE_SECONDS
+    with clients.consumer(max_partition_fetch_bytes=1 << 16, **settings) as consumer:
+        consumer.assign(ranges)
+        for partition, offsets in ranges.items():
+            consumer.seek(partition, offsets.start)
+        while monotonic() < deadline and any(
+            consumer.position(partition) < offsets.stop for partition, offsets in ranges.items()
+        ):
+            if (record := next(filter(is_wanted, consumer.poll(0.01)), None)) is not None:
+                return record
+    return None

@@ -1,0 +1,75 @@
+"""Removes all that a program has left behind, so that its next start begins anew."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+from pabal import _core, errors
+from pabal.descriptions import TopicPartition
+from pabal.real_time import is_true_by, monotonic
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.program_topic import ProgramTopic, internal_topics
+from pabal.streams.live.state_folders import used_folders
+
+__all__ = ["Leftovers"]
+
+
+@dataclass(frozen=True)
+class Leftovers:
+    """What a reset removes. Sources and sinks stay as they are.
+
+    Attributes
+    ----------
+    positions : tuple of TopicPartition
+        The partitions for which the program's group has committed an offset.
+    topics : tuple of str
+        The internal topics, of earlier versions too.
+    folders : tuple of Path
+        The state on this machine. That on other machines is discarded when it is opened next.
+    """
+
+    positions: tuple[TopicPartition, ...]
+    topics: tuple[str, ...]
+    folders: tuple[Path, ...]
+
+
+def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Leftovers:
+    """Remove the positions, internal topics and local state of a program, and return them.
+
+    Raises
+    ------
+    pabal.errors.NonEmptyGroupError
+        If an instance is running.
+    """
+    admin = clients.admin
+    if members := clients.member_count(plan.id):
+        instances = "1 instance" if members == 1 else f"{members} instances"
+        raise errors.NonEmptyGroupError(
+            f"{plan.id} cannot be reset while it runs: stop its {instances} first. An instance "
+            "that was killed counts until its session_timeout_ms has passed"
+        )
+    existing = set(admin.list_topics())
+    listing = ProgramTopic(clients, plan.id, existing)
+    internal = {*listing.topics, *(topic.name for topic in internal_topics(plan))}
+    # The listing goes last, so that a reset that was interrupted can be repeated.
+    topics = [name for name in (*sorted(internal), listing.name) if name in existing]
+    found = Leftovers(
+        tuple(sorted(admin.list_group_offsets(plan.id))),
+        tuple(topics),
+        tuple(used_folders(clients, plan.id)),
+    )
+    if dry_run:
+        return found
+    with contextlib.suppress(errors.GroupIdNotFoundError):
+        admin.delete_group(plan.id)
+    for folder in found.folders:
+        shutil.rmtree(folder)
+    for name in topics:
+        with contextlib.suppress(errors.UnknownTopicOrPartitionError):
+            admin.delete_topic(name)
+    # A start that follows must not find them in a broker's metadata.
+    is_true_by(monotonic() + clients.timeout, lambda: set(topics).isdisjoint(admin.list_topics()))
+    return found

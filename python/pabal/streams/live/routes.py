@@ -1,0 +1,116 @@
+"""The HTTP interface of an instance: its tables, its metrics and its state."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING
+
+from pabal import prometheus
+from pabal.http_server import HttpError, Request, Response, Route
+from pabal.streams.live.routing import packed
+from pabal.streams.queries import PAGE_ROWS, TableLayout, find_table
+from pabal.streams.reports import StreamsError
+
+if TYPE_CHECKING:
+    from pabal.streams.live.running import Running
+
+DEFAULT_ROWS = 1000
+MOST_ROWS = 1_000_000
+
+
+class Routes:
+    """The handlers. The server listens before the instance exists, which needs its address."""
+
+    def __init__(self) -> None:
+        self.running: Running | None = None
+
+    def all(self) -> list[Route]:
+        """Return the routes for an `HttpServer`."""
+        handlers: list[tuple[str, str, Callable[..., object]]] = [
+            ("GET", "/health", _health),
+            ("GET", "/status", lambda running, _: running._report()),
+            ("GET", "/metrics", _metrics),
+            ("GET", "/tables", lambda running, _: list(running._tables)),
+            ("GET", "/tables/{name}", _scan),
+            ("GET", "/tables/{name}/{key}", _get),
+            ("GET", "/partitions/{program}/{name}/{partition}", _page),
+            ("POST", "/pause", partial(_set_paused, is_paused=True)),
+            ("POST", "/resume", partial(_set_paused, is_paused=False)),
+        ]
+        return [Route(method, path, partial(self._serve, how)) for method, path, how in handlers]
+
+    def _serve(self, handler: Callable[..., object], request: Request, **arguments: str) -> object:
+        if self.running is None:
+            raise HttpError(503, "the instance is starting")
+        try:
+            return handler(self.running, request, **arguments)
+        except (StreamsError, TimeoutError) as error:
+            raise HttpError(503, str(error)) from None
+
+
+def _health(running: Running, _: Request) -> Response:
+    report = running._report()
+    if problem := report["error"] or running._stall(report):
+        return Response({"status": "unhealthy", "state": report["state"], "message": problem}, 503)
+    return Response({"status": "healthy", "state": report["state"]})
+
+
+def _metrics(running: Running, _: Request) -> Response:
+    return Response(running.metrics().encode(), headers={"Content-Type": prometheus.CONTENT_TYPE})
+
+
+def _get(running: Running, _: Request, name: str, key: str) -> bytes:
+    table = _table(running, name)
+    found = running.table(name)._find(key.encode())
+    if found is None:
+        raise HttpError(404, f"the table {name} has no key {key!r}")
+    row = json.loads(found.encode("json")[0] or b"{}")
+    return json.dumps({column: row.get(column) for column in table.values}).encode()
+
+
+def _scan(running: Running, request: Request, name: str) -> bytes:
+    _table(running, name)
+    limit = _number("limit", request.parameter("limit", str(DEFAULT_ROWS)), 1, MOST_ROWS)
+    return b"[" + b",".join(filter(None, running.table(name).scan(limit).encode("json"))) + b"]"
+
+
+def _page(running: Running, request: Request, program: str, name: str, partition: str) -> object:
+    """Answer another instance. The address that it knows may have passed to another program."""
+    if program != running.id:
+        raise HttpError(404, f"the instance at {running.url} runs {running.id}, not {program}")
+    table = _table(running, name)
+    index = _number("partition", partition, 0, table.partitions - 1)
+    given = request.parameter("limit")
+    limit = _number("limit", given, 1, PAGE_ROWS) if given else None
+    with _refused(400):
+        key = bytes.fromhex(request.parameter("key"))
+    return packed(running._router.read_here(table, index, key, limit))
+
+
+def _set_paused(running: Running, request: Request, *, is_paused: bool) -> object:
+    with _refused(404):
+        (running.pause if is_paused else running.resume)(request.parameter("step") or None)
+    return {"paused": running.paused}
+
+
+def _table(running: Running, name: str) -> TableLayout:
+    with _refused(404):
+        return find_table(running._tables, name)
+
+
+def _number(name: str, given: str, least: int, most: int) -> int:
+    if not re.fullmatch("[0-9]{1,10}", given) or not least <= int(given) <= most:
+        raise HttpError(400, f"{name} must be a number from {least} to {most}, not {given!r}")
+    return int(given)
+
+
+@contextlib.contextmanager
+def _refused(status: int) -> Iterator[None]:
+    try:
+        yield
+    except ValueError as error:
+        raise HttpError(status, str(error)) from None

@@ -1,0 +1,399 @@
+"""Runs a program against a cluster."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import logging
+import math
+import os
+import socket
+import threading
+from pathlib import Path
+from types import TracebackType
+from typing import TYPE_CHECKING, Literal
+
+from pabal import _core, ending, errors
+from pabal.arguments import Connected
+from pabal.client_config import bootstrap_text
+from pabal.client_security import ClientSecurity
+from pabal.descriptions import TopicPartition
+from pabal.display import html_table
+from pabal.duration import Duration, seconds
+from pabal.http_server import HttpServer
+from pabal.real_time import monotonic, time_until
+from pabal.streams.changes import StateChange, require_compatible
+from pabal.streams.live import remote
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.metrics import metrics_text
+from pabal.streams.live.progress import Progress
+from pabal.streams.live.routes import Routes
+from pabal.streams.live.routing import Router
+from pabal.streams.live.stalls import stall_of
+from pabal.streams.live.state_folders import candidate_folders
+from pabal.streams.live.topics import DELETE_RETENTION_MS, Preparation
+from pabal.streams.queries import TableView, find_table, tables_of
+from pabal.streams.reports import TASK_COLUMNS, Report, State, StreamsError, task_rows, with_sources
+from pabal.streams.settings import server_address
+from pabal.streams.times import Times, times_of
+from pabal.streams.upstream import sources_named
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+    from pabal.streams.live.clients import Servers
+    from pabal.streams.program import Streams
+    from pabal.streams.settings import StreamsSettings
+
+__all__ = ["Running"]
+
+STOP_SECONDS = 30.0
+_BRIEF_SECONDS = 2.0  # After Ctrl-C, and for what need not succeed.
+_SIGNAL_SECONDS = 0.05  # How long a native wait may delay Ctrl-C.
+_WATCH_SECONDS = 1.0
+ENDED = ("stopped", "failed")
+
+_log = logging.getLogger("pabal.streams")
+
+
+class Running(Connected):
+    """An instance of a program, which runs in the background until it is stopped.
+
+    `Streams.start` returns it. As a context manager it stops at the end of the block, and raises
+    the error with which it has failed, if any.
+
+    Attributes
+    ----------
+    id : str
+        The program's id.
+    url : str
+        Where this instance serves its tables and metrics over HTTP.
+    state_dir : Path
+        The folder with this instance's state.
+    changes : list of StateChange
+        What this start has done with the state of earlier versions.
+
+    Examples
+    --------
+    >>> import pabal
+    >>> from pabal.streams import col
+    >>> shop = pabal.Streams("shop")
+    >>> _ = shop.stream("drinks", str).group_by("value").agg(cups=col("value").len()).table("cups")
+    >>> producer.send_many("drinks", [b"tea", b"mate", b"tea"]).result()
+    3
+    >>> with shop.start(cluster) as running:
+    ...     running.wait_until_caught_up()
+    ...     running.table("cups")["tea"]
+    {'cups': 2}
+    """
+
+    def __init__(self, clients: Clients, plan: _core.Plan, *, stops_at_end: bool = False) -> None:
+        self.id = plan.id
+        self._clients = clients
+        self._plan = plan
+        self._pid = os.getpid()
+        self._paused: set[str] = set()
+        self._stopping = threading.Lock()
+        self._is_stopped = False
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(clients)
+            self._start(stack, stops_at_end)
+            self._resources = stack.pop_all()
+        _instances[self._place] = self
+        if (cluster := clients.local_cluster) is not None:
+            cluster._services.callback(self._stop, _BRIEF_SECONDS)
+
+    def _start(self, stack: contextlib.ExitStack, stops_at_end: bool) -> None:
+        clients = self._clients
+        preparation = Preparation(clients, self._plan)
+        require_compatible(preparation.changes)
+        self.changes: list[StateChange] = preparation.changes
+        self._place = clients.cluster_id, next(iter(candidate_folders(clients, self.id)))
+        if (earlier := _instances.get(self._place)) is not None:
+            earlier._stop(STOP_SECONDS)
+
+        host, port = server_address(clients.settings["application_server"])
+        routes = Routes()
+        self.url = stack.enter_context(HttpServer(routes.all(), host=host, port=port)).url
+        preparation.create()
+        security = stack.enter_context(
+            contextlib.closing(ClientSecurity(clients.servers, clients.given))
+        )
+        options = clients.settings | {
+            "credentials": security.credentials,
+            "delete_retention_ms": DELETE_RETENTION_MS,
+            "stops_at_end": stops_at_end,
+            "url": self.url,
+        }
+        self._core, self.state_dir = _open(clients, preparation.layout, options)
+        stack.callback(self._core.stop, _BRIEF_SECONDS)
+        self._tables = tables_of(preparation.layout)
+        self._router = Router(self._core, self.id, self.url, clients.timeout, self._check_running)
+        self._progress = Progress(clients, self._plan, self._reports)
+        routes.running = self
+
+        name = f"{socket.gethostname()}:{self.state_dir}"
+        preparation.program_topic.set_instance(name, self.url, clients.timeout)
+        stack.callback(_unlist, preparation, name)
+        threading.Thread(target=self._watch, name="pabal-streams", daemon=True).start()
+
+    @property
+    def state(self) -> State:
+        """``"starting"``, ``"rebalancing"``, ``"running"``, ``"stopping"``, ``"stopped"`` or
+        ``"failed"``. While it is rebalancing, only the tasks that move or restore stand still.
+        """
+        return self._core.wait_until_ended(0)
+
+    @property
+    def paused(self) -> list[str]:
+        """The sources that this instance does not read, because of `pause`."""
+        return sorted(self._paused)
+
+    def table(self, name: str) -> TableView:
+        """Return the committed rows of a table, whichever instances have them.
+
+        A query waits while its partition moves or restores, and raises a `TimeoutError` after
+        ``default_api_timeout_ms``.
+
+        Raises
+        ------
+        ValueError
+            If the program has no table of this name.
+        """
+        return TableView(find_table(self._tables, name), self._router.read)
+
+    def lag(self) -> dict[TopicPartition, int]:
+        """Return for each partition that the program reads how many offsets are not committed."""
+        return self._progress.lag()
+
+    def time(self) -> Times:
+        """Return the event time of each source partition, and what each open window waits for."""
+        return times_of(self._reports())
+
+    def metrics(self) -> str:
+        """Return the figures of this instance in Prometheus' text format."""
+        return metrics_text(self._report())
+
+    def pause(self, step: str | None = None) -> None:
+        """Stop reading sources in this instance, until `resume` or a restart.
+
+        Their time stands still meanwhile, so no window closes. Queries are still answered.
+
+        Parameters
+        ----------
+        step : str, optional
+            The name of a source, a sink or a table: pauses the sources that feed it. By default
+            all are paused.
+        """
+        self._set_paused(step, is_paused=True)
+
+    def resume(self, step: str | None = None) -> None:
+        """Undo `pause`, for all sources or for those that feed ``step``."""
+        self._set_paused(step, is_paused=False)
+
+    def wait_until_caught_up(self, timeout: Duration | None = 60.0) -> None:
+        """Wait until all records that the sources have now are processed and committed.
+
+        Their results can then be read and queried, except for those of windows that are open.
+
+        Raises
+        ------
+        TimeoutError
+            If that takes longer than ``timeout``. It names a partition that is behind.
+        StreamsError
+            If this instance has failed or stopped.
+        """
+        self._progress.wait_until_caught_up(_limit(timeout))
+
+    def wait(self, timeout: Duration | None = None) -> None:
+        """Wait until this instance has ended.
+
+        Raises
+        ------
+        TimeoutError
+            If it still runs after ``timeout``.
+        StreamsError
+            If it has failed.
+        """
+        limit = _limit(timeout)
+        deadline = monotonic() + limit
+        while self._core.wait_until_ended(min(_SIGNAL_SECONDS, time_until(deadline))) not in ENDED:
+            if monotonic() >= deadline:
+                raise TimeoutError(f"{self.id} is still running after {limit:g} s")
+        self._check_not_failed()
+
+    def stop(self, timeout: Duration = STOP_SECONDS) -> None:
+        """Commit, save the state, and hand the tasks to the other instances.
+
+        Stopping again has no effect.
+
+        Raises
+        ------
+        TimeoutError
+            If a function or the brokers hold it up for longer than ``timeout``. The instance is
+            stopped all the same, and the next one goes on from the last commit.
+        """
+        limit = seconds(timeout, "timeout")
+        if not self._stop(limit):
+            reason = stall_of(self._report(), 0)
+            raise TimeoutError(f"{self.id} did not stop cleanly within {limit:g} s: {reason}")
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        if kind is None:
+            self.stop()
+            self._check_not_failed()
+            return
+        with ending.noted_in(error, f"stopping {self.id}"):
+            self.stop(STOP_SECONDS if issubclass(kind, Exception) else _BRIEF_SECONDS)
+            if not isinstance(error, StreamsError):
+                self._check_not_failed()
+
+    def __repr__(self) -> str:
+        return f"<pabal.streams.Running {self.id}: {self.state}, {self.url}>"
+
+    def _repr_html_(self) -> str:
+        report = self._report()
+        title = f"{self.id}: {report['state']}, {report['error'] or self.url}"
+        tasks = html_table(title, TASK_COLUMNS, task_rows(report))
+        return tasks + times_of([report])._repr_html_()
+
+    def _report(self) -> Report:
+        more = {"cluster_id": self._clients.cluster_id, "url": self.url, "paused": self.paused}
+        return with_sources(self._core.report() | more, self._plan)
+
+    def _reports(self) -> list[Report]:
+        """The report of this instance, and then those of the others that can be reached."""
+        self._check_running()
+        own = self._report()
+        others = {owner["url"] for owner in own["owners"]} - {self.url}
+        return [own, *remote.reports_of(others, self.id, own["cluster_id"])]
+
+    def _stall(self, report: Report) -> str | None:
+        if report["state"] in ENDED:
+            return None
+        return stall_of(report, self._clients.settings["session_timeout_ms"] / 1000)
+
+    def _set_paused(self, step: str | None, *, is_paused: bool) -> None:
+        topics = sources_named(self._plan, step)
+        self._check_running()
+        for index, topic in enumerate(self._plan.topics):
+            if topic.name in topics:
+                self._core.set_paused(index, is_paused)
+        self._paused = self._paused | topics if is_paused else self._paused - topics
+
+    def _check_not_failed(self) -> None:
+        if self.state == "failed":
+            raise StreamsError(f"{self.id} has failed: {self._report()['error']}")
+
+    def _check_running(self) -> None:
+        if self.state in ENDED or self._is_stopped:
+            self._check_not_failed()
+            raise StreamsError(f"{self.id} has stopped; start it again")
+
+    def _watch(self) -> None:
+        """Log what a user who does not call `wait` would miss."""
+        was_stalled, was_newest = False, True
+        while self._core.wait_until_ended(_WATCH_SECONDS) not in ENDED and not self._is_stopped:
+            report = self._report()
+            stall = self._stall(report)
+            if stall and not was_stalled:
+                _log.warning("%s: %s", self.id, stall)
+            if was_newest and not report["is_newest"]:
+                _log.warning("%s: another version has taken over; stop this instance", self.id)
+            was_stalled, was_newest = stall is not None, report["is_newest"]
+        if self.state == "failed":
+            _log.error("%s has failed: %s", self.id, self._report()["error"])
+
+    def _stop(self, limit: float) -> bool:
+        """Return whether the instance has stopped cleanly, or had been stopped before."""
+        if self._pid != os.getpid():
+            return True
+        with self._stopping:
+            if self._is_stopped:
+                return True
+            with self._resources:
+                try:
+                    return self._core.stop(limit)
+                finally:
+                    self._is_stopped = True
+                    _instances.pop(self._place, None)
+
+
+def start(program: Streams, servers: Servers, **settings: Unpack[StreamsSettings]) -> Running:
+    """Carry out `Streams.start`."""
+    return _start(program, servers, settings, stops_at_end=False)
+
+
+def run(
+    program: Streams,
+    servers: Servers,
+    *,
+    until: Literal["end"] | None = None,
+    **settings: Unpack[StreamsSettings],
+) -> None:
+    """Carry out `Streams.run`."""
+    if until not in ("end", None):
+        raise ValueError(f"until must be 'end' or None, not {until!r}")
+    with (
+        ending.interrupted_by_sigterm(),
+        _start(program, servers, settings, stops_at_end=until is not None) as running,
+    ):
+        _log.info("%s runs at %s with its state in %s", running.id, running.url, running.state_dir)
+        for change in running.changes:
+            _log.info("state %s", change)
+        # A run that was to reach the end must not look as if it had.
+        with contextlib.suppress(*([] if until else [KeyboardInterrupt])):
+            running.wait()
+
+
+def _start(
+    program: Streams, servers: Servers, settings: StreamsSettings, *, stops_at_end: bool
+) -> Running:
+    plan = program.plan()
+    clients = Clients(servers, {"client_id": program.id, **settings})
+    return Running(clients, plan, stops_at_end=stops_at_end)
+
+
+def _open(
+    clients: Clients, layout: _core.Layout, options: dict[str, object]
+) -> tuple[_core.Application, Path]:
+    """Start the native instance in the first folder that no other one uses."""
+    for folder in candidate_folders(clients, layout.plan.id):
+        given = options | {"state_dir": os.fsencode(folder)}
+        try:
+            return _core.Application(layout, bootstrap_text(clients.servers), given), folder
+        except errors.ResourceNotFoundError:
+            continue
+        except errors.InvalidConfigError as error:
+            raise StreamsError(str(error)) from None
+    raise StreamsError(
+        f"the state directory {folder} is in use by another instance: give each instance its own "
+        "state_dir, or none"
+    )
+
+
+def _unlist(preparation: Preparation, name: str) -> None:
+    with contextlib.suppress(errors.PabalError, TimeoutError):
+        preparation.program_topic.set_instance(name, None, _BRIEF_SECONDS)
+
+
+def _limit(timeout: Duration | None) -> float:
+    return math.inf if timeout is None else seconds(timeout, "timeout")
+
+
+# By cluster id and by the folder that an instance tries first. A new one replaces the one before.
+_instances: dict[tuple[str, Path], Running] = {}
+
+
+@atexit.register
+def _stop_instances() -> None:
+    for running in list(_instances.values()):
+        running._stop(_BRIEF_SECONDS if ending.was_interrupted() else STOP_SECONDS)

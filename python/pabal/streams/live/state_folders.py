@@ -1,0 +1,44 @@
+"""The folders in which instances keep their state."""
+
+from __future__ import annotations
+
+import itertools
+import os
+from collections.abc import Iterable
+from pathlib import Path
+from urllib.parse import quote
+
+from pabal.streams.live.clients import Clients
+
+
+def candidate_folders(clients: Clients, program_id: str) -> Iterable[Path]:
+    """Return the folders of which an instance takes the first that is not in use."""
+    home = _home(clients, program_id)
+    if clients.settings["state_dir"] is not None:
+        return [home]
+    return (home / f"instance-{number}" for number in itertools.count())
+
+
+def used_folders(clients: Clients, program_id: str) -> list[Path]:
+    """Return the folders of this machine that have state of the program."""
+    home = _home(clients, program_id)
+    folders = [home] if clients.settings["state_dir"] else sorted(home.glob("instance-*"))
+    return [folder for folder in folders if _owner(folder) == program_id]
+
+
+def _home(clients: Clients, program_id: str) -> Path:
+    if (given := clients.settings["state_dir"]) is not None:
+        return Path(given, program_id).expanduser().absolute()
+    if (cluster := clients.local_cluster) is not None:
+        return cluster.data_dir / "pabal-streams" / program_id
+    root = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
+    cluster_name = "cluster-" + quote(clients.cluster_id, safe="")
+    return Path(root, "pabal", "streams", cluster_name, program_id).absolute()
+
+
+def _owner(folder: Path) -> str | None:
+    """The second line of the file that cpp/application/state_directory.cc writes."""
+    try:
+        return (folder / "identity").read_text(encoding="utf-8").splitlines()[1]
+    except (OSError, ValueError, IndexError):
+        return None

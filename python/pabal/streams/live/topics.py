@@ -1,0 +1,141 @@
+"""Checks that a cluster's topics suit a program, and creates those that it lacks."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+from difflib import get_close_matches
+from functools import cached_property
+
+from pabal import _core
+from pabal.errors import (
+    TopicAlreadyExistsError,
+    TopicAuthorizationFailedError,
+    UnknownTopicOrPartitionError,
+)
+from pabal.real_time import is_true_by, monotonic
+from pabal.streams.changes import compare
+from pabal.streams.live import program_topic
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.record_checks import UnsuitableTopicError, check_hashes, check_positions
+
+__all__ = ["UnsuitableTopicError"]
+
+_WEEK_MS = 7 * 86_400_000  # Kafka's default retention.
+# Saved state that is older than this may have missed deletions, and is rebuilt.
+DELETE_RETENTION_MS = _WEEK_MS
+# State grows, as the distinct values of a key do, and a record that is refused stops the program.
+_INTERNAL_RECORD_BYTES = 64 << 20
+_SEGMENT_BYTES = 128 << 20
+_CONFIGS: Mapping[str, Mapping[str, object]] = {
+    "changelog": {"cleanup.policy": "compact", "delete.retention.ms": DELETE_RETENTION_MS},
+    # The program deletes the records that it has read.
+    "repartition": {"cleanup.policy": "delete", "retention.ms": -1, "retention.bytes": -1},
+}
+_INTERNAL_CONFIG = {
+    "max.message.bytes": _INTERNAL_RECORD_BYTES,
+    "segment.bytes": _SEGMENT_BYTES,
+    "message.timestamp.type": "CreateTime",
+}
+
+
+class Preparation:
+    """What a cluster has and lacks for a plan. Only `create` changes the cluster.
+
+    Attributes
+    ----------
+    layout : Layout
+        The numbers of partitions with which the plan runs.
+    changes : list of StateChange
+        What happens to the state of earlier versions.
+    missing : dict of str to int
+        The topics to create, with their numbers of partitions.
+
+    Raises
+    ------
+    UnsuitableTopicError
+        If the plan cannot run on these topics.
+    """
+
+    def __init__(self, clients: Clients, plan: _core.Plan) -> None:
+        self._clients = clients
+        self._plan = plan
+        topics = plan.topics
+        existing = set(clients.admin.list_topics())
+        for topic in topics:
+            if topic.kind == "source" and topic.name not in existing:
+                # The list also lacks the topics that the user may not describe.
+                with contextlib.suppress(UnknownTopicOrPartitionError):
+                    clients.admin.describe_topic(topic.name)
+                raise _missing_source(plan.id, topic.name, existing)
+        counts = {
+            topic.name: len(clients.admin.describe_topic(topic.name).partitions)
+            for topic in topics
+            if topic.name in existing
+        }
+        try:
+            self.layout = _core.lay_out(plan, counts)
+        except ValueError as error:
+            raise UnsuitableTopicError(str(error)) from None
+        check_hashes(clients, plan, counts)
+        check_positions(clients, plan, counts)
+
+        self.program_topic = program_topic.ProgramTopic(clients, plan.id, existing)
+        self.changes = compare(self.program_topic.stores, plan.stores)
+        needed = {self.program_topic.name: 1}
+        needed |= zip((topic.name for topic in topics), self.layout.partitions, strict=True)
+        self.missing = {name: count for name, count in needed.items() if name not in existing}
+
+    def create(self) -> None:
+        """Create the missing topics. Other instances may do the same at the same time."""
+        if self.program_topic.name in self.missing:
+            self._create(self.program_topic.name, program_topic.TOPIC_CONFIG)
+        self.program_topic.add_plan(self._plan)  # First, so that a reset finds every topic.
+        counts = {}
+        for topic, count in zip(self._plan.topics, self.layout.partitions, strict=True):
+            counts[topic.name] = count
+            if topic.name in self.missing and not self._create(topic.name, self._config(topic)):
+                counts[topic.name] = self._partition_count(topic.name)
+        self.layout = _core.lay_out(self._plan, counts)
+
+    def _config(self, topic: _core.PlanTopic) -> Mapping[str, object]:
+        if topic.kind == "sink":
+            return self._sink_config
+        return {**_INTERNAL_CONFIG, **_CONFIGS[topic.kind]}
+
+    @cached_property
+    def _sink_config(self) -> Mapping[str, object]:
+        """Results bear the event times of their sources, so they need as long a retention."""
+        retentions = []
+        for topic in self._plan.topics:
+            if topic.kind == "source":
+                with contextlib.suppress(TopicAuthorizationFailedError):
+                    entry = self._clients.admin.describe_configs("topic", topic.name)[
+                        "retention.ms"
+                    ]
+                    retentions += [int(entry.value or 0)] if entry.source == "topic" else []
+        longest = -1 if -1 in retentions else max(retentions, default=0)
+        return {"retention.ms": longest} if longest == -1 or longest > _WEEK_MS else {}
+
+    def _create(self, name: str, config: Mapping[str, object]) -> bool:
+        """Return whether this call has created the topic."""
+        replicas = self._clients.settings["replication_factor"]
+        try:
+            self._clients.admin.create_topic(name, self.missing[name], replicas, config=config)
+        except TopicAlreadyExistsError:
+            return False
+        return True
+
+    def _partition_count(self, name: str) -> int:
+        """Wait until the brokers know a topic that another client has just created."""
+        deadline = monotonic() + self._clients.timeout
+        is_true_by(deadline, lambda: name in self._clients.admin.list_topics())
+        return len(self._clients.admin.describe_topic(name).partitions)
+
+
+def _missing_source(program_id: str, name: str, existing: set[str]) -> UnsuitableTopicError:
+    near = get_close_matches(name, sorted(existing), 1, 0.8)
+    hint = f"did you mean {near[0]}?" if near else f"create it: pabal topic create {name}"
+    return UnsuitableTopicError(
+        f"{program_id} reads the topic {name}, which does not exist; {hint}"
+    )

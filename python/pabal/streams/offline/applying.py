@@ -1,0 +1,98 @@
+"""Runs a program on frames in memory."""
+
+from __future__ import annotations
+
+import warnings
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from pabal import _core
+from pabal.libraries import library
+from pabal.real_time import since_1970
+from pabal.streams.failures import Failures
+from pabal.streams.offline import in_memory
+from pabal.streams.rows.column_types import Field, Format, Type
+from pabal.streams.rows.row_types import untyped
+
+if TYPE_CHECKING:
+    from pabal.streams.program import Streams
+
+_FAILURE = tuple(
+    Field(name, Type("integer" if name == "offset" else "text"))
+    for name in ("step", "topic", "offset", "field", "message")
+)
+
+
+def apply(
+    program: Streams,
+    inputs: Mapping[str, Any],
+    key: Mapping[str, str | Sequence[str]],
+    at: Mapping[str, str],
+) -> dict[str, Any]:
+    """Carry out `Streams.apply`."""
+    steps, failures, now = program._steps.ordered(), Failures(program), int(since_1970() * 1000)
+    plan, sources = program._plan(steps, failures), in_memory.sources_of(steps)
+    for argument, columns in (("key", key), ("at", at)):
+        if not isinstance(columns, Mapping):
+            raise TypeError(
+                f'{argument} names a column for a source: {argument}={{"TOPIC": "COLUMN"}}'
+            )
+    for topic in (*inputs, *key, *at):
+        if topic not in sources:
+            raise ValueError(in_memory.unknown("source", topic, sources))
+
+    driver = _core.Driver(plan, 1, {}, now, None, False)
+    for topic, data in inputs.items():
+        is_table = sources[topic].shape.is_table
+        if is_table and topic not in key:
+            raise TypeError(f'the table {topic} needs keys: add key={{"{topic}": "COLUMN"}}')
+        rows, time = program._source_types[topic], 0 if is_table else now
+        driver.append(topic, in_memory.records_of(data, rows, key.get(topic), at.get(topic), time))
+    driver.settle()
+    _warn_of_late_rows(driver)
+    driver.finish()
+    failures.raise_overlooked()
+
+    kind = in_memory.library_of(next(iter(inputs.values()), None))
+    results = {}
+    for name in (step.name for step in steps if step.kind == "table"):
+        results[name] = _converted(
+            in_memory.table_of(driver, name, driver.settle).scan(), "json", kind
+        )
+    for topic, output in in_memory.outputs_of(steps).items():
+        values = in_memory.final_values(driver, topic, output)
+        if output is None:
+            results[topic] = in_memory.values_of(None, values)
+        else:
+            results[topic] = _converted(output.frame(values), output.format, kind)
+    if program.dead_letters is not None:
+        failed = [{f.name: getattr(one, f.name) for f in _FAILURE} for one in failures.kept]
+        results[program.dead_letters] = _converted(untyped(_FAILURE).frame(failed), "json", kind)
+    return results
+
+
+def _warn_of_late_rows(driver: _core.Driver) -> None:
+    nodes = driver.layout().plan.nodes
+    late: Counter[int] = Counter()
+    for task in driver.report()["tasks"]:
+        late.update({step["node"]: step["late"] for step in task["steps"]})
+    for index, count in late.items():
+        if count and nodes[index].late_topic is None:
+            warnings.warn(
+                f"{nodes[index].label} left out {count:,} late row{'' if count == 1 else 's'}; "
+                "sort the input by time, or raise grace=",
+                RuntimeWarning,
+                stacklevel=4,
+            )
+
+
+def _converted(frame: _core.Frame, format: Format, kind: str | None) -> Any:
+    if kind is None:
+        return in_memory.rows_of(frame, format)
+    if kind == "pabal":
+        return frame
+    if kind == "polars":
+        return library("polars", "polars").DataFrame(frame)
+    table = library("pyarrow", "pyarrow").table(frame)
+    return table.to_pandas() if kind == "pandas" else table

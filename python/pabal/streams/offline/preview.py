@@ -1,0 +1,93 @@
+"""Computes the first rows of a step from the records in a cluster, without writing anything."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any
+
+from pabal import _core
+from pabal.arguments import whole
+from pabal.display import html_table
+from pabal.real_time import monotonic, since_1970
+from pabal.streams.failures import FailureHandler
+from pabal.streams.live.clients import Clients
+from pabal.streams.offline import in_memory
+from pabal.streams.steps import Step
+
+if TYPE_CHECKING:
+    from pabal.consumer import Consumer
+    from pabal.streams.live.clients import Servers
+    from pabal.streams.node import Node
+
+_MOST_RECORDS = 100_000  # Of each source.
+_SECONDS_WITHOUT_PROGRESS = 30
+_RESULT = "head-of-step"  # A topic of the driver.
+
+
+class Preview(list[Any]):
+    """A list of rows that shows as a table in a notebook."""
+
+    def __init__(self, rows: Sequence[Any], frame: _core.Frame) -> None:
+        super().__init__(rows)
+        self._frame = frame
+
+    def _repr_html_(self) -> str:
+        rows = [list(row.values()) for row in self._frame.to_pylist()]
+        return html_table("", self._frame.column_names, rows)
+
+
+def head(node: Node, n: int, servers: Servers | None) -> Preview:
+    """Carry out `Flow.head`."""
+    program, n = node.program, whole(n, "n")
+    if servers is None and (servers := program.servers) is None:
+        raise ValueError(
+            "head() needs a cluster: pass servers= to it or to Streams(), or start the program"
+        )
+    options = {"topic": _RESULT, "format": node.format}
+    steps = program._steps.ordered(Step("sink", "head()", (node.step,), options))
+    plan = program._plan(steps, FailureHandler(program.id, None))
+    sources, has_state = in_memory.sources_of(steps), bool(plan.stores)
+
+    with (
+        Clients(servers, program._started_with) as clients,
+        clients.consumer(isolation_level="read_committed") as consumer,
+    ):
+        counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
+        driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)
+        for topic, records in _batches(consumer, counts, first_size=n):
+            driver.append(topic, records)
+            if not has_state:  # Otherwise a later record may change the first rows.
+                driver.settle()
+                if len(driver.read(_RESULT, 0)) >= n:
+                    break
+    driver.finish()
+
+    output = in_memory.Output(node.step.shape.schema, node.format, node.step.shape.is_table)
+    frame = output.frame(in_memory.final_values(driver, _RESULT, output)[:n])
+    return Preview(in_memory.rows_of(frame, node.format), frame)
+
+
+def _batches(
+    consumer: Consumer, counts: dict[str, int], first_size: int
+) -> Iterator[tuple[str, list[in_memory.NewRecord]]]:
+    """Yield the records of each topic up to its current end, in batches that grow."""
+    for topic, count in counts.items():
+        partitions = [(topic, partition) for partition in range(count)]
+        consumer.assign(partitions)
+        consumer.seek_to_beginning()
+        ends = consumer.end_offsets(*partitions)
+        left, size = _MOST_RECORDS, max(first_size, 1)
+        deadline = monotonic() + _SECONDS_WITHOUT_PROGRESS
+        while left and any(consumer.position(one) < end for one, end in ends.items()):
+            records = consumer.poll(0.05, min(size, left))
+            if records:
+                yield (
+                    topic,
+                    [(r.key, r.value, r.headers, r.timestamp, r.partition) for r in records],
+                )
+                left, size = left - len(records), size * 2
+                deadline = monotonic() + _SECONDS_WITHOUT_PROGRESS
+            elif monotonic() > deadline:
+                raise TimeoutError(
+                    f"head() got no records of {topic} for {_SECONDS_WITHOUT_PROGRESS} s"
+                )

@@ -1,0 +1,1 @@
+"""The types of rows: from Python's annotations to columns, and back to objects."""

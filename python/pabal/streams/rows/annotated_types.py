@@ -1,0 +1,246 @@
+"""Finds the column for an annotation."""
+
+from __future__ import annotations
+
+import collections
+import enum
+import json
+import sys
+import types
+import typing
+from collections import abc
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import date, datetime, time, timedelta
+from functools import partial
+from typing import Any
+
+from pabal.streams.rows.class_fields import ClassField, ClassFields, class_fields
+from pabal.streams.rows.column_types import Kind
+from pabal.streams.rows.type_hints import resolve, shown, without_none
+from pabal.streams.rows.value_types import JSON, FieldError, Member, ValueType, json_text, structure
+
+__all__ = ["value_type"]
+
+_SCALARS: dict[object, Kind] = {
+    bool: "boolean",
+    int: "integer",
+    float: "real",
+    str: "text",
+    bytes: "bytes",
+    datetime: "timestamp",
+    timedelta: "duration",
+}
+# The containers that are kept as lists, and the classes that are made of those lists.
+_SEQUENCES: dict[object, type | None] = {
+    list: None,
+    abc.Sequence: None,
+    abc.MutableSequence: None,
+    tuple: tuple,
+    set: set,
+    abc.Set: set,
+    frozenset: frozenset,
+    collections.deque: collections.deque,
+}
+_MAPPINGS = (dict, abc.Mapping, abc.MutableMapping, collections.Counter)
+_WRAPPERS = ("Annotated", "Required", "NotRequired", "ReadOnly")
+
+
+class _UnsupportedFieldError(TypeError):
+    """An error that already names its class and field."""
+
+
+def value_type(annotation: object, outer: tuple[object, ...] = ()) -> ValueType:
+    """Return how values of a type are kept. ``outer`` are the classes that contain it.
+
+    Raises
+    ------
+    TypeError
+        If no column can hold them.
+
+    Examples
+    --------
+    >>> print(value_type(set[date] | None).type)
+    list[str]
+    """
+    annotation, is_optional = without_none(_unwrapped(annotation))
+    value = _required(_unwrapped(annotation), outer)
+    return replace(value, is_optional=True) if is_optional else value
+
+
+def _unwrapped(annotation: Any) -> Any:
+    origin = typing.get_origin(annotation)
+    if (
+        getattr(origin, "__name__", None) in _WRAPPERS
+        or getattr(origin, "_name", None) in _WRAPPERS
+    ):
+        return _unwrapped(typing.get_args(annotation)[0])
+    if isinstance(annotation, typing.NewType):
+        return _unwrapped(annotation.__supertype__)
+    if type(annotation).__name__ == "TypeAliasType":
+        return _unwrapped(annotation.__value__)
+    return annotation
+
+
+def _required(annotation: Any, outer: tuple[object, ...]) -> ValueType:
+    name = shown(annotation)
+    origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
+    if not isinstance(origin, abc.Hashable):
+        raise TypeError(f"{name} is not a type")
+    if origin in _SCALARS:
+        return ValueType(name, _SCALARS[origin])
+    if origin in (Any, object):
+        return replace(JSON, is_optional=True)
+    if origin in _SEQUENCES and (origin is not tuple or arguments[1:] in ((...,), ())):
+        item = Member("item", "item", value_type(arguments[0] if arguments else Any, outer))
+        load = _SEQUENCES[origin]
+        dump = _sorted_set if load in (set, frozenset) else None
+        return ValueType(name, "list", members=(item,), load=load, dump=dump)
+    if origin is typing.Literal:
+        check = partial(_one_of, arguments)
+        return replace(_of_choices(name, arguments), load=check, dump=check)
+    if isinstance(origin, enum.EnumMeta):
+        values: list[object] = [each.value for each in annotation]
+        return replace(_of_choices(name, values), load=origin, dump=partial(_value_of, origin))
+    if (parse := _parser(origin)) is not None:
+        return ValueType(name, "text", load=parse, dump=partial(_text_of, annotation, parse))
+    if (fields := class_fields(annotation)) is not None:
+        return _of_class(annotation, fields, outer)
+    if set(arguments) == {int, float} and origin in (typing.Union, types.UnionType):
+        return ValueType(name, "real")
+    if _is_json(annotation):
+        return replace(JSON, name=name)
+    if origin in _MAPPINGS:
+        return _of_mapping(name, origin, arguments, outer)
+    raise TypeError(
+        f"the type {name} is not supported: use a number, str, bytes, datetime, list, dict, "
+        "dataclass, TypedDict, NamedTuple or pydantic model"
+    )
+
+
+def _is_json(annotation: object) -> bool:
+    """Whether values of this type come back unchanged from JSON."""
+    origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
+    if origin in (dict, abc.Mapping, abc.MutableMapping):
+        return not arguments or (arguments[0] in (str, Any) and _is_json(arguments[1]))
+    if origin in (list, typing.Union, types.UnionType):
+        return all(map(_is_json, arguments))
+    return origin in (Any, object, types.NoneType, bool, int, float, str)
+
+
+def _sorted_set(items: Any) -> object:
+    """Equal sets give equal lists, so that a replay writes the same bytes."""
+    if not isinstance(items, abc.Set):
+        return items
+    try:
+        return sorted(items)
+    except TypeError:
+        return sorted(items, key=repr)
+
+
+def _of_choices(name: str, choices: abc.Sequence[object]) -> ValueType:
+    kinds = {_SCALARS.get(type(each), "json") for each in choices if each is not None}
+    if len(kinds) != 1 or "json" in kinds:
+        raise TypeError(f"the values of {name} must all be of one type, such as str or int")
+    return ValueType(name, kinds.pop(), is_optional=None in choices)
+
+
+def _one_of(choices: tuple[object, ...], value: object) -> object:
+    if value not in choices:
+        raise ValueError(f"expected one of {', '.join(map(repr, choices))}, got {value!r}")
+    return value
+
+
+def _value_of(cls: Any, member: object) -> object:
+    return cls(member).value
+
+
+def _parser(cls: Any) -> Callable[[str], object] | None:
+    """For a class that is kept as its text, the function that reads this text."""
+    if cls in (date, time):
+        return typing.cast("Callable[[str], object]", cls.fromisoformat)
+    # These two modules are slow to import, and a class can only be theirs if they are loaded.
+    for module, name in (("decimal", "Decimal"), ("uuid", "UUID")):
+        if module in sys.modules and cls is getattr(sys.modules[module], name):
+            return partial(_parsed, cls)
+    return None
+
+
+def _parsed(cls: Any, text: str) -> object:
+    try:
+        return cls(text)
+    except (ValueError, ArithmeticError):
+        raise ValueError(f"{text!r} is not a valid {cls.__name__}") from None
+
+
+def _text_of(cls: type, parse: Callable[[str], object], value: object) -> str:
+    if isinstance(value, str):
+        value = parse(value)
+    if not isinstance(value, cls) or isinstance(value, datetime):
+        raise TypeError(f"expected {cls.__name__}, got {type(value).__name__}")
+    return str(value)
+
+
+def _of_mapping(
+    name: str, origin: object, arguments: tuple[Any, ...], outer: tuple[object, ...]
+) -> ValueType:
+    """A JSON object whose keys or values need a conversion."""
+    if origin is collections.Counter:
+        arguments = (arguments[0] if arguments else str, int)
+    key, value = (value_type(each, outer) for each in arguments)
+    if key.kind not in ("text", "integer", "timestamp") or key.is_optional:
+        raise TypeError(f"the keys of {name} must be texts, integers or times")
+    entry = Member("item", "item", structure({"key": key, "value": value}))
+    entries = ValueType(name, "list", members=(entry,))
+    cls = collections.Counter if origin is collections.Counter else dict
+    load = partial(_load_mapping, entries, cls, int if key.kind == "integer" else str)
+    return ValueType(name, "json", load=load, dump=partial(_dump_mapping, entries))
+
+
+def _load_mapping(entries: ValueType, cls: type, key_type: type, text: str) -> object:
+    data = [{"key": key_type(key), "value": value} for key, value in json.loads(text).items()]
+    return cls({each["key"]: each["value"] for each in entries.from_json_data(data)})
+
+
+def _dump_mapping(entries: ValueType, mapping: object) -> str:
+    if not isinstance(mapping, abc.Mapping):
+        raise TypeError(f"expected {entries.name}, got {type(mapping).__name__}")
+    data = entries.to_json_data([{"key": key, "value": value} for key, value in mapping.items()])
+    return json_text({each["key"]: each.get("value") for each in data})
+
+
+def _of_class(cls: type, found: ClassFields, outer: tuple[object, ...]) -> ValueType:
+    if cls in outer:
+        raise TypeError(f"{cls.__name__} contains itself, which columns cannot hold: use dict")
+    members = []
+    for field in found.fields:
+        try:
+            members.append(_member(field, (*outer, cls)))
+        except _UnsupportedFieldError:
+            raise
+        except TypeError as error:
+            raise _UnsupportedFieldError(f"{cls.__name__}.{field.attribute}: {error}") from None
+    return ValueType(
+        cls.__name__,
+        "structure",
+        members=tuple(members),
+        build=found.build,
+        by_keyword=found.by_keyword,
+    )
+
+
+def _member(field: ClassField, outer: tuple[object, ...]) -> Member:
+    value = value_type(resolve(field.annotation, field.owner), outer)
+    default = field.make_default() if field.make_default else None
+    if field.may_be_absent or (field.make_default and default is None):
+        value = replace(value, is_optional=True)
+    default_json = None
+    if field.make_default and default is not None:
+        try:
+            data = value.to_json_data(default)
+        except FieldError as error:
+            raise TypeError(f"its default is invalid: {error}") from None
+        # The engine can fill in a constant only, which the result of uuid4 or now is not.
+        if data == value.to_json_data(field.make_default()):
+            default_json = json_text(data)
+    return Member(field.column, field.attribute, value, field.make_default, default_json)

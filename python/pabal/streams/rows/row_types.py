@@ -1,0 +1,157 @@
+"""The Python types of rows: which columns they have, and how their objects become records."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from pabal import _core
+from pabal.streams.rows.annotated_types import value_type
+from pabal.streams.rows.column_types import Field, Format, Schema, Type
+from pabal.streams.rows.frames import arrow_table
+from pabal.streams.rows.value_types import ValueType, codec, of_column, raise_first, structure
+
+__all__ = ["RowType", "column_type", "row_type", "typed", "untyped"]
+
+
+@dataclass(frozen=True, eq=False)
+class RowType:
+    """The columns of a stream, and the objects that functions get for its rows.
+
+    Examples
+    --------
+    >>> from typing import NamedTuple
+    >>> class Order(NamedTuple):
+    ...     item: str
+    ...     cups: int = 1
+    >>> row_type(Order).decode([b'{"item": "tea"}'])
+    [Order(item='tea', cups=1)]
+    """
+
+    annotation: Any  # As the user gave it; None for rows that are dicts of their columns.
+    name: str
+    schema: Schema
+    format: Format
+    value: ValueType  # A structure. It may lack some of the columns; see `typed`.
+
+    @property
+    def codec(self) -> _core.RowCodec:
+        """The converter between frames and objects, which reports failures row by row."""
+        return codec(self.value, self.format == "plain")
+
+    def objects(self, frame: _core.Frame) -> list[Any]:
+        """Return an object for each row.
+
+        Raises
+        ------
+        TypeError
+            If a value does not fit its field.
+        """
+        objects, failures = self.codec.objects(frame)
+        raise_first(failures)
+        return objects
+
+    def frame(self, rows: Any) -> _core.Frame:
+        """Return a frame of objects, dicts, or a table of pyarrow, polars or pandas.
+
+        Raises
+        ------
+        TypeError, ValueError
+            If a column or value does not fit its field.
+        """
+        if (table := arrow_table(rows)) is not None:
+            return _core.Frame.from_arrow(table, self.schema)
+        frame, failures = self.codec.frame(rows)
+        raise_first(failures)
+        return frame
+
+    def encode(self, rows: Sequence[object]) -> list[bytes | None]:
+        """Return the values of records. A dict stands for an object, and None for a tombstone."""
+        frame = self.frame([row for row in rows if row is not None])
+        return _with_nones(rows, frame.encode(self.format))
+
+    def decode(self, values: Sequence[bytes | None]) -> list[Any]:
+        """Return the objects for the values of records; None for a tombstone."""
+        present = [value for value in values if value is not None]
+        frame = _core.Frame.decode(self.format, self.schema, present)
+        return _with_nones(values, self.objects(frame))
+
+
+def _with_nones(pattern: Iterable[object], others: Iterable[Any]) -> list[Any]:
+    remaining = iter(others)
+    return [None if each is None else next(remaining) for each in pattern]
+
+
+def row_type(annotation: object) -> RowType:
+    """Return the row type for an annotation.
+
+    The fields of a class are columns, in the JSON format. Any other type, such as str or dict, is
+    the column "value" in the plain format.
+
+    Raises
+    ------
+    TypeError
+        If the type, or that of a field, is not supported.
+    """
+    value = value_type(annotation)
+    if value.kind == "structure":
+        value = replace(value, is_optional=False)
+        return RowType(annotation, value.name, value.type.fields, "json", value)
+    # A record without a value passes through steps that do not call a function.
+    schema = (Field("value", value.type),)
+    return RowType(annotation, value.name, schema, "plain", structure({"value": value}))
+
+
+def untyped(schema: Schema) -> RowType:
+    """Return the type of rows that are dicts of these columns, in the JSON format."""
+    value = structure({field.name: of_column(field.type) for field in schema})
+    return RowType(None, "dict", value.type.fields, "json", value)
+
+
+def typed(annotation: object, schema: Schema, where: str) -> RowType:
+    """Return the row type for a stream that has the columns ``schema``, which it keeps.
+
+    The stream may have more columns than the class, and integers where it has floats.
+
+    Raises
+    ------
+    TypeError
+        If a column is missing or has another type.
+    """
+    wanted = row_type(annotation)
+    if wanted.format == "plain" and [field.name for field in schema] != ["value"]:
+        if wanted.schema[0].type.kind == "json":
+            return untyped(schema)
+        names = ", ".join(field.name for field in schema)
+        raise TypeError(
+            f"rows of {wanted.name} need the single column 'value', but {where} has {names}"
+        )
+    if (reason := _mismatch(schema, wanted.schema, "")) is not None:
+        raise TypeError(f"the rows of {where} are not of the type {wanted.name}: {reason}")
+    return replace(wanted, schema=schema)
+
+
+def _mismatch(schema: Schema, wanted: Schema, prefix: str) -> str | None:
+    types = {field.name: field.type for field in schema}
+    for field in wanted:
+        path = prefix + field.name
+        if field.name not in types:
+            unused = types.keys() - {each.name for each in wanted}
+            close = difflib.get_close_matches(field.name, unused, 1)
+            return f"there is no column {path!r}" + "".join(f"; did you mean {x!r}?" for x in close)
+        found, needed = types[field.name], field.type
+        while found.kind == needed.kind == "list":
+            found, needed = found.fields[0].type, needed.fields[0].type
+        if found.kind == needed.kind == "structure":
+            if (reason := _mismatch(found.fields, needed.fields, f"{path}.")) is not None:
+                return reason
+        elif found.kind not in (needed.kind, "null", "integer" if needed.kind == "real" else None):
+            return f"column {path!r} has the type {types[field.name]}; expected {field.type}"
+    return None
+
+
+def column_type(annotation: object) -> Type:
+    """Return the type of the column for an annotation such as ``list[int]``."""
+    return value_type(annotation).type

@@ -1,0 +1,128 @@
+"""How the values of a Python type are kept in a column. ``_core.RowCodec`` converts them."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from pabal import _core
+from pabal.streams.rows.column_types import Field, Kind, Type
+
+__all__ = ["FieldError", "Member", "ValueType", "codec", "of_column", "raise_first", "structure"]
+
+
+@dataclass(frozen=True, eq=False)
+class Member:
+    """A field of a structure, or the items of a list."""
+
+    column: str
+    attribute: str
+    value: ValueType
+    make_default: Callable[[], object] | None = None
+    default_json: str | None = None
+
+
+@dataclass(frozen=True, eq=False)
+class ValueType:
+    """A Python type and its column. It can be pickled if the user's classes can."""
+
+    name: str  # For errors.
+    kind: Kind
+    is_optional: bool = False
+    members: tuple[Member, ...] = ()
+    # Makes a structure's object of the values of its members. Without it, the object is a dict.
+    build: Callable[..., object] | None = None
+    by_keyword: bool = False
+    # Convert from and to the value in the column, e.g. the text of a UUID. Neither gets None.
+    load: Callable[[Any], object] | None = None
+    dump: Callable[[Any], object] | None = None
+
+    @functools.cached_property
+    def type(self) -> Type:
+        """The type of the column."""
+        fields = (
+            Field(each.column, each.value.type, not each.value.is_optional, each.default_json)
+            for each in self.members
+        )
+        return Type(self.kind, tuple(fields))
+
+    def to_json_data(self, value: object) -> Any:
+        """Return ``value`` as `json.loads` would read it from a record."""
+        frame, failures = codec(self._as_row, False).frame([{"value": value}])
+        raise_first(failures, "value")
+        return json.loads(frame.encode("json")[0] or "").get("value")
+
+    def from_json_data(self, data: object) -> Any:
+        """Reverse `to_json_data`."""
+        record = json.dumps({"value": data}).encode()
+        frame = _core.Frame.decode("json", self._as_row.type.fields, [record])
+        rows, failures = codec(self._as_row, False).objects(frame)
+        raise_first(failures, "value")
+        return rows[0]["value"]
+
+    @functools.cached_property
+    def _as_row(self) -> ValueType:
+        return structure({"value": self})
+
+
+class FieldError(TypeError):
+    """A value that does not fit the type of its field."""
+
+    def __init__(self, field: str, reason: str) -> None:
+        super().__init__(f"field {field}: {reason}" if field else reason)
+        self.field = field
+        self.reason = reason
+
+
+def raise_first(failures: Sequence[tuple[int, str, Exception]], within: str = "") -> None:
+    """Raise the first failure of a codec, if there is one, with a field relative to ``within``."""
+    for _, field, error in failures:
+        raise FieldError(field.removeprefix(within).removeprefix("."), str(error)) from error
+
+
+@functools.lru_cache(maxsize=256)
+def codec(row: ValueType, is_bare: bool) -> _core.RowCodec:
+    """Return the converter for a structure. Bare rows are the values of its only member."""
+    return _core.RowCodec(row, is_bare)
+
+
+def structure(members: dict[str, ValueType]) -> ValueType:
+    """Return the type of dicts that have these keys."""
+    fields = tuple(Member(name, name, value) for name, value in members.items())
+    return ValueType("dict", "structure", members=fields)
+
+
+def of_column(column: Type) -> ValueType:
+    """Return the type of the plain values of a column: lists, dicts, numbers and so on."""
+    if column.kind == "json":
+        return replace(JSON, is_optional=True)
+    members = tuple(Member(each.name, each.name, of_column(each.type)) for each in column.fields)
+    return ValueType(str(column), column.kind, is_optional=True, members=members)
+
+
+def json_text(data: object) -> str:
+    """Return ``data`` as compact JSON."""
+    return "".join(_json_pieces(data, 0))
+
+
+def _json_data(text: str) -> object:
+    return _DECODER.raw_decode(text.lstrip())[0]
+
+
+# `json.loads` and `json.dumps` spend most of their time for a small value on setting up.
+_DECODER = json.JSONDecoder()
+_json_pieces = json.encoder.c_make_encoder(  # type: ignore[attr-defined]
+    markers=None,
+    default=json.JSONEncoder().default,
+    encoder=json.encoder.encode_basestring,
+    indent=None,
+    key_separator=":",
+    item_separator=",",
+    sort_keys=False,
+    skipkeys=False,
+    allow_nan=False,
+)
+JSON = ValueType("JSON data", "json", load=_json_data, dump=json_text)
