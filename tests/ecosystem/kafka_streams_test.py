@@ -13,7 +13,8 @@ import pytest
 import pabal
 from clients_world import eventually
 from conformance.console.tools import kafkas_tools, pabals_tool
-from conformance.kafka import QUICK_START, KafkaReference
+from conformance.kafka import KafkaReference
+from ecosystem.programs import kafka_streams_command
 from pabal import watchdog
 
 pytestmark = pytest.mark.reference
@@ -30,11 +31,9 @@ CONFIG = {
 
 
 @contextlib.contextmanager
-def word_count(kafka: KafkaReference, *arguments: str) -> Iterator[Callable[[str], str]]:
+def word_count(*arguments: str) -> Iterator[Callable[[str], str]]:
     """Runs WordCount.java; the result sends it a command and returns the answer."""
-    logging = "org.apache.logging.log4j.simple.SimpleLoggerContextFactory"
-    command = ["java", *QUICK_START, f"-Dlog4j2.loggerContextFactory={logging}"]
-    command += ["-cp", f"{kafka.libs}/*", str(Path(__file__).with_name("WordCount.java"))]
+    command = [*kafka_streams_command(), str(Path(__file__).with_name("WordCount.java"))]
     with subprocess.Popen(
         [*command, *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as java:
@@ -69,7 +68,7 @@ def test_words_are_counted_once_while_instances_come_and_go(
                 "counts", auto_offset_reset="earliest", isolation_level="read_committed"
             )
         )
-        ask = stack.enter_context(word_count(kafka, servers, protocol, str(tmp_path)))
+        ask = stack.enter_context(word_count(servers, protocol, str(tmp_path)))
         tool = stack.enter_context(kafkas_tools(kafka))
         counts: dict[str, int] = {}
 
