@@ -101,7 +101,8 @@ private:
     io::Task<void> write_events() {
         Prng& random = writer_.random();
         // A long silence lets the clock close windows.
-        co_await rest(&writer_, random.chance(1, 100) ? instance_downtime : between_events);
+        const DurationRange silence = random.chance(1, 100) ? instance_downtime : between_events;
+        co_await rest(&writer_, silence);
         record::RecordBatchBuilder batch;
         for (auto count = random.between(1, spec_.batch_records_max); count > 0; --count) {
             const WallTime time{writer_.clock().wall_now().milliseconds -
@@ -199,7 +200,8 @@ private:
         StreamHost& host = *hosts_.emplace_back(std::make_unique<StreamHost>(&load_, keeper));
         while (!is_over_) {
             if (!host.is_up()) host.start(model_.layout(), model_.is_exactly_once());
-            co_await rest(keeper, load_.stopping ? between_events : spec_.pause);
+            const DurationRange pause = load_.stopping ? between_events : spec_.pause;
+            co_await rest(keeper, pause);
             host.check();
             if (!load_.stopping) co_await strike(keeper, &host);
         }
