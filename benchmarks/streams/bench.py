@@ -17,7 +17,7 @@ from benchmarks.servers import Pabal
 from benchmarks.streams import records
 from benchmarks.streams.systems import KAFKA, Application, Task, is_available
 
-TIMEOUT = 120  # Seconds without a result.
+TIMEOUT = 60  # Seconds without a result.
 WARM_UP_COUNT = 1_000_000
 AT_LEAST_ONCE = {"processing_guarantee": "at_least_once", "commit_interval_ms": 1000}
 EXACTLY_ONCE = {"processing_guarantee": "exactly_once_v2", "commit_interval_ms": 100}
