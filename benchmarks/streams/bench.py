@@ -17,8 +17,8 @@ from benchmarks.servers import Pabal
 from benchmarks.streams import records
 from benchmarks.streams.systems import KAFKA, Application, Task, is_available
 
-TIMEOUT = 60  # Seconds without a result.
-WARM_UP_COUNT = 1_000_000
+TIMEOUT = 120  # Seconds without a result.
+WARM_UP_COUNT = 500_000
 AT_LEAST_ONCE = {"processing_guarantee": "at_least_once", "commit_interval_ms": 1000}
 EXACTLY_ONCE = {"processing_guarantee": "exactly_once_v2", "commit_interval_ms": 100}
 BROKER = {"group.initial.rebalance.delay.ms": "0"}

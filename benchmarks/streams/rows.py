@@ -15,14 +15,14 @@ from benchmarks.streams.figures import HEADER, Figure
 
 # The function of each row, and its number of records unless --records is given.
 ROWS: dict[str, tuple[Callable[[Bench, int], Iterator[Figure]], int]] = {
-    "map": (partial(throughput.expressions, "map"), 2_000_000),
-    "window": (partial(throughput.expressions, "window"), 2_000_000),
-    "join": (partial(throughput.expressions, "join"), 2_000_000),
-    "exact": (throughput.exact, 2_000_000),
-    "function": (throughput.function, 500_000),
-    "guarantees": (throughput.guarantees, 5_000_000),
-    "threads": (throughput.threads, 5_000_000),
-    "latency": (delays.latency, 5_000_000),
+    "map": (partial(throughput.expressions, "map"), 1_000_000),
+    "window": (partial(throughput.expressions, "window"), 1_000_000),
+    "join": (partial(throughput.expressions, "join"), 1_000_000),
+    "exact": (throughput.exact, 1_000_000),
+    "function": (throughput.function, 200_000),
+    "guarantees": (throughput.guarantees, 2_000_000),
+    "threads": (throughput.threads, 2_000_000),
+    "latency": (delays.latency, 2_000_000),
     "start": (delays.start, 1000),
     "state": (state.state, 10_000_000),
 }
