@@ -59,6 +59,7 @@ FIRST = (
     "streams-expressions",
     "streams-functions",
     "streams-running",
+    "streams-performance",
     "notebooks",
     "testing",
     "migrating",
