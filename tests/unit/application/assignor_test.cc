@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "application/group_protocol.h"
 #include "base/prng.h"
 #include "client/consumer_protocol.h"
