@@ -83,7 +83,7 @@ class Streams:
         checked_settings(settings)
         self.id = checked_name(id, "id")
         self.dead_letters = None if dead_letters is None else topic_name(dead_letters)
-        self.on_error = on_error
+        self.on_error: OnError | None = on_error
         self.servers = servers
         self.settings: StreamsSettings = settings
         self._steps = Steps()

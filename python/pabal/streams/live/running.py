@@ -366,16 +366,17 @@ def _open(
     clients: Clients, layout: _core.Layout, options: dict[str, object]
 ) -> tuple[_core.Application, Path]:
     """Start the native instance in the first folder that no other one uses."""
+    taken = None
     for folder in candidate_folders(clients, layout.plan.id):
         given = options | {"state_dir": os.fsencode(folder)}
         try:
             return _core.Application(layout, bootstrap_text(clients.servers), given), folder
         except errors.ResourceNotFoundError:
-            continue
+            taken = folder
         except errors.InvalidConfigError as error:
             raise StreamsError(str(error)) from None
     raise StreamsError(
-        f"the state directory {folder} is in use by another instance: give each instance its own "
+        f"the state directory {taken} is in use by another instance: give each instance its own "
         "state_dir, or none"
     )
 

@@ -139,7 +139,7 @@ def _sorted_set(items: Any) -> object:
 
 
 def _of_choices(name: str, choices: abc.Sequence[object]) -> ValueType:
-    kinds = {_SCALARS.get(type(each), "json") for each in choices if each is not None}
+    kinds: set[Kind] = {_SCALARS.get(type(one), "json") for one in choices if one is not None}
     if len(kinds) != 1 or "json" in kinds:
         raise TypeError(f"the values of {name} must all be of one type, such as str or int")
     return ValueType(name, kinds.pop(), is_optional=None in choices)

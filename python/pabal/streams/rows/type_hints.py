@@ -90,4 +90,5 @@ def _names(owner: Any) -> ChainMap[str, Any]:
         elif not str(frame.f_globals.get("__name__")).startswith("pabal.streams."):
             far += [frame.f_locals, frame.f_globals]
         frame = frame.f_back
-    return ChainMap(*near, getattr(owner, "__globals__", module), vars(builtins), *far)
+    near += [getattr(owner, "__globals__", module), vars(builtins)]
+    return ChainMap(*near, *far)
