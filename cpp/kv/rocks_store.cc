@@ -117,7 +117,7 @@ public:
 
     IoStatus flush() override {
         // Cleared before the flush, so that concurrent writes cause another one.
-        if (unlogged_.exchange(false, std::memory_order_acq_rel)) {
+        if (unlogged_.exchange(false, std::memory_order_acq_rel) || has_failed_) {
             rocksdb::FlushOptions options;
             options.allow_write_stall = true;
             const auto status = database_->Flush(options);
@@ -134,6 +134,7 @@ public:
 
 private:
     IoError failure(const rocksdb::Status& status, const char* verb) {
+        has_failed_ = true;
         if (status.IsCorruption()) damaged_ = true;
         return store_error(status, std::string("cannot ") + verb + " the store " + directory_);
     }
@@ -143,6 +144,9 @@ private:
     std::atomic<std::uint64_t> file_count_{0};
     // Set if something was written without the write-ahead log.
     std::atomic<bool> unlogged_{false};
+    // The write-ahead log may be broken, and RocksDB would abort if it were synced then. Flushing
+    // the memtables makes the same writes durable.
+    std::atomic<bool> has_failed_{false};
     std::atomic<bool> damaged_{false};
     std::unique_ptr<rocksdb::DB> database_;
 };

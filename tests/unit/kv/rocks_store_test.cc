@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -53,6 +54,22 @@ protected:
 
     os::TemporaryDirectory directory_;
 };
+
+TEST_F(RocksStoreTest, reports_a_flush_after_a_failed_write_instead_of_aborting) {
+    const auto store = open();
+    StoreBatch batch;
+    batch.put("key", std::string(100'000, 'x'));
+    rlimit usual{};
+    getrlimit(RLIMIT_FSIZE, &usual);
+    const rlimit small{50'000, usual.rlim_max};
+    const auto handler = signal(SIGXFSZ, SIG_IGN);
+    setrlimit(RLIMIT_FSIZE, &small);
+    const IoStatus written = store->write(batch, Durability::logged);
+    setrlimit(RLIMIT_FSIZE, &usual);
+    signal(SIGXFSZ, handler);
+    EXPECT_FALSE(written.ok());
+    EXPECT_FALSE(store->flush().ok());
+}
 
 TEST_F(RocksStoreTest, a_large_batch_keeps_its_order_and_survives_a_kill) {
     const std::string shared(20,
