@@ -223,10 +223,10 @@ def test_a_full_disk_stops_only_the_broker_that_has_it(world: World) -> None:
     try:
         world.start()
         ballast = victim.data / "ballast"
-        fill(ballast)
         deadline = time.monotonic() + PATIENCE_SECONDS
         while "no space left on device" not in victim.log:
             assert time.monotonic() < deadline, "the broker did not report a full disk"
+            fill(ballast)  # Again and again, because the broker may free some space.
             time.sleep(0.05)
         # The other brokers continue without it.
         for _ in range(3):
@@ -244,7 +244,7 @@ def test_a_full_disk_stops_only_the_broker_that_has_it(world: World) -> None:
 
 def fill(path: Path) -> None:
     """Uses up the free space of the file system that holds ``path``."""
-    with path.open("wb", buffering=0) as file:
+    with path.open("ab", buffering=0) as file:
         for size in (1 << 20, 1 << 12):
             with suppress(OSError):
                 while True:
