@@ -1,50 +1,19 @@
 #include "base/uuid.h"
 
+#include "base/base64.h"
 #include "base/prng.h"
 
 namespace pabal {
-namespace {
-
-constexpr std::string_view alphabet =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-constexpr std::size_t text_length = 22;
-
-}  // namespace
 
 std::string Uuid::text() const {
-    std::string out;
-    out.reserve(text_length);
-    unsigned accumulator = 0;
-    int bits = 0;
-    for (std::uint8_t byte : bytes) {
-        accumulator = (accumulator << 8) | byte;
-        bits += 8;
-        while (bits >= 6) {
-            bits -= 6;
-            out.push_back(alphabet[(accumulator >> bits) & 63]);
-        }
-    }
-    out.push_back(alphabet[(accumulator << (6 - bits)) & 63]);
-    return out;
+    return to_base64_url({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
 }
 
 std::optional<Uuid> Uuid::parse(std::string_view text) {
-    if (text.size() != text_length) return std::nullopt;
+    constexpr std::size_t text_length = 22;
+    if (text.size() != text_length || text.find_first_of("+/") != text.npos) return std::nullopt;
     Uuid uuid;
-    unsigned accumulator = 0;
-    int bits = 0;
-    std::size_t next = 0;
-    for (char character : text) {
-        const auto digit = alphabet.find(character);
-        if (digit == std::string_view::npos) return std::nullopt;
-        accumulator = (accumulator << 6) | static_cast<unsigned>(digit);
-        bits += 6;
-        if (bits >= 8 && next < uuid.bytes.size()) {
-            bits -= 8;
-            uuid.bytes[next++] = static_cast<std::uint8_t>(accumulator >> bits);
-        }
-    }
+    if (!parse_base64(text, reinterpret_cast<char*>(uuid.bytes.data()))) return std::nullopt;
     return uuid;
 }
 

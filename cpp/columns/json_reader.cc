@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/base64.h"
 #include "columns/append.h"
-#include "columns/base64.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"
 
@@ -177,7 +177,8 @@ bool JsonReader::read_string(const Node& node) {
     if (node.kind == Kind::text) {
         if (node.column) append_text(string.text(arena_), node.column);
     } else if (node.kind == Kind::bytes) {
-        const auto bytes = parse_base64(string.text(arena_), arena_);
+        const std::string_view text = string.text(arena_);
+        const auto bytes = parse_base64(text, arena_->allocate(text.size() * 3 / 4));
         if (!bytes) return reject(node, excerpt_of(cursor_.text_since(start)));
         if (node.column) append_text(*bytes, node.column);
     } else {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "columns/base64.h"
+#include "base/base64.h"
 #include "columns/json_cursor.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"

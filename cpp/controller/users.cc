@@ -4,6 +4,7 @@
 #include <charconv>
 #include <map>
 
+#include "base/base64.h"
 #include "metadata/security_records.h"
 
 namespace pabal::controller {
@@ -106,15 +107,14 @@ Result<ScramCredential> credential_from(ScramMechanism mechanism, const ScramOpt
             return invalid_scram_user("iterations is not a number");
         PABAL_TRY(check_iterations(iterations));
     }
-    const std::string salt = options.contains("salt")
-                                 ? security::from_base64(options.at("salt")).value_or("")
-                                 : security::secret_random(salt_bytes);
+    const std::string salt = options.contains("salt") ? from_base64(options.at("salt")).value_or("")
+                                                      : security::secret_random(salt_bytes);
     if (salt.empty()) return invalid_scram_user("salt is not base64");
     std::string salted;
     if (options.contains("password"))
         salted = security::pbkdf2(hash_of(mechanism), options.at("password"), salt, iterations);
     else if (options.contains("saltedpassword") && options.contains("salt"))
-        salted = security::from_base64(options.at("saltedpassword")).value_or("");
+        salted = from_base64(options.at("saltedpassword")).value_or("");
     else
         return invalid_scram_user("password is missing, or saltedpassword with its salt");
     if (salted.empty()) return invalid_scram_user("saltedpassword is not base64");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "rpc/http.h"
 #include "rpc/session.h"
 #include "security/jaas.h"
@@ -99,7 +100,7 @@ io::Task<Result<security::SaslClient>> Credentials::sasl_client(const io::Ports*
     const auto own = profile();
     if (own->mechanism == "PLAIN") co_return security::plain_client(own->user, own->password);
     if (const auto scram = security::scram_mechanism(own->mechanism)) {
-        const std::string nonce = security::to_base64_url(security::secret_random(18));
+        const std::string nonce = to_base64_url(security::secret_random(18));
         const auto salt = std::bind_front(&Credentials::salted_password, this, *own);
         co_return security::scram_client(*scram, own->user, own->jaas.boolean("tokenauth"), nonce,
                                          salt);
@@ -147,7 +148,7 @@ io::Task<Result<Credentials::Token>> Credentials::obtain_token(const io::Ports* 
         co_return token;
     }
     HttpRequest request{profile->token_url,
-                        "Basic " + security::to_base64(profile->user + ":" + profile->password),
+                        "Basic " + to_base64(profile->user + ":" + profile->password),
                         "grant_type=client_credentials", profile->jaas};
     if (!profile->scope.empty()) request.form += "&scope=" + form_encoded(profile->scope);
     auto body = co_await http_call(ports, request, deadline);

@@ -61,30 +61,4 @@ std::string secret_random(std::size_t count) {
     return out;
 }
 
-std::string to_base64(std::string_view data) {
-    std::string out((data.size() + 2) / 3 * 4, '\0');
-    EVP_EncodeBlock(octets(&out), octets(data), length(data));
-    return out;
-}
-
-std::string to_base64_url(std::string_view data) {
-    std::string out = to_base64(data);
-    for (char& c : out) c = c == '+' ? '-' : c == '/' ? '_' : c;
-    std::erase(out, '=');
-    return out;
-}
-
-std::optional<std::string> from_base64(std::string_view text) {
-    std::string padded(text.substr(0, text.find_last_not_of('=') + 1));
-    if (padded.size() % 4 == 1 || padded.find('=') != padded.npos) return std::nullopt;
-    const std::size_t size = padded.size() * 3 / 4;
-    for (char& c : padded) c = c == '-' ? '+' : c == '_' ? '/' : c;
-    padded.resize((padded.size() + 3) / 4 * 4, 'A');
-    std::string out(padded.size() / 4 * 3, '\0');
-    if (EVP_DecodeBlock(octets(&out), octets(padded), length(padded)) != length(out))
-        return std::nullopt;
-    out.resize(size);
-    return out;
-}
-
 }  // namespace pabal::security

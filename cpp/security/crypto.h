@@ -1,7 +1,6 @@
-// Hashes and encodings from OpenSSL. Binary values are held in strings.
+// Hashes and random bytes from OpenSSL. Binary values are held in strings.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,11 +17,5 @@ bool same_secret(std::string_view a, std::string_view b);
 // Returns unpredictable bytes for nonces and salts. A seed does not repeat them, so no decision may
 // depend on their value.
 std::string secret_random(std::size_t count);
-
-std::string to_base64(std::string_view data);
-// Uses the alphabet for URLs, without padding.
-std::string to_base64_url(std::string_view data);
-// Accepts both alphabets, with or without padding.
-std::optional<std::string> from_base64(std::string_view text);
 
 }  // namespace pabal::security

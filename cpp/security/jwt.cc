@@ -5,6 +5,7 @@
 #include <openssl/param_build.h>
 #include <openssl/rsa.h>
 
+#include "base/base64.h"
 #include "security/crypto.h"
 #include "security/json_object.h"
 #include "security/openssl.h"

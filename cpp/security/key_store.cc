@@ -4,6 +4,7 @@
 #include <openssl/pkcs12.h>
 #include <openssl/provider.h>
 
+#include "base/base64.h"
 #include "security/crypto.h"
 #include "security/openssl.h"
 #include "security/settings.h"

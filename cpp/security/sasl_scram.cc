@@ -9,6 +9,7 @@
 
 #include <charconv>
 
+#include "base/base64.h"
 #include "security/sasl_scram.h"
 #include "security/text.h"
 

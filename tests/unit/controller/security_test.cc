@@ -1,6 +1,7 @@
 // The limits and times that the comparison with Kafka in tests/security does not reach.
 #include <gtest/gtest.h>
 
+#include "base/base64.h"
 #include "controller/acls.h"
 #include "controller/mutation_quota.h"
 #include "controller/users.h"
@@ -61,7 +62,7 @@ TEST(ParseScramUser, accepts_a_password_or_a_salted_one) {
     const std::string salted = security::pbkdf2(security::Hash::sha512, "a,b=]", "salt", 4097);
     const auto mechanism = security::ScramMechanism::sha512;
     for (const std::string& secret :
-         {std::string("password=\"a,b=]\""), "saltedpassword=" + security::to_base64(salted)}) {
+         {std::string("password=\"a,b=]\""), "saltedpassword=" + to_base64(salted)}) {
         const auto record = parse_scram_user("SCRAM-SHA-512=[name=ann," + secret +
                                              ",salt=\"c2FsdA==\",iterations=4097]");
         ASSERT_TRUE(record.ok()) << record.error().message;

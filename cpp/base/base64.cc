@@ -1,10 +1,10 @@
-#include "columns/base64.h"
+#include "base/base64.h"
 
 #include <algorithm>
 #include <array>
 #include <cstdint>
 
-namespace pabal::columns {
+namespace pabal {
 namespace {
 
 constexpr std::string_view base64_alphabet =
@@ -34,11 +34,10 @@ char* write_base64(char* to, std::string_view bytes) {
     return to;
 }
 
-std::optional<std::string_view> parse_base64(std::string_view text, Arena* arena) {
+std::optional<std::string_view> parse_base64(std::string_view text, char* to) {
     if (text.size() % 4 == 0) text.remove_suffix(text.ends_with("==") ? 2 : text.ends_with('='));
     if (text.size() % 4 == 1) return std::nullopt;
-    char* const bytes = arena->allocate(text.size() * 3 / 4);
-    char* to = bytes;
+    char* const bytes = to;
     std::uint32_t bits = 0;
     int bit_count = 0;
     for (const char c : text) {
@@ -51,4 +50,25 @@ std::optional<std::string_view> parse_base64(std::string_view text, Arena* arena
     return std::string_view(bytes, to);
 }
 
-}  // namespace pabal::columns
+std::string to_base64(std::string_view bytes) {
+    std::string text(base64_bytes(bytes.size()), '\0');
+    write_base64(text.data(), bytes);
+    return text;
+}
+
+std::string to_base64_url(std::string_view bytes) {
+    std::string text = to_base64(bytes);
+    for (char& c : text) c = c == '+' ? '-' : c == '/' ? '_' : c;
+    std::erase(text, '=');
+    return text;
+}
+
+std::optional<std::string> from_base64(std::string_view text) {
+    std::string bytes(text.size() * 3 / 4, '\0');
+    const auto parsed = parse_base64(text, bytes.data());
+    if (!parsed) return std::nullopt;
+    bytes.resize(parsed->size());
+    return bytes;
+}
+
+}  // namespace pabal
