@@ -9,84 +9,63 @@ namespace {
 
 constexpr std::int64_t nullable_flag = 2;
 
-// The private data of an exported schema. It keeps the columns alive and owns the schema's nodes;
-// both are freed on release.
-struct SchemaNode {
+// The private data of an exported schema or array. It keeps the column alive and owns the exported
+// children; both are freed on release.
+template <class T>
+struct ExportedNode {
     std::shared_ptr<const ArrowColumn> column;
-    std::vector<ArrowSchema> nodes;
-    std::vector<ArrowSchema*> children;
-    ArrowSchema dictionary{};
+    std::vector<T> nodes;
+    std::vector<T*> children;
+    T dictionary{};
+    const void* buffers[3] = {};  // Of an array.
 };
 
-void export_schema(const std::shared_ptr<const ArrowColumn>& column, ArrowSchema* out) {
-    auto* node = new SchemaNode;
+// Fills the fields that schemas and arrays have in common.
+template <class T>
+ExportedNode<T>* export_node(const std::shared_ptr<const ArrowColumn>& column, T* out,
+                             void export_child(const std::shared_ptr<const ArrowColumn>&, T*)) {
+    auto* node = new ExportedNode<T>;
     node->column = column;
     node->nodes.resize(column->children.size());
     for (std::size_t index = 0; index < column->children.size(); ++index) {
-        export_schema(column->children[index], &node->nodes[index]);
+        export_child(column->children[index], &node->nodes[index]);
         node->children.push_back(&node->nodes[index]);
     }
-    if (column->dictionary) export_schema(column->dictionary, &node->dictionary);
+    if (column->dictionary) export_child(column->dictionary, &node->dictionary);
     *out = {};
+    out->n_children = static_cast<std::int64_t>(node->children.size());
+    out->children = node->children.data();
+    out->dictionary = column->dictionary ? &node->dictionary : nullptr;
+    out->private_data = node;
+    out->release = [](T* exported) {
+        auto* owned = static_cast<ExportedNode<T>*>(exported->private_data);
+        for (T& child : owned->nodes) {
+            if (child.release != nullptr) child.release(&child);
+        }
+        if (owned->dictionary.release != nullptr) owned->dictionary.release(&owned->dictionary);
+        delete owned;
+        exported->release = nullptr;
+    };
+    return node;
+}
+
+void export_schema(const std::shared_ptr<const ArrowColumn>& column, ArrowSchema* out) {
+    export_node(column, out, export_schema);
     out->format = column->format.c_str();
     out->name = column->name.c_str();
     out->flags = column->nullable ? nullable_flag : 0;
-    out->n_children = static_cast<std::int64_t>(node->children.size());
-    out->children = node->children.data();
-    out->dictionary = column->dictionary ? &node->dictionary : nullptr;
-    out->private_data = node;
-    out->release = [](ArrowSchema* schema) {
-        auto* owned = static_cast<SchemaNode*>(schema->private_data);
-        for (ArrowSchema& child : owned->nodes) {
-            if (child.release != nullptr) child.release(&child);
-        }
-        if (owned->dictionary.release != nullptr) owned->dictionary.release(&owned->dictionary);
-        delete owned;
-        schema->release = nullptr;
-    };
 }
 
-struct ArrayNode {
-    std::shared_ptr<const ArrowColumn> column;
-    std::vector<ArrowArray> nodes;
-    std::vector<ArrowArray*> children;
-    ArrowArray dictionary{};
-    const void* buffers[3] = {nullptr, nullptr, nullptr};
-};
-
 void export_array(const std::shared_ptr<const ArrowColumn>& column, ArrowArray* out) {
-    auto* node = new ArrayNode;
-    node->column = column;
-    node->nodes.resize(column->children.size());
-    for (std::size_t index = 0; index < column->children.size(); ++index) {
-        export_array(column->children[index], &node->nodes[index]);
-        node->children.push_back(&node->nodes[index]);
-    }
-    if (column->dictionary) export_array(column->dictionary, &node->dictionary);
     static const std::uint64_t nothing = 0;
-    node->buffers[0] = column->valid.empty() ? nullptr : column->valid.data();
-    node->buffers[1] =
-        column->fixed.empty() ? static_cast<const void*>(&nothing) : column->fixed.data();
-    node->buffers[2] =
-        column->data.empty() ? static_cast<const void*>(&nothing) : column->data.data();
-    *out = {};
+    const void** buffers = export_node(column, out, export_array)->buffers;
+    buffers[0] = column->valid.empty() ? nullptr : column->valid.data();
+    buffers[1] = column->fixed.empty() ? static_cast<const void*>(&nothing) : column->fixed.data();
+    buffers[2] = column->data.empty() ? static_cast<const void*>(&nothing) : column->data.data();
     out->length = column->length;
     out->null_count = column->null_count;
     out->n_buffers = column->buffer_count;
-    out->buffers = node->buffers;
-    out->n_children = static_cast<std::int64_t>(node->children.size());
-    out->children = node->children.data();
-    out->dictionary = column->dictionary ? &node->dictionary : nullptr;
-    out->private_data = node;
-    out->release = [](ArrowArray* array) {
-        auto* owned = static_cast<ArrayNode*>(array->private_data);
-        for (ArrowArray& child : owned->nodes) {
-            if (child.release != nullptr) child.release(&child);
-        }
-        if (owned->dictionary.release != nullptr) owned->dictionary.release(&owned->dictionary);
-        delete owned;
-        array->release = nullptr;
-    };
+    out->buffers = buffers;
 }
 
 // The state of a stream with a single batch.
