@@ -53,33 +53,56 @@ std::vector<NamedPartition> partitions_in(
     return partitions;
 }
 
-Result<GroupDescription> streams_group_in(Result<wire::StreamsGroupDescribeResponse> response,
-                                          const std::string& id, BrokerId coordinator) {
+// Reads what the descriptions of consumer groups and streams groups have in common. `complete` adds
+// the rest of each member.
+template <class Response, class Complete>
+Result<GroupDescription> group_in(Result<Response> response, const std::string& id,
+                                  std::string_view type, BrokerId coordinator, Complete complete) {
     if (!response.ok()) return response.error();
     if (response->groups.size() != 1) return missing_in_response(id);
     auto& described = response->groups.front();
-    if (described.error_code == ErrorCode::topic_authorization_failed)
-        return Error{described.error_code, "not authorized for DESCRIBE on a topic of group " + id};
+    if (described.error_code == ErrorCode::topic_authorization_failed) {
+        return Error{described.error_code,
+                     "not authorized for DESCRIBE on a topic that group " + id + " reads"};
+    }
     PABAL_TRY(status_of(described.error_code, described.error_message, "DESCRIBE", id));
-    GroupDescription out;
-    out.id = id;
-    out.type = out.protocol_type = "streams";
-    out.state = std::move(described.group_state);
-    out.assignor = described.assignor_name.value_or("");
-    out.epoch = described.group_epoch;
-    out.target_epoch = described.assignment_epoch;
-    out.coordinator = coordinator;
+    GroupDescription group;
+    group.id = id;
+    group.type = group.protocol_type = type;
+    group.coordinator = coordinator;
+    group.state = std::move(described.group_state);
+    group.assignor = std::optional(described.assignor_name).value_or("");
+    group.epoch = described.group_epoch;
+    group.target_epoch = described.assignment_epoch;
     for (auto& member : described.members) {
-        auto& one = out.members.emplace_back();
+        auto& one = group.members.emplace_back();
         one.id = std::move(member.member_id);
         one.instance_id = std::move(member.instance_id);
         one.client_id = std::move(member.client_id);
         one.host = std::move(member.client_host);
-        one.assignment = partitions_in(member.assignment, described.topology);
-        one.target_assignment = partitions_in(member.target_assignment, described.topology);
         one.epoch = member.member_epoch;
+        complete(described, member, &one);
     }
-    return out;
+    return group;
+}
+
+Result<GroupDescription> consumer_group_in(Result<wire::ConsumerGroupDescribeResponse> response,
+                                           const std::string& id, BrokerId coordinator) {
+    const auto complete = [](const auto&, const auto& member, auto* out) {
+        out->assignment = partitions_in(member.assignment);
+        out->target_assignment = partitions_in(member.target_assignment);
+        out->uses_classic_protocol = member.member_type == 0;
+    };
+    return group_in(std::move(response), id, "consumer", coordinator, complete);
+}
+
+Result<GroupDescription> streams_group_in(Result<wire::StreamsGroupDescribeResponse> response,
+                                          const std::string& id, BrokerId coordinator) {
+    const auto complete = [](const auto& group, const auto& member, auto* out) {
+        out->assignment = partitions_in(member.assignment, group.topology);
+        out->target_assignment = partitions_in(member.target_assignment, group.topology);
+    };
+    return group_in(std::move(response), id, "streams", coordinator, complete);
 }
 
 // Returns the brokers whose partitions of this topic have no leader.
@@ -253,36 +276,7 @@ io::Task<Result<GroupDescription>> Admin::describe_consumer_group(std::string id
     request.group_ids.push_back(id);
     auto response = co_await call_at<wire::ConsumerGroupDescribeResponse>(
         coordinator, std::move(request), deadline);
-    if (!response.ok()) co_return response.error();
-    if (response->groups.size() != 1) co_return missing_in_response(id);
-    auto& described = response->groups.front();
-    if (described.error_code == ErrorCode::topic_authorization_failed) {
-        co_return Error{described.error_code,
-                        "not authorized for DESCRIBE on a topic that group " + id + " reads"};
-    }
-    const Status status = status_of(described.error_code, described.error_message, "DESCRIBE", id);
-    if (!status.ok()) co_return status.error();
-    GroupDescription out;
-    out.id = std::move(described.group_id);
-    out.type = "consumer";
-    out.state = std::move(described.group_state);
-    out.protocol_type = wire::consumer_protocol_type;
-    out.assignor = std::move(described.assignor_name);
-    out.epoch = described.group_epoch;
-    out.target_epoch = described.assignment_epoch;
-    out.coordinator = coordinator;
-    for (auto& member : described.members) {
-        auto& one = out.members.emplace_back();
-        one.id = std::move(member.member_id);
-        one.instance_id = std::move(member.instance_id);
-        one.client_id = std::move(member.client_id);
-        one.host = std::move(member.client_host);
-        one.assignment = partitions_in(member.assignment);
-        one.target_assignment = partitions_in(member.target_assignment);
-        one.epoch = member.member_epoch;
-        one.uses_classic_protocol = member.member_type == 0;
-    }
-    co_return out;
+    co_return consumer_group_in(std::move(response), id, coordinator);
 }
 
 io::Task<Result<std::vector<CommittedOffset>>> Admin::committed_offsets(std::string group,
