@@ -6,9 +6,10 @@
 namespace pabal::streams {
 namespace {
 
-class ProcessStage final : public TimedStage {
+class ProcessStage final : public Stage {
 public:
-    explicit ProcessStage(const Setup& setup) : TimedStage(setup), timers_(setup.state) {}
+    explicit ProcessStage(const Setup& setup)
+        : Stage(setup), state_(*setup.state), timers_(setup.state) {}
 
     void accept(std::size_t, Frame rows) override {
         const auto [slots, key_of_row] =
@@ -98,6 +99,7 @@ private:
         state_.put(slot, value += *after.state);
     }
 
+    State& state_;
     Timers timers_;
     bool has_finished_ = false;
 };

@@ -218,6 +218,19 @@ Record Stage::record_of(const Frame& rows, std::uint32_t row, const columns::Sch
     return record;
 }
 
+Progress Stage::delayed(Progress input, std::int64_t delay) const {
+    const Time next = due();
+    // Results that are still to come are complete only when the time goes on.
+    if (next != end_of_time) input.is_idle = false;
+    if (next != end_of_time && next <= input.time) {
+        context_.has_more = true;
+        input = input.held_at(shifted(next, -1));
+    }
+    input.time = shifted(input.time, -delay);
+    if (input.reach != end_of_time) input.reach = input.time;
+    return input;
+}
+
 bool InputStage::has_no_partition() const {
     return context_.id.partition >= context_.layout.partitions[node_.topic];
 }
@@ -239,19 +252,6 @@ void TimedStage::store_time() {
     std::string value;
     put_signed(time_, &value);
     state_.put(time_key, value);
-}
-
-Progress TimedStage::delayed(Progress input, std::int64_t delay) const {
-    const Time next = due();
-    // Results that are still to come are complete only when the time goes on.
-    if (next != end_of_time) input.is_idle = false;
-    if (next != end_of_time && next <= input.time) {
-        context_.has_more = true;
-        input = input.held_at(shifted(next, -1));
-    }
-    input.time = shifted(input.time, -delay);
-    if (input.reach != end_of_time) input.reach = input.time;
-    return input;
 }
 
 }  // namespace pabal::streams

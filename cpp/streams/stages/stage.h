@@ -108,6 +108,8 @@ protected:
     // Counts a late row, and writes it to the step's topic for late rows if there is one.
     void reject_late(const Frame& rows, std::uint32_t row, std::size_t side = 0);
     void stop(std::string reason);
+    // Returns the progress of results that come `delay` after their own time.
+    Progress delayed(Progress input, std::int64_t delay) const;
 
     TaskContext& context_;
     const Plan::Node& node_;
@@ -153,8 +155,6 @@ protected:
     void move_time_to(Time time);
     // Called with each final result, so that a restart does not accept rows that belong to it.
     void store_time();
-    // Returns the progress of results that come `delay` after their own time.
-    Progress delayed(Progress input, std::int64_t delay) const;
 
     State& state_;
 
