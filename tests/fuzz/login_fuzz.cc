@@ -1,5 +1,6 @@
 // Fuzzes what a broker reads from strangers before a login, and from the files and the identity
 // provider that logins depend on. Each line of the input is one SASL message.
+#include "base/base64.h"
 #include "rpc/http.h"
 #include "security/jaas.h"
 #include "security/jwt.h"
@@ -58,6 +59,7 @@ void check_explained(const auto& result) {
 }  // namespace pabal::security
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    using namespace pabal;
     using namespace pabal::security;
     static const SaslServer servers[] = {server_of("PLAIN"), server_of("SCRAM-SHA-256"),
                                          server_of("OAUTHBEARER")};
