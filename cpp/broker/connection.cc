@@ -23,7 +23,8 @@ constexpr std::size_t first_look_bytes = 4096;
 
 constexpr std::int32_t tls_handshake = 0x1603;  // Its first two bytes.
 
-// How long a response may wait to share a write with those of the next Produce requests.
+// Responses share a write with those of the next Produce requests, until half of the connection's
+// requests have ended, or none has for this long.
 constexpr Duration output_delay = Duration::microseconds(250);
 
 }  // namespace
@@ -40,10 +41,8 @@ Connection::Connection(const ConnectionShared& shared, std::unique_ptr<io::Strea
 
 Connection::~Connection() {
     if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);
-    for (auto& work : calls_) {
-        ASSERT(!work->started || work->done, "a connection outlives its requests");
-        shared_.budget->release(work->reserved_bytes);
-    }
+    ASSERT(running_count_ == 0, "a connection outlives its requests");
+    for (auto& work : calls_) shared_.budget->release(work->reserved_bytes);
 }
 
 void Connection::leave_shard() {
@@ -188,7 +187,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         stream_->close();
     }
     release_delayed();
-    while (working() || watching_) {
+    while (running_count_ > 0 || watching_) {
         wake_.emplace(shared_.context->clock);
         co_await wake_->opened(Instant::never());
         wake_.reset();
@@ -214,13 +213,6 @@ io::Task<void> Connection::watch_input() {
 
 void Connection::wake() {
     if (wake_) wake_->open();
-}
-
-bool Connection::working() const {
-    for (const auto& work : calls_) {
-        if (work->started && !work->done) return true;
-    }
-    return false;
 }
 
 void Connection::stop() {
@@ -254,7 +246,8 @@ void Connection::expire() {
 }
 
 bool Connection::should_write() {
-    if (!output_.empty() && !closing_ && !peer_.appends.is_free()) {
+    const bool more_follow = !peer_.appends.is_free() && calls_.size() >= output_count_;
+    if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
         output_due_ = std::min(output_due_, now + output_delay);
         if (now < output_due_) return false;
@@ -405,17 +398,13 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
 
 // Invariant: requests-in-order.
 void Connection::start_work() {
-    bool unfinished = false;
-    for (std::size_t index = 0; index < calls_.size() && !closing_; ++index) {
-        Work* work = calls_[index].get();
-        if (!work->started) {
-            if ((unfinished && !work->call.pipelined()) || is_throttled()) return;
-            work->started = true;
-            io::detach(work_on(work));
-        }
-        if (work->done) continue;
-        if (!work->call.pipelined()) return;
-        unfinished = true;
+    while (started_count_ < calls_.size() && !closing_ && !is_throttled()) {
+        Work* work = calls_[started_count_].get();
+        if (running_count_ > 0 && !(work->call.pipelined() && last_started()->call.pipelined()))
+            return;
+        ++started_count_;
+        ++running_count_;
+        io::detach(work_on(work));
     }
 }
 
@@ -435,21 +424,20 @@ io::Task<void> Connection::work_on(Work* work) {
         co_await follow_login();
     if (request.throttle > Duration() && !input_ended_ && !closing_) throttle(request.throttle);
     work->done = true;
+    --running_count_;
     if (!work->answer.close_because.empty()) input_ended_ = true;
     wake();
 }
 
-// Ends the waits of delayed responses, those of heartbeats and followers' fetches. Otherwise the
-// requests behind them would wait too.
+// Ends the wait of a delayed response, that of a heartbeat or a follower's fetch. Otherwise the
+// requests behind it would wait too. Such a request runs alone.
 void Connection::release_delayed() {
-    for (auto& work : calls_) {
-        if (!work->started || work->done) continue;
-        RequestContext& request = work->call.request;
-        if (request.release_elsewhere) {
-            request.release_elsewhere();
-        } else {
-            request.release();
-        }
+    if (running_count_ == 0) return;
+    RequestContext& request = last_started()->call.request;
+    if (request.release_elsewhere) {
+        request.release_elsewhere();
+    } else {
+        request.release();
     }
 }
 
@@ -457,6 +445,8 @@ void Connection::collect_replies() {
     while (!calls_.empty() && calls_.front()->done) {
         std::unique_ptr<Work> work = std::move(calls_.front());
         calls_.pop_front();
+        --started_count_;
+        output_due_ = Instant::never();
         ++output_count_;
         shared_.budget->release(work->reserved_bytes);
         held_bytes_ -= work->reserved_bytes;

@@ -98,7 +98,6 @@ private:
         Bytes buffer;  // The frame's own buffer; empty if the frame is part of the read buffer.
         std::size_t reserved_bytes = 0;
         bool is_bare_message = false;  // Of SASL.
-        bool started = false;
         bool done = false;
     };
 
@@ -125,7 +124,7 @@ private:
     void refuse(std::string_view reason);
     void release_read_buffer();
     void wake();
-    bool working() const;
+    Work* last_started() const { return calls_[started_count_ - 1].get(); }
     io::Task<void> work_on(Work* work);
     io::Task<void> watch_input();
 
@@ -140,8 +139,10 @@ private:
     Instant throttled_until_;
     io::Condition ending_;
     std::deque<std::unique_ptr<Work>> calls_;  // In order of arrival; started from the front.
-    std::size_t held_bytes_ = 0;               // Reserved by calls_.
-    std::uint8_t prefix_[4] = {};              // The next frame's length, as far as it has arrived.
+    std::size_t started_count_ = 0;
+    std::size_t running_count_ = 0;  // Started and not done; more than one only for Produce.
+    std::size_t held_bytes_ = 0;     // Reserved by calls_.
+    std::uint8_t prefix_[4] = {};    // The next frame's length, as far as it has arrived.
     std::size_t prefix_size_ = 0;
     std::optional<LongFrame> long_frame_;
     bool large_frames_ = false;         // The last frame did not fit into the read buffer.

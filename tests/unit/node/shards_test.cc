@@ -81,6 +81,19 @@ TEST_P(Shards, a_slow_batch_delays_its_own_connection_and_no_other) {
     EXPECT_EQ(slow.produced(), Bases{1});
 }
 
+TEST_P(Shards, a_response_does_not_wait_for_slow_batches_behind_it) {
+    start();
+    auto writer = client();
+    writer.create_topic(2);
+    machine.disk().faults.job_least = machine.disk().faults.job_most = Duration::seconds(2);
+    const Instant began = scheduler.now();
+    writer.send_produce({0});
+    for (int count = 0; count < 3; ++count) writer.send_produce({1}, 10'000);
+    EXPECT_EQ(writer.produced(), Bases{0});
+    EXPECT_LT(scheduler.now() - began, Duration::seconds(1));
+    for (std::int64_t base = 0; base < 3; ++base) EXPECT_EQ(writer.produced(), Bases{base});
+}
+
 TEST_P(Shards, min_bytes_counts_the_records_of_all_shards) {
     start();
     auto writer = client();
