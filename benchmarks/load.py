@@ -10,7 +10,7 @@ import tempfile
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -78,8 +78,11 @@ def touch_free_memory() -> None:
     A virtual machine may return free memory to its host. Without this, a run would measure how fast
     the host provides it.
     """
-    flags = mmap.MAP_PRIVATE | mmap.MAP_POPULATE
-    mmap.mmap(-1, 3 * STORED_LIMIT_BYTES, flags).close()
+    page_count = 2 * STORED_LIMIT_BYTES // mmap.PAGESIZE
+    with mmap.mmap(-1, page_count * mmap.PAGESIZE, mmap.MAP_PRIVATE) as memory:
+        with suppress(OSError):  # Huge pages only make this faster.
+            memory.madvise(mmap.MADV_HUGEPAGE)
+        memory[:: mmap.PAGESIZE] = bytes(page_count)
 
 
 class Clients:
