@@ -118,9 +118,7 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
         }
         if options.baseline:
             targets[BASELINE] = stack.enter_context(pinned_pabal(1, program=options.baseline))
-        for name in progress("shards", [row for row in rows if row in WORKLOADS]):
-            results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
-            yield results
+        # Latency comes first, before the machine has gigabytes to write back and to free.
         servers: dict[str, AbstractContextManager[Target]] = {
             name: nullcontext(targets[name]) for name in (ONE, TWO, BASELINE) if name in targets
         }
@@ -133,6 +131,9 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
                         beside_neighbour(target, 3 * seconds) for _ in range(options.runs)
                     ]
                 yield results
+        for name in progress("shards", [row for row in rows if row in WORKLOADS]):
+            results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
+            yield results
 
 
 def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
