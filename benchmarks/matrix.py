@@ -21,7 +21,7 @@ from benchmarks.load import (
 from benchmarks.options import Options
 from benchmarks.plots import factors
 from benchmarks.raw import CORES
-from benchmarks.report import number, progress, ratio, table
+from benchmarks.report import number, progress, ratio, spread, table
 from benchmarks.servers import compiler_seconds
 from benchmarks.targets import RawServer, Target, started
 from benchmarks.workload import Workload
@@ -76,7 +76,12 @@ def combinations(max_changes: int) -> dict[str, Workload]:
 
 # With one replica, both values of acks mean the same.
 MAIN_CELLS = combinations(1) | {"acks=1, 3 replicas": Workload(acks=1, replicas=3)} | SCENARIOS
-ALL_CELLS = MAIN_CELLS | combinations(len(DIMENSIONS))
+FURTHER_CELLS = {
+    name: workload
+    for name, workload in combinations(len(DIMENSIONS)).items()
+    if name not in MAIN_CELLS and (workload.replicas > 1 or workload.acks == BASE.acks)
+}
+ALL_CELLS = MAIN_CELLS | FURTHER_CELLS
 
 
 def warm_up(target: Target, seconds: float, replicas: int = 1) -> None:
@@ -107,6 +112,11 @@ def measure_cell(target: Target, workload: Workload, seconds: float) -> Figures:
     return {**steady.latency(), **full.throughput(), "compiler_share": share}
 
 
+def position(name: str) -> int:
+    """Main cells come when the JVMs are warm, but before those that take Kafka long to set up."""
+    return 1 if name in MAIN_CELLS else 0 if ALL_CELLS[name].partitions < 1000 else 2
+
+
 def measure(options: Options) -> Iterator[dict[str, Any]]:
     """Yields the figures of every run."""
     names = options.select(MAIN_CELLS if options.short else ALL_CELLS)
@@ -121,12 +131,13 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
                 # Three JVMs compile on the same cores.
                 factor = 1 if server == "pabal" else 30 if replicas == 1 else 40
                 warm_up(targets[server], factor * seconds, replicas)
-            for name in progress(
-                title, [name for name in names if ALL_CELLS[name].replicas == replicas]
-            ):
-                for _ in range(options.runs if name in MAIN_CELLS or options.cells else 1):
+            due = [name for name in names if ALL_CELLS[name].replicas == replicas]
+            for name in progress(title, sorted(due, key=position)):
+                is_brief = name in FURTHER_CELLS and not options.cells
+                length = seconds / 2 if is_brief else seconds
+                for _ in range(1 if is_brief else options.runs):
                     for server, target in targets.items():
-                        figures = measure_cell(target, ALL_CELLS[name], seconds)
+                        figures = measure_cell(target, ALL_CELLS[name], length)
                         cells[name].setdefault(server, []).append(figures)
                 yield {"seconds": seconds, "selected": len(names), "cells": cells}
 
@@ -190,8 +201,10 @@ def advantages(cell: Cell) -> Figures:
 def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
     """Yields the paragraphs of the page."""
     cells, seconds = results["cells"], results["seconds"]
-    main = {name: cell for name, cell in cells.items() if name in MAIN_CELLS}
-    others = {name: cell for name, cell in cells.items() if name not in main}
+    main, others = (
+        {name: cells[name] for name in names if name in cells}
+        for names in (MAIN_CELLS, FURTHER_CELLS)
+    )
     yield "## Beside Kafka and the raw limit"
     yield (
         "In the *base* cell, 10 producers write 1 KiB records to 100 partitions with one replica "
@@ -220,9 +233,32 @@ def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
         "that went into compiling; unless it is near 0, the ratios favour pabal."
     )
     if main:
-        yield cell_table(main)
+        yield from cell_tables(main)
     if others:
-        yield f"<details><summary>Combinations</summary>\n\n{cell_table(others)}\n\n</details>"
+        yield from describe_further(others, seconds / 2)
+
+
+def describe_further(cells: dict[str, Cell], seconds: float) -> Iterator[str]:
+    """Yields the section on the remaining combinations: a summary, and their tables folded."""
+    yield "### All other combinations"
+    yield (
+        f"Each of these {len(cells)} cells has one run of half the length. That is "
+        f"{RATE * seconds:,.0f} latencies, so a single stall of the machine decides p99.9. With "
+        "one replica, `acks=1` is the same as `acks=all` and is left out."
+    )
+    if compared := [advantages(cell) for cell in cells.values() if "Kafka" in cell]:
+        rows = []
+        for label in compared[0]:
+            times = [cell[label] for cell in compared]
+            rows.append([label, spread(times), str(sum(each < 1 for each in times))])
+        yield table(["", "times better than Kafka: median (range)", "cells behind"], rows)
+    tables = "\n\n".join(cell_tables(cells))
+    yield f"<details><summary>The figures of each cell</summary>\n\n{tables}\n\n</details>"
+
+
+def cell_tables(cells: dict[str, Cell]) -> Iterator[str]:
+    """Yields the table of the cells, and one with the reasons for their shortfalls."""
+    yield cell_table(cells)
     behind = [
         [
             name,
