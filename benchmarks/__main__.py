@@ -13,8 +13,8 @@ from benchmarks.servers import Kafka, makers
 
 # Modules with a function run(runs) that prints a table.
 TABLES = (
-    *("start", "data_path", "replication", "latency", "durability", "partitions", "large_image"),
-    *("many_leaders", "failover", "groups", "group_scale", "offsets", "clients", "simulator"),
+    *("start", "data_path", "replication", "latency", "durability", "partitions"),
+    *("many_leaders", "failover", "groups", "group_scale", "clients", "simulator"),
     *("security", "lake", "change_capture"),
 )
 NAMES = (*page.SECTIONS, *TABLES, "streams", "page")
@@ -27,7 +27,7 @@ def parse_arguments() -> argparse.Namespace:
     add("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}")
     add("--runs", type=int, help="runs of each figure (default 3, or 1 with --short)")
     add = parser.add_argument_group(f"options of {', '.join(page.SECTIONS)}").add_argument
-    add("--short", action="store_true", help="only these benchmarks, within ten minutes")
+    add("--short", action="store_true", help="shorter forms of the first four, within ten minutes")
     add("--seconds", type=float, help="length of one measurement; warm-ups scale with it")
     add("--soak-minutes", type=float, metavar="MINUTES", help="for each server (default 30)")
     add(
@@ -46,10 +46,12 @@ def parse_arguments() -> argparse.Namespace:
         metavar="FOLDER",
         help="for plots and saved figures; the page is FOLDER.md (default %(default)s)",
     )
-    add = parser.add_argument_group(
-        "options of streams, besides --cell and --no-kafka"
-    ).add_argument
-    add("--records", type=int, metavar="N", help="the size of each row's input")
+    add(
+        "--records",
+        type=int,
+        metavar="N",
+        help="offsets in offsets, partitions in large_image, or each row's input in streams",
+    )
     arguments = parser.parse_args()
     for name in arguments.names:
         if name not in NAMES:
@@ -65,7 +67,7 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> None:
     """Runs the requested benchmarks."""
     arguments = parse_arguments()
-    names = arguments.names or (page.SECTIONS if arguments.short else NAMES)
+    names = arguments.names or (page.SHORT_SECTIONS if arguments.short else NAMES)
     folder = arguments.output.resolve()
     measures_sections = any(name in page.SECTIONS for name in names)
     options = Options(

@@ -1,21 +1,20 @@
-"""A node with 200,000 partitions in its metadata image: changes, a snapshot and restarts.
-
-The node is controller and broker, and holds a twentieth of the partitions. The others have three
-replicas on brokers that are only registered. The node is measured twice: with its own partitions
-alone, and with the whole image. ``python -m benchmarks.large_image`` takes other sizes.
-"""
+"""A node with 200,000 partitions in its metadata image: changes, a snapshot and restarts."""
 
 from __future__ import annotations
 
-import argparse
 import socket
 import statistics
 import struct
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
 
+from benchmarks.options import Options
 from benchmarks.report import Report
 from benchmarks.servers import Pabal, Server, makers, resident_bytes
 from benchmarks.wire import CREATE_TOPICS, Connection, record_batch, text
@@ -162,25 +161,18 @@ def measure_restart(report: Report, label: str, server: Server, topics: Sequence
     report.add(f"{label}: resident, MB", server.name, resident_bytes(server.pid) / 1e6)
 
 
-def one(
-    report: Report,
-    server: Server,
-    brokers: OtherBrokers,
-    runs: int,
-    partitions: int,
-    per_topic: int,
-) -> None:
+def one(report: Report, server: Server, brokers: OtherBrokers, runs: int, partitions: int) -> None:
     """Measures a server with its own partitions, and again after adding those of the others."""
-    topic_count = partitions // per_topic
+    topic_count = partitions // PER_TOPIC
     own = [f"own.{number}" for number in range(max(1, topic_count // 20))]
     others = [f"other.{number}" for number in range(topic_count - len(own))]
     total = 0
     for topics, replicas in ((own, (NODE,)), (others, OTHERS)):
         with Connection(server.port) as connection:
             for topic in topics:
-                create(connection, topic, per_topic, replicas)
+                create(connection, topic, PER_TOPIC, replicas)
         until_acknowledged(server, own)
-        total += len(topics) * per_topic
+        total += len(topics) * PER_TOPIC
         label = f"{total:,} partitions"
         for _ in range(runs):
             measure_changes(report, label, server, own[0])
@@ -188,33 +180,27 @@ def one(
             measure_restart(report, label, server, own)
 
 
-def run(
-    runs: int, partitions: int = PARTITIONS, per_topic: int = PER_TOPIC, *, kafka: bool = True
-) -> None:
-    """Prints the table."""
+def measure(options: Options) -> Iterator[dict[str, Any]]:
+    """Yields the figures of every run."""
     report = Report("A large metadata image")
     # pabal fences a broker whose port refuses connections.
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        for make in makers() if kafka else [Pabal]:
-            server = make(CONFIG)
-            try:
+        for make in makers() if options.kafka else [Pabal]:
+            with closing(make(CONFIG)) as server:
                 brokers = OtherBrokers(server, listener.getsockname()[1])
-                one(report, server, brokers, runs, partitions, per_topic)
-            finally:
-                server.close()
-    report.print()
+                one(report, server, brokers, options.runs, options.records or PARTITIONS)
+            yield asdict(report)
 
 
-def main() -> None:
-    """Runs the benchmark with the sizes on the command line."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.large_image", description=__doc__)
-    parser.add_argument("--partitions", type=int, default=PARTITIONS, help="in the whole image")
-    parser.add_argument("--per-topic", type=int, default=PER_TOPIC, help="partitions of a topic")
-    parser.add_argument("--runs", type=int, default=3, help="runs of each figure (default 3)")
-    parser.add_argument("--without-kafka", action="store_true", help="measure only pabal")
-    options = parser.parse_args()
-    run(options.runs, options.partitions, options.per_topic, kafka=not options.without_kafka)
-
-
-if __name__ == "__main__":
-    main()
+def describe(results: dict[str, Any], _folder: Path) -> Iterator[str]:
+    """Yields the paragraphs of the page."""
+    report = Report(**results)
+    yield f"## {report.title}"
+    yield (
+        "One node is controller and broker, and holds a twentieth of the partitions. The others "
+        "have three replicas on brokers that are only registered. The node is measured with its "
+        "own partitions alone, and with the whole image. A client writes single records while "
+        f"{CHANGES:,} topics are created and deleted, which also causes a snapshot. A start ends "
+        "when each of the node's topics has acknowledged a record."
+    )
+    yield report.table()

@@ -1,30 +1,28 @@
-"""Many committed offsets: what they cost a start, a move of the coordinator, memory and a commit.
-
-Each group has 100 offsets and no members. A *start* runs from the launch of a cleanly stopped
-broker until a sample of groups from all over ``__consumer_offsets`` has returned its offsets. A
-*move* runs from the request to stop one of three brokers until the others have done the same. Run
-another size with ``python -m benchmarks.offsets --groups 1000``.
-"""
+"""Many committed offsets: their cost for a start, a move of the coordinator, memory, a commit."""
 
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import statistics
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
 from unittest import mock
 
+from benchmarks import clusters
 from benchmarks.clusters import Cluster, cluster_makers, wait_until
 from benchmarks.group_scale import FIND_COORDINATOR, OFFSET_COMMIT, commit_body, position
+from benchmarks.options import Options
 from benchmarks.report import Report, progress
-from benchmarks.servers import Server, makers, resident_bytes
+from benchmarks.servers import Pabal, Server, makers, resident_bytes
 from benchmarks.wire import Connection, text
 
 TOPIC = "orders"
-GROUPS, OFFSETS_OF_GROUP = 100_000, 100
+OFFSETS, OFFSETS_OF_GROUP = 10_000_000, 100
 OFFSET = 9
 SAMPLE_GROUPS = 200
 WRITERS = 4
@@ -137,27 +135,33 @@ def measure_move(report: Report, cluster: Cluster, groups: Sequence[str]) -> Non
     report.add("move of a broker's coordinators, ms", cluster.name, taken_ms, "≤ 300")
 
 
-def run(runs: int, group_count: int = GROUPS) -> None:
-    """Prints the table."""
+def measure(options: Options) -> Iterator[dict[str, Any]]:
+    """Yields the figures of every run."""
+    group_count = max(1, (options.records or OFFSETS) // OFFSETS_OF_GROUP)
     report = Report(f"{group_count * OFFSETS_OF_GROUP:,} offsets in {group_count:,} groups")
     groups = [f"group-{number}" for number in range(group_count)]
     config = {"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "50"}
     with mock.patch.dict(os.environ, _JAVA_OPTIONS=f"-Xmx{KAFKA_HEAP}"):
-        for step in progress("offsets", ["one broker", "three brokers"] * runs):
+        for step in progress("offsets", ["one broker", "three brokers"] * options.runs):
             if step == "one broker":
-                for make in makers():
+                for make in makers() if options.kafka else [Pabal]:
                     with contextlib.closing(make(config)) as server:
                         measure_server(report, server, groups)
             else:
-                for make_cluster in cluster_makers():
+                for make_cluster in cluster_makers() if options.kafka else [clusters.Pabal]:
                     with contextlib.closing(make_cluster()) as cluster:
                         measure_move(report, cluster, groups)
-    report.print()
+            yield asdict(report)
 
 
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--groups", type=int, default=GROUPS)
-    parser.add_argument("--runs", type=int, default=1)
-    arguments = parser.parse_args()
-    run(arguments.runs, arguments.groups)
+def describe(results: dict[str, Any], _folder: Path) -> Iterator[str]:
+    """Yields the paragraphs of the page."""
+    report = Report(**results)
+    yield f"## {report.title}"
+    yield (
+        "The groups have no members. A *start* runs from the launch of a cleanly stopped broker "
+        f"until a sample of {SAMPLE_GROUPS} groups has returned its offsets. A *move* runs from "
+        "the request to stop one of three brokers until the others have done the same. pabal "
+        "reads an idle group from its store before the first commit; Kafka keeps all in memory."
+    )
+    yield report.table()

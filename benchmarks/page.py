@@ -19,7 +19,8 @@ from benchmarks.options import Options
 from benchmarks.raw import CORES
 from conformance.kafka import VERSION
 
-SECTIONS = ("matrix", "shards", "request_cost", "soak")
+SHORT_SECTIONS = ("matrix", "shards", "request_cost", "soak")
+SECTIONS = (*SHORT_SECTIONS, "offsets", "large_image")
 INTRODUCTION = (
     "`make bench` measures these figures and writes this page. Servers and clients share one "
     "machine and talk over loopback. The load comes from a raw client, which sends prebuilt "

@@ -6,38 +6,42 @@ import statistics
 import sys
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 
 
+@dataclass
 class Report:
     """Collects results by measurement and server, and prints them as a table."""
 
-    def __init__(self, title: str) -> None:
-        self._title = title
-        self._figures: dict[str, dict[str, list[float]]] = {}
-        self._aims: dict[str, str] = {}
+    title: str
+    figures: dict[str, dict[str, list[float]]] = field(default_factory=dict)
+    aims: dict[str, str] = field(default_factory=dict)
 
     def add(self, what: str, server: str, value: float, aim: str = "") -> None:
         """Adds the result of one run."""
-        self._figures.setdefault(what, {}).setdefault(server, []).append(value)
+        self.figures.setdefault(what, {}).setdefault(server, []).append(value)
         if aim:
-            self._aims[what] = aim
+            self.aims[what] = aim
 
     def print(self) -> None:
-        """Prints medians with their spread; the ratio is pabal's median divided by Kafka's.
+        """Prints the title and the table."""
+        print(f"\n## {self.title}\n\n{self.table()}")
+
+    def table(self) -> str:
+        """Medians with their spread; the ratio is pabal's median divided by Kafka's.
 
         The floor is what the machine needs for the same bytes without a broker.
         """
         columns = ["kafka", "pabal"]
-        if any("floor" in servers for servers in self._figures.values()):
+        if any("floor" in servers for servers in self.figures.values()):
             columns.append("floor")
         rows = []
-        for what, servers in self._figures.items():
+        for what, servers in self.figures.items():
             median = {name: statistics.median(values) for name, values in servers.items()}
             cells = [spread(servers.get(name, ())) for name in columns]
-            cells += [ratio(median.get("pabal"), median.get("kafka")), self._aims.get(what, "")]
+            cells += [ratio(median.get("pabal"), median.get("kafka")), self.aims.get(what, "")]
             rows.append([what, *cells])
-        print(f"\n## {self._title}\n")
-        print(table(["", *columns, "pabal / kafka", "aim"], rows))
+        return table(["", *columns, "pabal / kafka", "aim"], rows)
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

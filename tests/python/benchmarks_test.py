@@ -30,3 +30,12 @@ def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     page.unlink()
     run_benchmarks("page", "--output", folder)
     assert page.read_text(encoding="utf-8") == measured
+
+
+def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> None:
+    options = ("--no-kafka", "--runs", "1", "--records", "200", "--output", tmp_path / "figures")
+    run_benchmarks("offsets", "large_image", *options)
+    page = (tmp_path / "figures.md").read_text(encoding="utf-8")
+    assert "## 200 offsets in 2 groups" in page
+    assert "| move of a broker's coordinators, ms |" in page
+    assert "| 200 partitions: start after a clean stop, s |" in page
