@@ -19,7 +19,7 @@ TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMake
 export CCACHE_BASEDIR := $(CURDIR)
 export CCACHE_NOHASHDIR := true
 
-CONFIGURE_TESTS = cmake -S . -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
+CONFIGURE_SANITIZED = cmake -S . -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" -DPython3_EXECUTABLE=$(CURDIR)/$(BIN)/python
 
 .PHONY: demo test databases build wheel docs sanitize sanitize-build check-all bench bench-short clean
@@ -34,9 +34,9 @@ build: $(VENV)/.installed
 wheel: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
-test: databases $(VENV)/.test $(VENV)/.installed build/test/.built
-	ctest --test-dir build/test --output-on-failure -j $(JOBS)
-	PABAL_BUILD=build/test $(BIN)/python -m pytest $(PYTEST_FLAGS)
+test: databases $(VENV)/.test build/.tests
+	ctest --test-dir build/release --output-on-failure -j $(JOBS)
+	$(BIN)/python -m pytest $(PYTEST_FLAGS)
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
@@ -47,7 +47,7 @@ sanitize: sanitize-build
 	ctest --test-dir build/sanitize --output-on-failure -j $(JOBS)
 
 sanitize-build: build/.system-clang $(VENV)/.test
-	CC=clang-19 CXX=clang++-19 $(CONFIGURE_TESTS) -B build/sanitize -DPABAL_SANITIZE=ON
+	CC=clang-19 CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS)
 
 # Every other combination: each compiler, with and without sanitizers, and ThreadSanitizer.
@@ -56,7 +56,7 @@ check-all: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.t
 check-all: test sanitize
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
-	        CXX=$$compiler $(CONFIGURE_TESTS) -B build/$$compiler-$$option -D$$option=ON && \
+	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON && \
 	        cmake --build build/$$compiler-$$option -j $(JOBS) && \
 	        ctest --test-dir build/$$compiler-$$option --output-on-failure || exit 1; \
 	    done; \
@@ -115,10 +115,9 @@ $(VENV)/.installed: $(VENV)/.created $(SOURCES)
 	@$(INSTALL) -Ccmake.define.PABAL_SIMULATOR=ON
 	@mv $@.begun $@
 
-# What is installed has none of the marks and broken builds that the simulator needs (PABAL_PROBES),
-# so the tests have a build of their own. It is compiled for little time, not for speed.
-build/test/.built: $(VENV)/.test $(SOURCES) $(TESTS)
-	mkdir -p $(@D) && touch $@.begun
-	$(CONFIGURE_TESTS) -B build/test
-	cmake --build build/test -j $(JOBS)
+# The C++ tests link the libraries that were compiled for the installation.
+build/.tests: $(VENV)/.installed $(TESTS)
+	touch $@.begun
+	cmake -S . -B build/release -DPABAL_TESTS=ON
+	cmake --build build/release -j $(JOBS) --target tests/all
 	mv $@.begun $@

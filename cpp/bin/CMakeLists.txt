@@ -9,17 +9,21 @@ if(PABAL_SIMULATOR)
     list(APPEND programs pabal-sim)
     add_executable(pabal-sim pabal_sim.cc json_text.cc)
     target_compile_definitions(pabal-sim PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
-    target_link_libraries(pabal-sim PRIVATE pabal_sim_node)
+    target_link_libraries(pabal-sim PRIVATE pabal_probed)
 endif()
-# If the libraries are built without probes, the files with probes are compiled a second time for
-# pabal-sim. The linker prefers the objects of a program to those of a library with the same
-# symbols, so the versions without probes are not linked.
-if(PABAL_SIMULATOR AND NOT PABAL_PROBES)
-    target_compile_definitions(pabal-sim PRIVATE PABAL_PROBES)
+
+# pabal_probed is the simulator and the core with probes. If the libraries have none, the files with
+# probes are compiled a second time. The linker prefers the objects of a program to those of a
+# library with the same symbols, so the versions without probes are not linked.
+if(PABAL_SIMULATOR AND PABAL_PROBES)
+    add_library(pabal_probed ALIAS pabal_sim_node)
+elseif(PABAL_SIMULATOR)
     file(GLOB_RECURSE all_sources ${CMAKE_SOURCE_DIR}/cpp/*.cc)
     pabal_with_probes(probed ${all_sources})
-    target_sources(pabal-sim PRIVATE ${probed})
-    pabal_batches(pabal-sim ${probed})
+    add_library(pabal_probed OBJECT ${probed})
+    pabal_batches(pabal_probed ${probed})
+    target_compile_definitions(pabal_probed PUBLIC PABAL_PROBES)
+    target_link_libraries(pabal_probed PUBLIC pabal_sim_node)
 endif()
 
 set_target_properties(${programs} PROPERTIES

@@ -63,12 +63,6 @@ constexpr char usage[] =
     "exit code: 0 passed, 1 misused, 3 crash, 4 safety, 5 liveness, 6 not deterministic,\n"
     "7 a probe was not reached, 8 a sabotage was not noticed\n";
 
-#ifdef PABAL_PROBES
-constexpr bool has_probes = true;
-#else
-constexpr bool has_probes = false;
-#endif
-
 struct Arguments {
     std::string scenario;
     std::uint64_t seed = 1;
@@ -282,7 +276,7 @@ int run(const Arguments& arguments) {
     }
     // A single seed does not need to reach all probes, but many seeds together must.
     int code = passed;
-    if (!has_probes || arguments.seeds < 10 || !arguments.sabotage.empty()) return code;
+    if (arguments.seeds < 10 || !arguments.sabotage.empty()) return code;
     for (const auto& id : scenario->must_reach) {
         if (probes.contains(id)) continue;
         std::printf("%s: none of %" PRIu64 " seeds reached %s\n", arguments.scenario.c_str(),
@@ -313,10 +307,6 @@ bool is_noticed(const sim::Sabotage& sabotage, const Arguments& all, std::uint64
 }
 
 int run_sabotages(const Arguments& arguments) {
-    if (!has_probes) {
-        std::fprintf(stderr, "pabal-sim: sabotages need a build with PABAL_PROBES\n");
-        return misused;
-    }
     int code = passed;
     for (const auto& sabotage : sim::sabotages()) {
         std::uint64_t seed = 0;

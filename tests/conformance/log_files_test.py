@@ -16,7 +16,7 @@ from conformance.kafka import KafkaReference
 pytestmark = pytest.mark.reference
 
 ROOT = Path(__file__).parents[2]
-BUILD = ROOT / os.environ.get("PABAL_BUILD", "build/dev")
+BUILD = ROOT / os.environ.get("PABAL_BUILD", "build/release")
 SAMPLES = BUILD / "tests" / "conformance" / "log_samples"
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"

@@ -37,6 +37,4 @@ foreach(scenario full_disk slow_world)
     pabal_sim(${scenario} --scenario ${scenario} --seeds 3 --twice)
 endforeach()
 # Checks that each sabotage of the broker is detected.
-if(PABAL_PROBES)
-    pabal_sim(sabotages --sabotages --seeds 60)
-endif()
+pabal_sim(sabotages --sabotages --seeds 60)

@@ -65,7 +65,6 @@ TEST(RandomQuorum, keeps_its_invariants_during_faults) {
         ASSERT_EQ(live(options(seed), Duration::seconds(20)), "") << "seed " << seed;
 }
 
-#ifdef PABAL_PROBES
 TEST(RandomQuorum, detects_each_sabotage) {
     for (const char* broken :
          {"vote-is-given-twice", "vote-for-a-shorter-log", "vote-is-not-saved",
@@ -94,7 +93,6 @@ TEST(RandomQuorum, detects_each_sabotage_of_voter_changes) {
         RecordProperty(broken, noticed + " in seed " + std::to_string(seed - 1));
     }
 }
-#endif
 
 TEST(ElectionTimes, of_a_new_quorum_are_short) {
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {

@@ -21,14 +21,7 @@ def schema_dir() -> Path:
 
 @pytest.fixture(scope="session")
 def wire_bridge() -> Path:
-    """The `wire_bridge` of the build that PABAL_BUILD names, or else of the latest build."""
-    if named := os.environ.get("PABAL_BUILD"):
-        program = ROOT / named / "tests" / "unit" / "wire" / "wire_bridge"
-        assert program.exists(), f"{program} is not built"
-        return program
-    built = sorted(
-        ROOT.glob("build/*/tests/unit/wire/wire_bridge"), key=lambda path: path.stat().st_mtime
-    )
-    if not built:
-        pytest.skip("wire_bridge is missing: the C++ tests are not built")
-    return built[-1]
+    """The `wire_bridge` of the build that PABAL_BUILD names, or else of `make test`."""
+    program = ROOT / os.environ.get("PABAL_BUILD", "build/release") / "tests/unit/wire/wire_bridge"
+    assert program.exists(), f"{program} is missing; `make test` builds it"
+    return program
