@@ -25,6 +25,7 @@ TOPIC = "orders"
 OFFSETS, OFFSETS_OF_GROUP = 10_000_000, 100
 OFFSET = 9
 SAMPLE_GROUPS = 200
+MOVE, MOVE_AIM_MS = "move of a broker's coordinators, ms", 300
 WRITERS = 4
 TIMED_COMMITS = 2_000
 KAFKA_HEAP = "4g"  # With the 1 GB of the other benchmarks, Kafka stops answering.
@@ -132,7 +133,7 @@ def measure_move(report: Report, cluster: Cluster, groups: Sequence[str]) -> Non
         await_sample(ports, groups, OFFSET)
         taken_ms = (time.perf_counter() - began) * 1000
         stopped.result()
-    report.add("move of a broker's coordinators, ms", cluster.name, taken_ms, "≤ 300")
+    report.add(MOVE, cluster.name, taken_ms, f"≤ {MOVE_AIM_MS}")
 
 
 def measure(options: Options) -> Iterator[dict[str, Any]]:
@@ -165,3 +166,8 @@ def describe(results: dict[str, Any], _folder: Path) -> Iterator[str]:
         "reads an idle group from its store before the first commit; Kafka keeps all in memory."
     )
     yield report.table()
+    if statistics.median(report.figures.get(MOVE, {}).get("pabal", [0])) > MOVE_AIM_MS:
+        yield (
+            "▼ The move misses its aim. It begins right after the last commit, so it includes what "
+            "the followers have not yet applied to their stores, and reading the sample."
+        )
