@@ -146,7 +146,7 @@ class Kafka:
             node.close()
 
 
-def cluster_makers() -> list[Callable[[], Cluster]]:
+def cluster_makers() -> list[Callable[..., Cluster]]:
     """Functions that create each cluster: Kafka's first, if it is available."""
     return [Kafka, Pabal] if len(makers()) == 2 else [Pabal]
 

@@ -24,8 +24,8 @@ from benchmarks.wire import Connection, text
 TOPIC = "orders"
 OFFSETS, OFFSETS_OF_GROUP = 10_000_000, 100
 OFFSET = 9
-SAMPLE_GROUPS = 200
 MOVE, MOVE_AIM_MS = "move of a broker's coordinators, ms", 300
+COORDINATOR_PARTITIONS = 50
 WRITERS = 4
 TIMED_COMMITS = 2_000
 KAFKA_HEAP = "4g"  # With the 1 GB of the other benchmarks, Kafka stops answering.
@@ -72,9 +72,19 @@ def fill(ports: Sequence[int], groups: Sequence[str]) -> None:
         list(pool.map(write, range(WRITERS)))
 
 
+def partition_of(group: str) -> int:
+    """The partition of ``__consumer_offsets`` that holds a group, by Java's hash of its name."""
+    code = 0
+    for byte in group.encode():
+        code = (31 * code + byte) % 2**31
+    return code % COORDINATOR_PARTITIONS
+
+
 def await_sample(ports: Sequence[int], groups: Sequence[str], offset: int) -> None:
+    """Waits until a group of each partition returns its offset."""
+    sample = {partition_of(group): group for group in groups[:1000]}
     with contextlib.closing(Client(ports)) as client:
-        for group in groups[:: max(1, len(groups) // SAMPLE_GROUPS)]:
+        for group in sample.values():
             client.await_offset(group, offset)
 
 
@@ -141,16 +151,17 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
     group_count = max(1, (options.records or OFFSETS) // OFFSETS_OF_GROUP)
     report = Report(f"{group_count * OFFSETS_OF_GROUP:,} offsets in {group_count:,} groups")
     groups = [f"group-{number}" for number in range(group_count)]
-    config = {"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "50"}
+    config = {"offsets.topic.num.partitions": str(COORDINATOR_PARTITIONS)}
+    alone = {**config, "offsets.topic.replication.factor": "1"}
     with mock.patch.dict(os.environ, _JAVA_OPTIONS=f"-Xmx{KAFKA_HEAP}"):
         for step in progress("offsets", ["one broker", "three brokers"] * options.runs):
             if step == "one broker":
                 for make in makers() if options.kafka else [Pabal]:
-                    with contextlib.closing(make(config)) as server:
+                    with contextlib.closing(make(alone)) as server:
                         measure_server(report, server, groups)
             else:
                 for make_cluster in cluster_makers() if options.kafka else [clusters.Pabal]:
-                    with contextlib.closing(make_cluster()) as cluster:
+                    with contextlib.closing(make_cluster(config)) as cluster:
                         measure_move(report, cluster, groups)
             yield asdict(report)
 
@@ -161,9 +172,10 @@ def describe(results: dict[str, Any], _folder: Path) -> Iterator[str]:
     yield f"## {report.title}"
     yield (
         "The groups have no members. A *start* runs from the launch of a cleanly stopped broker "
-        f"until a sample of {SAMPLE_GROUPS} groups has returned its offsets. A *move* runs from "
-        "the request to stop one of three brokers until the others have done the same. pabal "
-        "reads an idle group from its store before the first commit; Kafka keeps all in memory."
+        f"until a group of each of the {COORDINATOR_PARTITIONS} partitions of `__consumer_offsets` "
+        "has returned its offsets. A *move* runs from the request to stop one of three brokers "
+        "until the others have done the same. pabal reads an idle group from its store before "
+        "the first commit; Kafka keeps all in memory."
     )
     yield report.table()
     if statistics.median(report.figures.get(MOVE, {}).get("pabal", [0])) > MOVE_AIM_MS:
