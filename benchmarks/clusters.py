@@ -146,9 +146,9 @@ class Kafka:
             node.close()
 
 
-def cluster_makers() -> list[Callable[..., Cluster]]:
-    """Functions that create each cluster: Kafka's first, if it is available."""
-    return [Kafka, Pabal] if len(makers()) == 2 else [Pabal]
+def cluster_makers(*, kafka: bool = True) -> list[Callable[..., Cluster]]:
+    """Functions that create each cluster: Kafka's first, if it is wanted and available."""
+    return [Kafka, Pabal] if len(makers(kafka=kafka)) == 2 else [Pabal]
 
 
 def create_topic(

@@ -16,7 +16,7 @@ from typing import Any
 
 from benchmarks.options import Options
 from benchmarks.report import Report
-from benchmarks.servers import Pabal, Server, makers, resident_bytes
+from benchmarks.servers import Server, makers, resident_bytes
 from benchmarks.wire import CREATE_TOPICS, Connection, record_batch, text
 from conformance.wire import Wire
 
@@ -185,7 +185,7 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
     report = Report("A large metadata image")
     # pabal fences a broker whose port refuses connections.
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        for make in makers() if options.kafka else [Pabal]:
+        for make in makers(kafka=options.kafka):
             with closing(make(CONFIG)) as server:
                 brokers = OtherBrokers(server, listener.getsockname()[1])
                 one(report, server, brokers, options.runs, options.records or PARTITIONS)

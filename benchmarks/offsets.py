@@ -13,12 +13,11 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from benchmarks import clusters
 from benchmarks.clusters import Cluster, cluster_makers, wait_until
 from benchmarks.group_scale import FIND_COORDINATOR, OFFSET_COMMIT, commit_body, position
 from benchmarks.options import Options
 from benchmarks.report import Report, progress
-from benchmarks.servers import Pabal, Server, makers, resident_bytes
+from benchmarks.servers import Server, makers, resident_bytes
 from benchmarks.wire import Connection, text
 
 TOPIC = "orders"
@@ -156,11 +155,11 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
     with mock.patch.dict(os.environ, _JAVA_OPTIONS=f"-Xmx{KAFKA_HEAP}"):
         for step in progress("offsets", ["one broker", "three brokers"] * options.runs):
             if step == "one broker":
-                for make in makers() if options.kafka else [Pabal]:
+                for make in makers(kafka=options.kafka):
                     with contextlib.closing(make(alone)) as server:
                         measure_server(report, server, groups)
             else:
-                for make_cluster in cluster_makers() if options.kafka else [clusters.Pabal]:
+                for make_cluster in cluster_makers(kafka=options.kafka):
                     with contextlib.closing(make_cluster(config)) as cluster:
                         measure_move(report, cluster, groups)
             yield asdict(report)

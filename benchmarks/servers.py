@@ -126,8 +126,10 @@ class Kafka:
 Make = Callable[[Mapping[str, str] | None], Server]
 
 
-def makers() -> list[Make]:
-    """Functions that create each server: Kafka's first, if it is available."""
+def makers(*, kafka: bool = True) -> list[Make]:
+    """Functions that create each server: Kafka's first, if it is wanted and available."""
+    if not kafka:
+        return [Pabal]
     try:
         KafkaReference()
     except KafkaMissing as missing:
