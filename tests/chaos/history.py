@@ -21,7 +21,8 @@ class History:
     sent : list of partition and value
         In the order in which each producer sent them.
     acknowledged : list of partition, offset and value
-        Records that were acknowledged with acks=all.
+        Records that were acknowledged with acks=all. If a batch times out and the next one
+        succeeds, librdkafka acknowledges both, but the first without an offset.
     failed : list of value and error
         Records that may or may not be in the log.
     read : list of partition, offset and value
@@ -31,7 +32,7 @@ class History:
     """
 
     sent: list[tuple[int, str]] = field(default_factory=list)
-    acknowledged: list[tuple[int, int, str]] = field(default_factory=list)
+    acknowledged: list[tuple[int, int | None, str]] = field(default_factory=list)
     failed: list[tuple[str, str]] = field(default_factory=list)
     read: list[tuple[int, int, str]] = field(default_factory=list)
     final: list[tuple[int, int, str]] = field(default_factory=list)
@@ -50,6 +51,7 @@ class History:
             *self._gaps(self.final, "the log"),
             *self._gaps(self.read, "the consumer"),
             *self._lost(log),
+            *self._lost_without_offset(),
             *self._changed(log),
             *self._strange(),
             *self._repeated(),
@@ -73,7 +75,15 @@ class History:
             f"{value} was acknowledged at offset {offset} of partition {partition}, but "
             f"the log has {log.get((partition, offset), 'nothing')}"
             for partition, offset, value in self.acknowledged
-            if log.get((partition, offset)) != value
+            if offset is not None and log.get((partition, offset)) != value
+        ]
+
+    def _lost_without_offset(self) -> list[str]:
+        stored = {(partition, value) for partition, _, value in self.final}
+        return [
+            f"{value} was acknowledged, but is not in partition {partition}"
+            for partition, offset, value in self.acknowledged
+            if offset is None and (partition, value) not in stored
         ]
 
     def _changed(self, log: dict[Place, str]) -> list[str]:

@@ -31,6 +31,15 @@ def test_an_unacknowledged_record_may_be_stored_or_missing() -> None:
     assert history.complaints() == []
 
 
+def test_a_record_that_was_acknowledged_without_an_offset_must_be_in_its_partition() -> None:
+    history = whole()
+    history.sent.append((0, "writer0-30"))
+    history.acknowledged.append((0, None, "writer0-30"))
+    assert history.complaints() == ["writer0-30 was acknowledged, but is not in partition 0"]
+    history.final.append((0, 4, "writer0-30"))
+    assert history.complaints() == []
+
+
 @pytest.mark.parametrize(
     ("broken", "complaint"),
     [
