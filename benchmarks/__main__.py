@@ -37,6 +37,7 @@ def parse_arguments() -> argparse.Namespace:
         metavar="TEXT",
         help="only rows of shards, matrix and streams whose name contains TEXT; can be repeated",
     )
+    add("--resume", action="store_true", help="keep the saved cells of matrix, and add the others")
     add("--baseline", type=Path, metavar="PROGRAM", help="a pabal-server to compare one shard with")
     add("--no-kafka", action="store_true", help="do not run Apache Kafka")
     add(
@@ -59,6 +60,8 @@ def parse_arguments() -> argparse.Namespace:
     for name in ("runs", "seconds", "soak_minutes", "records"):
         if (value := getattr(arguments, name)) is not None and value <= 0:
             parser.error(f"--{name.replace('_', '-')} must be positive, got {value}")
+    if arguments.resume and arguments.names != ["matrix"]:
+        parser.error("--resume continues only matrix: run `python -m benchmarks matrix --resume`")
     if arguments.baseline and not arguments.baseline.is_file():
         parser.error(f"--baseline {arguments.baseline} is not a file")
     return arguments
@@ -89,7 +92,7 @@ def main() -> None:
             rows.run(dataclasses.replace(options, kafka=not arguments.no_kafka))
             continue
         if name in page.SECTIONS:
-            page.measure(name, options, folder)
+            page.measure(name, options, folder, resume=arguments.resume)
         print(f"Wrote {page.draw(folder)}\n", flush=True)
 
 

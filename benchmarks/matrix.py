@@ -119,9 +119,14 @@ def position(name: str) -> int:
 
 def measure(options: Options) -> Iterator[dict[str, Any]]:
     """Yields the figures of every run."""
-    names = options.select(MAIN_CELLS if options.short else ALL_CELLS)
-    seconds = options.seconds or (1.5 if options.short else 4)
-    cells: dict[str, Cell] = defaultdict(dict)
+    saved = options.resumed or {}
+    seconds = options.seconds or saved.get("seconds") or (1.5 if options.short else 4)
+    if seconds != saved.get("seconds", seconds):
+        raise SystemExit(f"the saved cells have --seconds {saved['seconds']:g}; resume with that")
+    cells: dict[str, Cell] = defaultdict(dict, saved.get("cells", {}))
+    selected = options.select(MAIN_CELLS if options.short else ALL_CELLS)
+    names = [name for name in selected if name not in cells]
+    cell_count = len(cells) + len(names)
     for replicas in sorted({ALL_CELLS[name].replicas for name in names}):
         title = f"matrix with {DIMENSIONS['replicas'][replicas]}"
         with ExitStack() as stack:
@@ -139,7 +144,7 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
                     for server, target in targets.items():
                         figures = measure_cell(target, ALL_CELLS[name], length)
                         cells[name].setdefault(server, []).append(figures)
-                yield {"seconds": seconds, "selected": len(names), "cells": cells}
+                yield {"seconds": seconds, "selected": cell_count, "cells": cells}
 
 
 def is_worse(key: str, figures: Figures, other: Figures) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 
 @dataclass(frozen=True)
@@ -19,6 +20,7 @@ class Options:
     cells: Sequence[str] = ()
     baseline: Path | None = None
     kafka: bool = True
+    resumed: dict[str, Any] | None = None  # The saved results, with --resume.
 
     @property
     def brokers(self) -> list[str]:

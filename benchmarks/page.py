@@ -12,6 +12,7 @@ import os
 import platform
 import textwrap
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import pabal
@@ -28,8 +29,8 @@ INTRODUCTION = (
     "*raw server* stands for the limit of the machine: it moves the same bytes through sockets "
     "and files, with one write for each batch, and does nothing else. Bytes are those of batches "
     "as sent. At a fixed rate, latency counts from the time at which a request was due until its "
-    "acknowledgement. Figures are medians of the runs. To bound the disk space, both brokers "
-    "check retention four times a second and delete files promptly."
+    "acknowledgement. Unless noted, figures are medians of the runs. To bound the disk space, "
+    "both brokers check retention four times a second and delete files promptly."
 )
 
 
@@ -43,11 +44,16 @@ def conditions(options: Options) -> str:
     )
 
 
-def measure(name: str, options: Options, folder: Path) -> None:
+def measure(name: str, options: Options, folder: Path, *, resume: bool = False) -> None:
     """Measures a section, saves its figures and prints it."""
     folder.mkdir(parents=True, exist_ok=True)
     before, began = conditions(options), time.monotonic()
     path = folder / f"{name}.json"
+    if resume and path.exists():
+        earlier = json.loads(path.read_text(encoding="utf-8"))
+        options = replace(options, resumed=earlier["results"])
+        before = f"{earlier['conditions']}. Resumed with {before}"
+        began -= earlier["seconds"]
     for results in importlib.import_module(f"benchmarks.{name}").measure(options):
         saved = {"conditions": before, "seconds": time.monotonic() - began, "results": results}
         # Six digits are plenty, and halve the size of the file.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
 from pathlib import Path
@@ -30,6 +31,18 @@ def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     page.unlink()
     run_benchmarks("page", "--output", folder)
     assert page.read_text(encoding="utf-8") == measured
+
+
+def test_a_resumed_matrix_keeps_its_cells_and_adds_the_others(tmp_path: Path) -> None:
+    def cells_after(*arguments: str) -> dict[str, object]:
+        run_benchmarks("matrix", "--short", "--no-kafka", "--output", tmp_path / "out", *arguments)
+        saved = json.loads((tmp_path / "out" / "matrix.json").read_text(encoding="utf-8"))
+        return dict(saved["results"]["cells"])
+
+    first = cells_after("--cell", "base", "--seconds", "0.05")
+    both = cells_after("--cell", "base", "--cell", "lz4", "--resume")
+    assert list(both) == ["base", "lz4"]
+    assert both["base"] == first["base"]
 
 
 def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> None:
