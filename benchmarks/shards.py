@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import statistics
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
@@ -13,7 +15,7 @@ from benchmarks.load import Figures, loading, medians, touch_free_memory
 from benchmarks.options import Options
 from benchmarks.plots import bars
 from benchmarks.raw import CORES
-from benchmarks.report import number, progress, ratio, spread, table
+from benchmarks.report import number, progress, spread, table
 from benchmarks.targets import (
     Brokers,
     RawServer,
@@ -144,20 +146,24 @@ def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
         yield from describe_neighbour(results["neighbour"], folder)
 
 
-def falls_short(rate: dict[str, float], pair: tuple[str, str]) -> bool:
-    """Whether the ratio of two servers was measured, and misses its aim."""
-    new, old = pair
-    return old in rate and rate[new] / rate[old] < AIMS.get(pair, 0)
+def speedup(servers: dict[str, list[Figures]], pair: tuple[str, str]) -> tuple[float, float]:
+    """The ratio of two servers' mean rates, and its standard error; that is 0 for a single run.
+
+    A virtual machine may change between two speeds, and a median would take just one of them.
+    """
+    new, old = ([run["requests"] for run in servers[name]] for name in pair)
+    value = statistics.mean(new) / statistics.mean(old)
+    if len(new) == 1:
+        return value, 0
+    deviations = (statistics.stdev(rates) / statistics.mean(rates) for rates in (new, old))
+    return value, value * math.hypot(*deviations) / math.sqrt(len(new))
 
 
 def reason(workload: Workload, servers: dict[str, list[Figures]], pair: tuple[str, str]) -> str:
     """What the runs show about a ratio that misses its aim."""
-    new, old = ([run["requests"] for run in servers[name]] for name in pair)
-    if max(new) / min(old) >= AIMS[pair] and (workload.sticky or BASELINE in pair):
-        return (
-            "the aim is within the spread of the runs, which allows "
-            f"{ratio(min(new), max(old))} to {ratio(max(new), min(old))}"
-        )
+    value, error = speedup(servers, pair)
+    if value + 2 * error >= AIMS[pair]:
+        return "the aim is within two standard errors"
     used = " against ".join(number(medians(servers[name])["server_cores"]) for name in pair)
     waits = "requests wait for the other shard, to keep their order; "
     return f"{waits if TWO in pair and not workload.sticky else ''}cores used: {used}"
@@ -165,10 +171,6 @@ def reason(workload: Workload, servers: dict[str, list[Figures]], pair: tuple[st
 
 def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path) -> Iterator[str]:
     """Yields the section on throughput."""
-    rates = {
-        workload: {name: medians(runs)["requests"] for name, runs in servers.items()}
-        for workload, servers in results.items()
-    }
     yield "## One shard against two"
     yield (
         f"{SMALL.producers} connections write to {SMALL.partitions} partitions: "
@@ -179,31 +181,38 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
         "one core with two. *With a spare core*, the single shard has its core to itself, while "
         "two shards still share theirs with the load. *Connections stay* means "
         "`pabal.shards.move.connections=false`. The *baseline* is the server that was given with "
-        "`--baseline`. ▼ marks a missed aim."
+        "`--baseline`. Ratios are those of the mean rates, with their standard error. ▼ marks a "
+        "missed aim."
     )
     shown = {
         title: pair
         for title, pair in RATIOS.items()
-        if any(pair[1] in rate for rate in rates.values())
+        if any(pair[1] in servers for servers in results.values())
     }
     rows, missed = [], []
-    for workload, rate in rates.items():
+    for workload, servers in results.items():
         row = [workload]
         for title, pair in shown.items():
-            text = ratio(*map(rate.get, pair))
-            if falls_short(rate, pair):
+            if pair[1] not in servers:
+                row.append("-")
+                continue
+            value, error = speedup(servers, pair)
+            text = f"{value:.2f} ± {error:.2f}" if error else f"{value:.2f}"
+            if value < AIMS.get(pair, 0):
                 text = f"**{text}** ▼"
-                why = reason(WORKLOADS[workload], results[workload], pair)
-                missed.append([workload, title, why])
+                missed.append([workload, title, reason(WORKLOADS[workload], servers, pair)])
             row.append(text)
         rows.append(row)
     yield table(["batches", *shown], rows)
     if missed:
         yield table(["▼ batches", "ratio", "what the measurements show"], missed)
     speedups = {
-        workload: {name: rate[name] / rate[ONE] for name in (TWO, UNMOVED)}
-        | ({RAW_TWO: rate[RAW_TWO] / rate[RAW_ONE]} if RAW_ONE in rate else {})
-        for workload, rate in rates.items()
+        workload: {
+            new: speedup(servers, (new, old))[0]
+            for new, old in ((TWO, ONE), (UNMOVED, ONE), (RAW_TWO, RAW_ONE))
+            if old in servers
+        }
+        for workload, servers in results.items()
     }
     yield bars(folder / "shards.svg", "throughput of two threads / one", speedups, mark=1.7)
     rows = []
