@@ -6,6 +6,12 @@
 #include "io/gate.h"
 
 namespace pabal::io {
+namespace {
+
+// The receiver may be idle, so a long turn does not hold its messages back until it ends.
+constexpr Duration longest_batch_wait = Duration::microseconds(50);
+
+}  // namespace
 
 struct Mailbox::Link {
     struct Message {
@@ -27,6 +33,7 @@ struct Mailbox::Link {
 
     Clock* receiver = nullptr;
     std::vector<Message> batch;
+    Instant batch_began;
 };
 
 struct Mailbox::Join {
@@ -52,8 +59,13 @@ std::vector<std::unique_ptr<Mailbox>> Mailbox::connect(const std::vector<Clock*>
 void Mailbox::send(ShardId to, std::function<void()> message) {
     const std::shared_ptr<Link>& link = links_[to];
     // A message never leaves within its own call: its sender may not have suspended yet.
-    if (link->batch.size() == most_in_batch) link->hand_over();
-    if (link->batch.empty()) clock_->post([link] { link->hand_over(); });
+    const Instant now = clock_->now();
+    if (link->batch.size() == most_in_batch || now - link->batch_began >= longest_batch_wait)
+        link->hand_over();
+    if (link->batch.empty()) {
+        link->batch_began = now;
+        clock_->post([link] { link->hand_over(); });
+    }
     link->batch.push_back({std::move(message), ++sent_count_});
     WITNESS(message_sent(link.get(), sent_count_));
 }

@@ -52,6 +52,19 @@ TEST_F(TwoShards, messages_arrive_in_order_and_in_bounded_batches) {
     EXPECT_EQ(handled, sent);
 }
 
+TEST_F(TwoShards, a_long_turn_does_not_hold_its_earlier_messages_back) {
+    std::vector<int> handled;
+    scheduler.set_paused(first.lane(), true);  // Its turn does not end.
+    for (const int number : {1, 2}) {
+        mailboxes[0]->send(1, [&, number] { handled.push_back(number); });
+        scheduler.run_for(Duration::milliseconds(1));
+    }
+    EXPECT_EQ(handled, std::vector{1});
+    scheduler.set_paused(first.lane(), false);
+    scheduler.drain();
+    EXPECT_EQ(handled, (std::vector{1, 2}));
+}
+
 TEST_F(TwoShards, a_call_runs_on_the_shard_of_its_object) {
     scheduler.set_paused(second.lane(), true);
     EXPECT_EQ(sim::run_task(scheduler, here.siblings.call(0, &Counted::add, 2)), 2);
