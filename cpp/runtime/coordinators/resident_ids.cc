@@ -46,7 +46,7 @@ void IdCache::evict_some() {
 io::Task<Status> ResidentIds::load() {
     std::unique_ptr<ReplayedState> state;
     while (!closed_ && !depends_on_store_ && copy_->is_kept()) {
-        const bool current = co_await copy_->catch_up();
+        const bool current = co_await copy_->catch_up(Urgency::urgent);
         if (!current || copy_->id_count() == 0) break;
         state = context_->make_state();
         StateCopy::Read work = [&state](const StoredIds& ids) {

@@ -33,8 +33,10 @@ io::Task<void> CopyContext::ended() {
     }
 }
 
-io::Task<Status> CopyContext::in_turn(io::Task<Status> task) {
-    io::Turnstile::Pass pass(&turnstile_, &ports->clock);
+io::Task<Status> CopyContext::in_turn(io::Task<Status> task, Urgency urgency) {
+    const bool is_urgent = urgency == Urgency::urgent;
+    if (!is_urgent) task = in_turn(std::move(task), Urgency::urgent);
+    io::Turnstile::Pass pass(is_urgent ? &turnstile_ : &normal_turnstile_, &ports->clock);
     co_await pass.admitted();
     Status status = co_await std::move(task);
     pass.leave();
@@ -120,7 +122,7 @@ io::Task<void> StateCopy::run(std::shared_ptr<StateCopy> self) {
     self->schedule();
 }
 
-io::Task<bool> StateCopy::catch_up() {
+io::Task<bool> StateCopy::catch_up(Urgency urgency) {
     const Offset target = partition_->high_watermark();
     while (has_log()) {
         if (is_verified() && applied() >= std::min(target, partition_->high_watermark())) {
@@ -128,7 +130,7 @@ io::Task<bool> StateCopy::catch_up() {
             co_return true;
         }
         io::Task<Status> next = step();
-        Status status = co_await context_->in_turn(std::move(next));
+        Status status = co_await context_->in_turn(std::move(next), urgency);
         if (!has_log()) break;
         if (status.ok()) {
             context_->advanced(partition_->id().partition);

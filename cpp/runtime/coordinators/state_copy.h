@@ -22,6 +22,9 @@ namespace pabal::runtime {
 
 class BrokerStore;
 
+// A partition that is being loaded is unavailable, so its work is urgent.
+enum class Urgency { normal, urgent };
+
 // What the copies of one topic share. It outlives their tasks.
 class CopyContext {
 public:
@@ -38,9 +41,9 @@ public:
     // Starts a task for which `ended` waits.
     void start(io::Task<void> task) { io::detach(counted(std::move(task))); }
     io::Task<void> ended();
-    // Runs tasks one at a time, in the order of the calls. That bounds their memory and their
-    // use of the disk pool.
-    io::Task<Status> in_turn(io::Task<Status> task);
+    // Runs tasks one at a time, which bounds their memory and their use of the disk pool. Tasks of
+    // the same urgency keep their order; an urgent one waits for at most one normal task.
+    io::Task<Status> in_turn(io::Task<Status> task, Urgency urgency = Urgency::normal);
     // Runs `work` on the disk pool.
     io::Task<Status> on_pool(std::function<Status()> work);
     // Logs the first malformed record that `state` has skipped, if any.
@@ -52,6 +55,7 @@ private:
     std::size_t task_count_ = 0;
     io::Condition idle_;
     io::Turnstile turnstile_;
+    io::Turnstile normal_turnstile_;  // Normal tasks pass it first.
 };
 
 class StateCopy final : public std::enable_shared_from_this<StateCopy>, PartitionObserver {
@@ -72,7 +76,7 @@ public:
     bool is_failing() const { return failing_; }
 
     // Applies the log up to the current high watermark. Returns false if that failed.
-    io::Task<bool> catch_up();
+    io::Task<bool> catch_up(Urgency urgency = Urgency::normal);
     // Runs `work` on the disk pool; the copy must have caught up before. After an error, what was
     // read is void and the copy has been discarded or closed.
     io::Task<Status> read(Read work);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "group/group_record.h"
+#include "io/gate.h"
 #include "io/store.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "tests/unit/runtime/data_world.h"
@@ -166,6 +167,31 @@ TEST_F(StoredGroupsTest, a_start_applies_the_tail_and_loads_no_idle_group) {
     EXPECT_EQ(committed("late"), 7);
     expect_all(100);
     EXPECT_FALSE(logged("rebuilding"));
+}
+
+io::Task<Status> note_later(io::Clock* clock, std::string* notes, char note) {
+    io::Sleep sleep(*clock, clock->now() + Duration::milliseconds(1));
+    co_await sleep;
+    *notes += note;
+    co_return Status();
+}
+
+io::Task<void> note_in_turn(CopyContext* context, std::string* notes, char note, Urgency urgency) {
+    io::Task<Status> noting = note_later(&context->ports->clock, notes, note);
+    const Status status = co_await context->in_turn(std::move(noting), urgency);
+    EXPECT_TRUE(status.ok());
+}
+
+TEST_F(StoredGroupsTest, urgent_steps_of_copies_overtake_those_that_wait) {
+    CopyContext context;
+    context.ports = &*world.ports;
+    std::string notes;
+    for (const char note : {'a', 'b', 'c'})
+        context.start(note_in_turn(&context, &notes, note, Urgency::normal));
+    for (const char note : {'X', 'Y'})
+        context.start(note_in_turn(&context, &notes, note, Urgency::urgent));
+    world.run(context.ended());
+    EXPECT_EQ(notes, "aXYbc");
 }
 
 TEST_F(StoredGroupsTest, a_list_spans_several_pages_of_the_store) {
