@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import subprocess
@@ -11,12 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from built import BUILD
 from conformance.kafka import KafkaReference
 
 pytestmark = pytest.mark.reference
 
-ROOT = Path(__file__).parents[2]
-BUILD = ROOT / os.environ.get("PABAL_BUILD", "build/release")
 SAMPLES = BUILD / "tests" / "conformance" / "log_samples"
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -11,12 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from built import BUILD
 from conformance.kafka import KafkaBroker, KafkaReference
 
 pytestmark = pytest.mark.reference
 
-ROOT = Path(__file__).parents[2]
-BUILD = ROOT / os.environ.get("PABAL_BUILD", "build/release")
 SAMPLES = BUILD / "tests" / "conformance" / "metadata_samples"
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from pathlib import Path
 
 import pytest
+
+from built import BUILD
 
 ROOT = Path(__file__).parents[3]
 SCHEMA = ROOT / "cpp" / "schema"
@@ -21,7 +22,6 @@ def schema_dir() -> Path:
 
 @pytest.fixture(scope="session")
 def wire_bridge() -> Path:
-    """The `wire_bridge` of the build that PABAL_BUILD names, or else of `make test`."""
-    program = ROOT / os.environ.get("PABAL_BUILD", "build/release") / "tests/unit/wire/wire_bridge"
+    program = BUILD / "tests/unit/wire/wire_bridge"
     assert program.exists(), f"{program} is missing; `make test` builds it"
     return program
