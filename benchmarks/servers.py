@@ -154,6 +154,12 @@ def compiler_seconds(pid: int) -> float:
     return nanoseconds / 1e9
 
 
+def stolen_seconds() -> float:
+    """Time for which the host of a virtual machine has run something else on its cores."""
+    all_cores = Path("/proc/stat").read_text().split()
+    return int(all_cores[8]) / os.sysconf("SC_CLK_TCK")
+
+
 def resident_bytes(pid: int) -> int:
     """Resident memory of a process."""
     return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")

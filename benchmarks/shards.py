@@ -16,6 +16,7 @@ from benchmarks.options import Options
 from benchmarks.plots import bars
 from benchmarks.raw import CORES
 from benchmarks.report import number, progress, spread, table
+from benchmarks.servers import stolen_seconds
 from benchmarks.targets import (
     Brokers,
     RawServer,
@@ -45,6 +46,12 @@ SPARE = ", load on a spare core"
 # The least ratios of two servers' throughput, and the most for p99 beside the neighbour.
 AIMS = {(TWO, ONE): 1.7, (ONE, BASELINE): 1.0}
 P99_AIM_MS = 1
+COLUMNS = {
+    "produced_mb": "MB/s",
+    "server_cores": "server cores",
+    "client_cores": "client cores",
+    "stolen_cores": "cores taken by the host",
+}
 RATIOS = {
     "2 / 1 shards (aim ≥ 1.7)": (TWO, ONE),
     "if connections stay": (UNMOVED, ONE),
@@ -79,7 +86,10 @@ def scaling(
                 if workload.batch_bytes:
                     touch_free_memory()
                 clients.measure(min(seconds / 3, 0.3))
-                results[name].append(clients.measure(seconds).throughput())
+                before = stolen_seconds()
+                sample = clients.measure(seconds)
+                stolen = (stolen_seconds() - before) / sample.seconds
+                results[name].append({**sample.throughput(), "stolen_cores": stolen})
     return results
 
 
@@ -162,11 +172,15 @@ def speedup(servers: dict[str, list[Figures]], pair: tuple[str, str]) -> tuple[f
 def reason(workload: Workload, servers: dict[str, list[Figures]], pair: tuple[str, str]) -> str:
     """What the runs show about a ratio that misses its aim."""
     value, error = speedup(servers, pair)
+    findings = []
     if value + 2 * error >= AIMS[pair]:
-        return "the aim is within two standard errors"
-    used = " against ".join(number(medians(servers[name])["server_cores"]) for name in pair)
-    waits = "requests wait for the other shard, to keep their order; "
-    return f"{waits if TWO in pair and not workload.sticky else ''}cores used: {used}"
+        findings.append("the aim is within two standard errors")
+    elif TWO in pair and not workload.sticky:
+        findings.append("requests wait for the other shard, to keep their order")
+    for key in ("server_cores", "stolen_cores"):
+        counts = " against ".join(f"{medians(servers[name])[key]:.2f}" for name in pair)
+        findings.append(f"{COLUMNS[key]}: {counts}")
+    return "; ".join(findings)
 
 
 def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path) -> Iterator[str]:
@@ -218,12 +232,10 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
     rows = []
     for workload, servers in results.items():
         for name, runs in servers.items():
-            costs = (medians(runs)[key] for key in ("produced_mb", "server_cores", "client_cores"))
+            costs = (medians(runs)[key] for key in COLUMNS)
             requests = spread(run["requests"] / 1000 for run in runs)
             rows.append([workload if name == ONE else "", name, requests, *map(number, costs)])
-    yield table(
-        ["batches", "server", "1,000 requests/s", "MB/s", "server cores", "client cores"], rows
-    )
+    yield table(["batches", "server", "1,000 requests/s", *COLUMNS.values()], rows)
 
 
 def describe_neighbour(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
