@@ -1,6 +1,6 @@
 find_package(GTest REQUIRED)
 # Tests take much longer to compile than to run.
-add_compile_options($<$<CONFIG:Release>:-O0>)
+add_compile_options(-O0)
 add_subdirectory(unit)
 add_subdirectory(fuzz)
 add_subdirectory(conformance)
