@@ -42,9 +42,10 @@ docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
 	$(BIN)/python docs/make/pages.py
 
-# The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer.
+# The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer. They make simulations
+# several times slower, so new seeds and the checks of the simulator itself are left to `make test`.
 sanitize: sanitize-build
-	ctest --test-dir build/sanitize --output-on-failure -j $(JOBS)
+	ctest --test-dir build/sanitize --output-on-failure -j $(JOBS) -E '^sim_(.*_twice|.*_fresh|sabotages)$$'
 
 sanitize-build: build/.system-clang $(VENV)/.test
 	CC=clang-19 CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
