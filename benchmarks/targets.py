@@ -81,7 +81,7 @@ class Brokers:
             with Connection(self.ports[leaders[0]]) as connection:
                 error = connection.delete_topic(name)
             outcome = f"DeleteTopics answered {error} for {name} in {self.log_dirs[0]}"
-            # A broker repeats a forwarded request if the response is lost, and then finds no topic.
+            # A broker repeats the request if the controller changes, and then finds no topic.
             assert error in (0, UNKNOWN_TOPIC), outcome
             if error:
                 print(outcome, file=sys.stderr)
