@@ -1,7 +1,6 @@
-# Random messages of every kind; compiled without optimisation, because only compile time matters.
+# Random messages of every kind.
 add_library(pabal_wire_samples STATIC sampler.cc)
 target_include_directories(pabal_wire_samples PUBLIC ${CMAKE_SOURCE_DIR})
-target_compile_options(pabal_wire_samples PRIVATE -O0)
 target_link_libraries(pabal_wire_samples PUBLIC pabal_wire)
 pabal_generated_sources(pabal_wire_samples wire_samples)
 
