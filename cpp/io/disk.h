@@ -67,6 +67,14 @@ public:
     virtual ~DirectoryLock() = default;
 };
 
+// The queues of the disk pool. Each has its own threads, so a job waits only for its own kind.
+enum class DiskQueue {
+    general,       // Work for a request, for the start or for the shutdown.
+    background,    // Flushing, compacting and deleting logs: a job for each of many partitions.
+    metadata_log,  // Its syncs, which must end before the quorum's timeouts.
+};
+inline constexpr std::size_t disk_queue_count = 3;
+
 class Disk {
 public:
     virtual ~Disk() = default;
@@ -99,7 +107,10 @@ public:
 
     // Runs `work` on the disk pool. The caller continues on its own shard when it is done.
     // Everything that `work` touches must be safe to use from that thread.
-    virtual Task<void> run(std::function<void()> work) = 0;
+    virtual Task<void> run_in(DiskQueue queue, std::function<void()> work) = 0;
+    Task<void> run(std::function<void()> work) {
+        return run_in(DiskQueue::general, std::move(work));
+    }
 };
 
 // Returns the whole content of a small file, or an error if it has more than `limit_bytes`.

@@ -346,8 +346,8 @@ std::string Disk::boot_id() const {
 #endif
 }
 
-io::Task<void> Disk::run(std::function<void()> work) {
-    return machine_->disk_pool.run(shard_, std::move(work));
+io::Task<void> Disk::run_in(io::DiskQueue queue, std::function<void()> work) {
+    return machine_->disk_pool(queue).run(shard_, std::move(work));
 }
 
 }  // namespace pabal::os

@@ -1,5 +1,5 @@
 // The Disk port on a file system. Owned by a node's ports; its files may outlive it. All functions
-// except `run` may be called from any thread.
+// except `run_in` may be called from any thread.
 #pragma once
 
 #include <memory>
@@ -57,7 +57,7 @@ public:
     IoResult<std::uint64_t> free_bytes(const std::string& path) override;
     IoResult<std::uint64_t> total_bytes(const std::string& path) override;
     std::string boot_id() const override;
-    io::Task<void> run(std::function<void()> work) override;
+    io::Task<void> run_in(io::DiskQueue queue, std::function<void()> work) override;
 
 private:
     std::shared_ptr<Machine> machine_;

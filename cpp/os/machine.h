@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 
+#include "io/disk.h"
 #include "os/cores.h"
 #include "os/open_files.h"
 #include "os/socket_address.h"
@@ -20,10 +21,17 @@ public:
     OpenFiles open_files;
     // Looks up the addresses of a name. Blocks.
     std::function<decltype(resolve)> resolver = resolve;
-    ThreadPool disk_pool{"pabal-disk", core_count() + 2};
+    ThreadPool& disk_pool(io::DiskQueue queue) {
+        return disk_pools_[static_cast<std::size_t>(queue)];
+    }
     ThreadPool compute_pool{"pabal-compute", core_count()};
     // A burst of TLS handshakes neither delays large batches nor takes all cores.
     ThreadPool handshake_pool{"pabal-tls", (core_count() + 1) / 2};
+
+private:
+    ThreadPool disk_pools_[io::disk_queue_count] = {{"pabal-disk", core_count() + 2},
+                                                    {"pabal-flush", core_count() + 2},
+                                                    {"pabal-metadata", core_count() + 2}};
 };
 
 }  // namespace pabal::os

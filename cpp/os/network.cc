@@ -158,7 +158,7 @@ Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSess
             }
         } else if (step == SendStep::cold) {
             std::function<void()> warm = [&cursor] { Socket::warm(cursor); };
-            co_await machine->disk_pool.run(&socket->shard(), warm);
+            co_await machine->disk_pool(io::DiskQueue::general).run(&socket->shard(), warm);
         } else {
             io::Turn turn(socket->shard());
             co_await turn;
@@ -423,7 +423,7 @@ Task<void> look_up(std::shared_ptr<LookUp> look_up, std::shared_ptr<Machine> mac
     std::function<void()> work = [answer, address, resolver = machine->resolver] {
         *answer = resolver(address, Purpose::connect);
     };
-    co_await machine->disk_pool.run(shard, work);
+    co_await machine->disk_pool(io::DiskQueue::general).run(shard, work);
     look_up->answer = std::move(*answer);
     look_up->found.open();
 }

@@ -227,6 +227,16 @@ bool Disk::draw(std::uint32_t per_million) {
     return per_million != 0 && fault_random_.chance(per_million, 1'000'000);
 }
 
+Instant Disk::reserve_thread(io::DiskQueue queue, Instant now, Duration takes) {
+    if (faults.thread_count == 0) return now;
+    auto& threads = busy_until_[static_cast<std::size_t>(queue)];
+    threads.resize(faults.thread_count, now);
+    Instant& busy_until = *std::min_element(threads.begin(), threads.end());
+    const Instant start = std::max(now, busy_until);
+    busy_until = start + takes;
+    return start;
+}
+
 bool Disk::is_broken(std::string_view path) const {
     const std::string_view broken = faults.broken_path;
     return !broken.empty() && path.starts_with(broken) &&

@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 #include "base/prng.h"
 #include "base/result.h"
+#include "io/disk.h"
 #include "sim/scheduler.h"
 
 namespace pabal::sim {
@@ -87,6 +88,8 @@ public:
         // The duration of one job of the disk pool.
         Duration job_least = Duration::microseconds(20);
         Duration job_most = Duration::microseconds(400);
+        // The threads of each of its queues; 0 lets all jobs run at once.
+        std::size_t thread_count = 0;
     };
 
     Disk(Scheduler& scheduler, std::string machine, std::uint64_t capacity_bytes);
@@ -150,6 +153,8 @@ private:
     // Returns true if this call kills the process: at most a part of it may still be done.
     bool blows();
     bool draw(std::uint32_t per_million);
+    // Queues a job, and returns the time at which a thread starts it.
+    Instant reserve_thread(io::DiskQueue queue, Instant now, Duration takes);
     bool is_broken(std::string_view path) const;
     void note(std::string_view what, std::initializer_list<std::uint64_t> numbers);
 
@@ -158,6 +163,7 @@ private:
     Prng random_;
     Prng fault_random_;
     Prng pool_random_;
+    std::vector<Instant> busy_until_[io::disk_queue_count];  // For each thread.
     std::uint64_t capacity_bytes_;
     std::uint64_t used_bytes_ = 0;
     std::uint64_t boots_ = 1;

@@ -334,13 +334,13 @@ IoResult<std::uint64_t> DiskPort::total_bytes(const std::string& path) {
     return disk_.capacity_bytes();
 }
 
-io::Task<void> DiskPort::run(std::function<void()> work) {
+io::Task<void> DiskPort::run_in(io::DiskQueue queue, std::function<void()> work) {
     const auto least = disk_.faults.job_least.to_nanoseconds();
     const auto most = disk_.faults.job_most.to_nanoseconds();
     // The job takes effect at a single moment between its start and its completion.
     const auto took = disk_.pool_random_.between(least, most);
     const auto before = disk_.pool_random_.between(0, took);
-    const Instant started = clock_.now();
+    const Instant started = disk_.reserve_thread(queue, clock_.now(), Duration::nanoseconds(took));
     io::Sleep until_done(clock_, started + Duration::nanoseconds(before + 1));
     co_await until_done;
     work();

@@ -32,7 +32,7 @@ public:
     IoResult<std::uint64_t> free_bytes(const std::string& path) override;
     IoResult<std::uint64_t> total_bytes(const std::string& path) override;
     std::string boot_id() const override { return "boot-" + std::to_string(disk_.boots()); }
-    io::Task<void> run(std::function<void()> work) override;
+    io::Task<void> run_in(io::DiskQueue queue, std::function<void()> work) override;
 
 private:
     // Returns an error if the process is dead, or dies during this call.

@@ -284,7 +284,7 @@ io::Task<bool> Cleaner::clean_in_steps(Work* work) {
         std::function<void()> step = [compaction, &progress] {
             progress.emplace(compaction->step(step_bytes));
         };
-        co_await disk->run(step);
+        co_await disk->run_in(io::DiskQueue::background, step);
         if (storage_->background.stopping() || !partition->log() ||
             partition->log_generation() != work->generation) {
             co_return false;
@@ -308,7 +308,7 @@ io::Task<bool> Cleaner::clean_in_steps(Work* work) {
             std::function<void()> sync = [disk, &directory, &synced] {
                 synced = disk->sync_directory(directory);
             };
-            co_await disk->run(sync);
+            co_await disk->run_in(io::DiskQueue::background, sync);
             if (storage_->background.stopping() || !partition->log() ||
                 partition->log_generation() != work->generation) {
                 co_return false;

@@ -162,7 +162,7 @@ io::Task<void> Partition::flush_while_wanted() {
             status = flush.run();
             if (status.ok() && sync_names) status = sync_partition_names(*disk, parent, directory);
         };
-        co_await disk->run(work);
+        co_await disk->run_in(io::DiskQueue::background, work);
         ++storage_->traffic.flushes;
         storage_->traffic.file_syncs += flush.sync_count() + (sync_names ? 3 : 0);
         if (!log_ || log_generation_ != generation) break;

@@ -91,7 +91,7 @@ io::Task<void> Partition::remove_segments_after(Duration delay) {
             if (!removed.ok()) failure = removed.error().message;
         }
     };
-    co_await disk->run(work);
+    co_await disk->run_in(io::DiskQueue::background, work);
     if (!failure.empty())
         storage_->log->warning("cannot remove a deleted segment", {{"why", failure}});
 }

@@ -521,7 +521,7 @@ io::Task<void> Quorum::sync_until_done() {
         std::function<void()> run = [disk, work, mark] {
             work->outcome = sync_all(*disk, *work, *mark);
         };
-        co_await ports_.disk.run(run);
+        co_await ports_.disk.run_in(io::DiskQueue::metadata_log, run);
         if (!sync.outcome.ok()) {
             fail(sync.outcome.error());
             break;

@@ -269,7 +269,7 @@ io::Task<void> remove_directories(Storage* storage, std::vector<std::string> pat
     for (const auto& path : paths) {
         IoStatus status;
         std::function<void()> work = [disk, &path, &status] { status = disk->remove(path); };
-        co_await disk->run(work);
+        co_await disk->run_in(io::DiskQueue::background, work);
         if (!status.ok()) {
             storage->log->warning("cannot remove a deleted partition",
                                   {{"directory", path}, {"why", status.error().message}});

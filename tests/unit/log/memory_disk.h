@@ -92,7 +92,7 @@ public:
     }
     IoResult<std::uint64_t> free_bytes(const std::string&) override { return std::uint64_t{0}; }
     IoResult<std::uint64_t> total_bytes(const std::string&) override { return std::uint64_t{0}; }
-    io::Task<void> run(std::function<void()> work) override {
+    io::Task<void> run_in(io::DiskQueue, std::function<void()> work) override {
         work();
         co_return;
     }

@@ -1,5 +1,7 @@
 // A simulated node with two shards, as its clients see it. Even partitions begin on one shard, odd
 // ones on the other.
+#include <numeric>
+
 #include "metadata/broker_config.h"
 #include "node/node.h"
 #include "sim/machine.h"
@@ -92,6 +94,26 @@ TEST_P(Shards, a_response_does_not_wait_for_slow_batches_behind_it) {
     EXPECT_EQ(writer.produced(), Bases{0});
     EXPECT_LT(scheduler.now() - began, Duration::seconds(1));
     for (std::int64_t base = 0; base < 3; ++base) EXPECT_EQ(writer.produced(), Bases{base});
+}
+
+TEST_P(Shards, a_new_topic_does_not_wait_for_the_flushes_of_other_partitions) {
+    start();
+    auto writer = client();
+    auto other = client();
+    std::vector<int> partitions(200);
+    std::iota(partitions.begin(), partitions.end(), 0);
+    writer.create_topic(200, true);
+    machine.disk().faults.job_least = machine.disk().faults.job_most = Duration::milliseconds(200);
+    machine.disk().faults.thread_count = 2;
+    // Each partition is flushed before its first record is acknowledged, which takes 20 s.
+    writer.send_produce(partitions);
+    scheduler.run_for(Duration::seconds(1));
+    const Instant began = scheduler.now();
+    other.create_topic(1, false, "payments");
+    EXPECT_EQ(other.produce({0}), Bases{0});
+    EXPECT_LT(scheduler.now() - began, Duration::seconds(2));
+    EXPECT_EQ(writer.produced(), Bases(200, 0));
+    EXPECT_GT(scheduler.now() - began, Duration::seconds(10));
 }
 
 TEST_P(Shards, min_bytes_counts_the_records_of_all_shards) {

@@ -36,10 +36,10 @@ public:
     }
     ~TopicClient() { run_(close()); }
 
-    void create_topic(int partitions, bool synced = false) {
+    void create_topic(int partitions, bool synced = false, std::string name = "orders") {
         wire::CreateTopicsRequest request;
         auto& topic = request.topics.emplace_back();
-        topic.name = "orders";
+        topic.name = std::move(name);
         topic.num_partitions = partitions;
         topic.replication_factor = 1;
         if (synced) topic.configs.push_back({"flush.messages", "1"});

@@ -231,6 +231,26 @@ TEST(Controller, a_request_that_is_not_committed_times_out) {
     ASSERT_TRUE(world.wait([&] { return world.image().topic("orders") != nullptr; }));
 }
 
+TEST(Controller, a_commit_does_not_wait_for_other_jobs_of_the_disk_pool) {
+    MetadataWorld world;
+    ASSERT_TRUE(world.start().ok());
+    auto& faults = world.machine().disk().faults;
+    faults.job_least = faults.job_most = Duration::milliseconds(100);
+    faults.thread_count = 1;
+    constexpr int job_count = 100;
+    int done_count = 0;
+    io::Disk& disk = world.process().ports().disk;
+    world.process().clock().post([&] {
+        for (const auto queue : {io::DiskQueue::general, io::DiskQueue::background}) {
+            for (int i = 0; i < job_count; ++i)
+                io::detach(disk.run_in(queue, [&done_count] { ++done_count; }));
+        }
+    });
+    EXPECT_EQ(create(world, "orders"), ErrorCode::none);
+    EXPECT_LT(done_count, job_count);
+    ASSERT_TRUE(world.wait([&] { return done_count == 2 * job_count; }));
+}
+
 TEST(Controller, a_failed_sync_stops_the_node) {
     MetadataWorld world;
     ASSERT_TRUE(world.start().ok());
