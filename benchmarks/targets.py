@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
@@ -20,7 +19,6 @@ from benchmarks.workload import Workload
 CONFIG = {"log.segment.delete.delay.ms": "100", "log.retention.check.interval.ms": "250"}
 # By default, Kafka deletes nothing in its first 30 s, and drops bursts of new connections.
 KAFKA_CONFIG = {**CONFIG, "log.initial.task.delay.ms": "0", "socket.listen.backlog.size": "4096"}
-UNKNOWN_TOPIC = 3
 
 _topic_numbers = itertools.count()
 
@@ -80,11 +78,7 @@ class Brokers:
         finally:
             with Connection(self.ports[leaders[0]]) as connection:
                 error = connection.delete_topic(name)
-            outcome = f"DeleteTopics answered {error} for {name} in {self.log_dirs[0]}"
-            # A broker repeats the request if the controller changes, and then finds no topic.
-            assert error in (0, UNKNOWN_TOPIC), outcome
-            if error:
-                print(outcome, file=sys.stderr)
+            assert error == 0, f"DeleteTopics answered {error} for {name} in {self.log_dirs[0]}"
             wait_until(
                 lambda: not any(any(folder.glob(f"{name}-*")) for folder in self.log_dirs),
                 f"the files of the deleted topic {name} still exist",
