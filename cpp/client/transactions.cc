@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <type_traits>
 
 #include "client/refusal.h"
 #include "wire/add_offsets_to_txn.h"
@@ -23,6 +24,11 @@ constexpr wire::VersionRange offset_commit_by_name{5, 5};
 constexpr wire::VersionRange add_partitions_of_clients{0, 3};
 // Kafka 2.5 lets a producer raise its own epoch (KIP-360).
 constexpr wire::VersionRange init_with_epoch{3, INT16_MAX};
+
+// Kafka 4.4 answers EndTxn with UNKNOWN_SERVER_ERROR while it is fencing the producer. Repeating
+// the request is safe, and brings the real reason.
+template <class Response>
+constexpr int server_error_retries = std::is_same_v<Response, wire::EndTxnResponse> ? 5 : 0;
 
 template <class Response>
 ErrorCode code_in(const Response& response) {
@@ -69,6 +75,7 @@ io::Task<Result<Response>> Transactions::call_coordinator(CoordinatorKind kind, 
                                                           Instant deadline) {
     const auto place = std::make_pair(kind, key);
     Error error;
+    int retries_left = server_error_retries<Response>;
     for (int attempt = 1;; ++attempt) {
         if (!coordinators_.contains(place)) {
             std::string key_copy = key;
@@ -92,7 +99,9 @@ io::Task<Result<Response>> Transactions::call_coordinator(CoordinatorKind kind, 
                     ? Error{code, transaction_refusal(code, kind, key, options_.transactional_id)}
                     : response.error();
         }
-        if (!may_succeed_later(error.code)) break;
+        const bool may_be_fenced =
+            error.code == ErrorCode::unknown_server_error && retries_left-- > 0;
+        if (!may_be_fenced && !may_succeed_later(error.code)) break;
         const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);
         if (!may_retry) break;
     }
