@@ -6,6 +6,11 @@
 
 namespace pabal::os {
 
+Machine::Machine(std::size_t descriptor_limit)
+    : open_files(descriptor_limit, [this](int descriptor) {
+          disk_pool(io::DiskQueue::background).submit([descriptor] { ::close(descriptor); });
+      }) {}
+
 std::shared_ptr<Machine> Machine::shared() {
     static std::mutex mutex;
     static std::weak_ptr<Machine> current;

@@ -16,14 +16,15 @@ namespace pabal::os {
 class Machine {
 public:
     static std::shared_ptr<Machine> shared();
-    explicit Machine(std::size_t descriptor_limit) : open_files(descriptor_limit) {}
+    explicit Machine(std::size_t descriptor_limit);
+
+    ThreadPool& disk_pool(io::DiskQueue queue) {
+        return disk_pools_[static_cast<std::size_t>(queue)];
+    }
 
     OpenFiles open_files;
     // Looks up the addresses of a name. Blocks.
     std::function<decltype(resolve)> resolver = resolve;
-    ThreadPool& disk_pool(io::DiskQueue queue) {
-        return disk_pools_[static_cast<std::size_t>(queue)];
-    }
     ThreadPool compute_pool{"pabal-compute", core_count()};
     // A burst of TLS handshakes neither delays large batches nor takes all cores.
     ThreadPool handshake_pool{"pabal-tls", (core_count() + 1) / 2};

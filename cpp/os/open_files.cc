@@ -1,6 +1,7 @@
 #include "os/open_files.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,15 @@
 #include "os/system_error.h"
 
 namespace pabal::os {
+namespace {
+
+bool is_large(int descriptor) {
+    constexpr off_t large_bytes = 1 << 20;
+    struct stat status {};
+    return ::fstat(descriptor, &status) == 0 && status.st_size >= large_bytes;
+}
+
+}  // namespace
 
 NamedFile::NamedFile(OpenFiles& files, std::string path, int open_flags)
     : files_(files), open_flags_(open_flags) {
@@ -67,7 +77,13 @@ void OpenFiles::remove(NamedFile* file) {
     leave_ring(file);
     const std::uint64_t descriptor =
         file->state_.load(std::memory_order_acquire) & NamedFile::descriptor_bits;
-    if (descriptor != 0) ::close(static_cast<int>(descriptor - 1));
+    if (descriptor == 0) return;
+    const int last = static_cast<int>(descriptor - 1);
+    if (file->is_removed() && is_large(last)) {
+        close_later_(last);
+    } else {
+        ::close(last);
+    }
 }
 
 IoResult<NamedFile::Pin> OpenFiles::open(NamedFile* file) {

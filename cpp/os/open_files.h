@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -80,7 +81,10 @@ private:
 class OpenFiles {
 public:
     // Keeps at most `limit` descriptors open, unless more are pinned at the same time.
-    explicit OpenFiles(std::size_t limit) : limit_(limit < 4 ? 4 : limit) {}
+    // `close_later` gets the last descriptor of a large removed file: closing it frees the file's
+    // pages and blocks, which would stop a shard for tens of milliseconds.
+    OpenFiles(std::size_t limit, std::function<void(int descriptor)> close_later)
+        : limit_(limit < 4 ? 4 : limit), close_later_(std::move(close_later)) {}
     // Returns a quarter of the process's limit for open files.
     static std::size_t default_limit();
 
@@ -121,6 +125,7 @@ private:
     void pin_for_good(NamedFile* file);
 
     const std::size_t limit_;
+    const std::function<void(int)> close_later_;
 
     // Held shared while a name is used, exclusively while names change.
     std::shared_mutex names_mutex_;

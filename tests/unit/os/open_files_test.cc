@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <filesystem>
+#include <future>
 #include <thread>
 
 #include "base/prng.h"
@@ -52,6 +53,25 @@ protected:
     TemporaryDirectory directory_;
     std::shared_ptr<Power> power_ = std::make_shared<Power>();
 };
+
+TEST_F(OpenFilesTest, a_large_removed_file_is_closed_on_the_disk_pool) {
+    const std::size_t before = descriptor_count();
+    {
+        const auto machine = std::make_shared<Machine>(16);
+        Disk disk(machine, std::make_shared<Power>(), nullptr);
+        std::promise<void> release;
+        const std::shared_future<void> released = release.get_future();
+        for (std::size_t i = 0; i < 2 * core_count() + 8; ++i)
+            machine->disk_pool(io::DiskQueue::background).submit([released] { released.wait(); });
+        auto file = create(disk, path(0));
+        EXPECT_TRUE(file->truncate(16 << 20).ok());
+        EXPECT_TRUE(disk.remove(path(0)).ok());
+        file.reset();
+        EXPECT_EQ(descriptor_count(), before + 1);
+        release.set_value();
+    }
+    EXPECT_EQ(descriptor_count(), before);
+}
 
 TEST_F(OpenFilesTest, ten_thousand_files_need_at_most_64_descriptors) {
     rlimit before{};
