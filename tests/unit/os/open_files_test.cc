@@ -54,6 +54,15 @@ protected:
     std::shared_ptr<Power> power_ = std::make_shared<Power>();
 };
 
+TEST_F(OpenFilesTest, truncating_an_empty_file_does_not_touch_it) {
+    Disk disk(std::make_shared<Machine>(16), std::make_shared<Power>(), nullptr);
+    const auto file = create(disk, path(0));
+    const WallTime earlier{1'000'000};
+    ASSERT_TRUE(file->set_modified(earlier).ok());
+    ASSERT_TRUE(file->truncate(0).ok());
+    EXPECT_EQ(file->modified().value(), earlier);
+}
+
 TEST_F(OpenFilesTest, a_large_removed_file_is_closed_on_the_disk_pool) {
     const std::size_t before = descriptor_count();
     {
