@@ -149,10 +149,12 @@ IoStatus File::sync() {
 
 IoStatus File::truncate(std::uint64_t size) {
     PABAL_TRY(writable("cannot truncate "));
-    // ext4 writes a file back when it is closed if it was truncated to zero (auto_da_alloc). For a
-    // segment, that would stop the shard for tens of milliseconds.
-    PABAL_TRY_ASSIGN(const std::uint64_t present, this->size());
-    if (size == 0 && present == 0) return {};
+    if (size == 0) {
+        // ext4 writes a file back at its close if it was truncated to zero (auto_da_alloc). For a
+        // segment, that would stop the shard for tens of milliseconds.
+        PABAL_TRY_ASSIGN(const std::uint64_t present, this->size());
+        if (present == 0) return {};
+    }
     PABAL_TRY_ASSIGN(const auto pin, file_.pin());
     int result = 0;
     do {
