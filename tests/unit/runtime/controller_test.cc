@@ -239,11 +239,16 @@ TEST(Controller, a_commit_does_not_wait_for_other_jobs_of_the_disk_pool) {
     faults.thread_count = 1;
     constexpr int job_count = 100;
     int done_count = 0;
-    io::Disk& disk = world.process().ports().disk;
+    // A job counts when its caller has resumed: a task that outlives the process is never freed.
+    const auto job = [](io::Disk* disk, io::DiskQueue queue, int* count) -> io::Task<void> {
+        std::function<void()> nothing = [] {};
+        co_await disk->run_in(queue, nothing);
+        ++*count;
+    };
     world.process().clock().post([&] {
         for (const auto queue : {io::DiskQueue::general, io::DiskQueue::background}) {
             for (int i = 0; i < job_count; ++i)
-                io::detach(disk.run_in(queue, [&done_count] { ++done_count; }));
+                io::detach(job(&world.ports().disk, queue, &done_count));
         }
     });
     EXPECT_EQ(create(world, "orders"), ErrorCode::none);
