@@ -21,6 +21,8 @@ export CCACHE_NOHASHDIR := true
 
 CONFIGURE_SANITIZED = cmake -S . -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" -DPython3_EXECUTABLE=$(CURDIR)/$(BIN)/python
+# Without this, the sanitizers' reports show addresses instead of functions.
+SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo test databases build wheel docs sanitize sanitize-build check-all bench bench-short clean
 
@@ -44,6 +46,7 @@ docs: $(VENV)/.test $(VENV)/.installed
 
 # The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer. They make simulations
 # several times slower, so new seeds and the checks of the simulator itself are left to `make test`.
+sanitize: export ASAN_OPTIONS = $(SYMBOLIZER)
 sanitize: sanitize-build
 	ctest --test-dir build/sanitize --output-on-failure -j $(JOBS) -E '^sim_(.*_twice|.*_fresh|sabotages)$$'
 
@@ -52,8 +55,7 @@ sanitize-build: build/.system-clang $(VENV)/.test
 	cmake --build build/sanitize -j $(JOBS)
 
 # Every other combination: each compiler, with and without sanitizers, and ThreadSanitizer.
-check-all: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt \
-    external_symbolizer_path=$(shell command -v addr2line)
+check-all: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
 check-all: test sanitize
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
