@@ -20,6 +20,8 @@ RATE = 1000
 INTERVAL_COUNT = 60
 PLOTTED = {"memory": "resident MB", "p99": "p99 ms", "p99.9": "p99.9 ms", "disk": "log MB"}
 LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requests/s"}
+# A broker does better if these are lower.
+COSTS = ("memory", "p99", "p99.9", "p50", "server_cores")
 
 
 def segment_bytes(log_dir: Path, topic: str) -> int:
@@ -61,6 +63,25 @@ def measure(options: Options) -> Iterator[dict[str, list[Figures]]]:
                 yield results
 
 
+def quarters(points: list[Figures]) -> tuple[Figures, Figures]:
+    """The medians of the second and of the last quarter of the intervals."""
+    count = len(points)
+    return medians(points[count // 4 : (count + 1) // 2]), medians(points[3 * count // 4 :])
+
+
+def shortfalls(results: dict[str, list[Figures]]) -> Iterator[str]:
+    """Describes each cost that is higher for pabal than for Kafka in one of the quarters."""
+    if "Kafka" not in results:
+        return
+    sides = zip(quarters(results["pabal"]), quarters(results["Kafka"]), strict=True)
+    for quarter, (pabal, kafka) in zip(("second", "last"), sides, strict=True):
+        yield from (
+            f"{LISTED[key]} in the {quarter} quarter, {ratio(pabal[key], kafka[key])} times Kafka's"
+            for key in COSTS
+            if pabal[key] > kafka[key]
+        )
+
+
 def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
     """Yields the paragraphs of the page."""
     yield "## Soak"
@@ -73,12 +94,12 @@ def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
     yield timelines(folder / "soak.svg", "memory and latency over time", PLOTTED, results)
     rows = []
     for name, points in results.items():
-        count = len(points)
-        early = medians(points[count // 4 : (count + 1) // 2])
-        late = medians(points[3 * count // 4 :])
+        early, late = quarters(points)
         rows += [
             [f"{name}, second quarter", *(number(early[key]) for key in LISTED)],
             [f"{name}, last quarter", *(number(late[key]) for key in LISTED)],
             ["last / second", *(ratio(late[key], early[key]) for key in LISTED)],
         ]
     yield table(["", *LISTED.values()], rows)
+    if behind := list(shortfalls(results)):
+        yield f"▼ pabal is behind in {'; '.join(behind)}."

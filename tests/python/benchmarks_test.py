@@ -52,3 +52,17 @@ def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> Non
     assert "## 200 offsets in 2 groups" in page
     assert "| move of a broker's coordinators, ms |" in page
     assert "| 200 partitions: start after a clean stop, s |" in page
+
+
+def test_the_soak_marks_the_figures_in_which_kafka_is_ahead(tmp_path: Path) -> None:
+    def intervals(*tails: float) -> list[dict[str, float]]:
+        same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
+        return [{**same, "minute": minute, "p99.9": tail} for minute, tail in enumerate(tails)]
+
+    results = {"pabal": intervals(9, 1, 9, 6), "Kafka": intervals(2, 2, 2, 2)}
+    saved = {"conditions": "a test", "seconds": 1, "results": results}
+    (tmp_path / "out").mkdir()
+    (tmp_path / "out" / "soak.json").write_text(json.dumps(saved), encoding="utf-8")
+    run_benchmarks("page", "--output", tmp_path / "out")
+    page = (tmp_path / "out.md").read_text(encoding="utf-8")
+    assert "▼ pabal is behind in p99.9 ms in the last quarter, 3 times Kafka's." in page
