@@ -10,6 +10,7 @@ import importlib
 import json
 import os
 import platform
+import re
 import textwrap
 import time
 from dataclasses import replace
@@ -34,12 +35,20 @@ INTRODUCTION = (
 )
 
 
+def processor() -> str:
+    """The processor's model, or its architecture if the system does not name one."""
+    model = re.search(
+        r"^model name\s*: (.+)", Path("/proc/cpuinfo").read_text("utf-8"), re.MULTILINE
+    )
+    return model[1] if model else platform.machine()
+
+
 def conditions(options: Options) -> str:
     """The versions, the machine, and how busy it is."""
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     kafka = f", Kafka {VERSION}" if options.kafka else ""
     return (
-        f"pabal {pabal.__version__}{kafka}; {len(CORES)} cores ({platform.machine()}), "
+        f"pabal {pabal.__version__}{kafka}; {len(CORES)} cores ({processor()}), "
         f"{memory / 2**30:.0f} GiB; load average {os.getloadavg()[0]:.1f} at the start"
     )
 
