@@ -94,7 +94,7 @@ def microseconds(target: Target, workload: Workload, seconds: float, runs: int) 
 
 def measure(options: Options) -> Iterator[dict[str, dict[str, Figures]]]:
     """Yields microseconds by workload, server and stage."""
-    with pinned_pabal(1) as pabal:
+    with pinned_pabal(CORES[:1]) as pabal:
         targets: dict[str, Target] = {"pabal": pabal, "raw": RawServer(CORES[:1])}
         yield {
             name: {

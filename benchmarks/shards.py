@@ -6,7 +6,7 @@ import math
 import statistics
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ from benchmarks.servers import stolen_seconds
 from benchmarks.targets import (
     Brokers,
     RawServer,
+    SeparateBrokers,
     Target,
     pinned_pabal,
     started,
@@ -42,6 +43,7 @@ NEIGHBOUR = replace(LARGE, codec="zstd", producers=1, partitions=1, in_flight=5)
 
 ONE, TWO, UNMOVED = "1 shard", "2 shards", "2 shards, connections stay"
 RAW_ONE, RAW_TWO, BASELINE = "raw, 1 thread", "raw, 2 threads", "baseline"
+SEPARATE = "2 separate brokers"
 SPARE = ", load on a spare core"
 # The least ratios of two servers' throughput, and the most for p99 beside the neighbour.
 AIMS = {(TWO, ONE): 1.7, (ONE, BASELINE): 1.0}
@@ -55,6 +57,7 @@ COLUMNS = {
 RATIOS = {
     "2 / 1 shards (aim ≥ 1.7)": (TWO, ONE),
     "if connections stay": (UNMOVED, ONE),
+    "2 separate brokers / 1": (SEPARATE, ONE),
     "raw 2 / 1": (RAW_TWO, RAW_ONE),
     "2 / 1 with a spare core": (TWO, ONE + SPARE),
     "raw 2 / 1 with a spare core": (RAW_TWO, RAW_ONE + SPARE),
@@ -113,6 +116,35 @@ def warm_kafka(seconds: float) -> Iterator[Brokers]:
         yield kafka
 
 
+def pabal_servers(options: Options) -> dict[str, AbstractContextManager[Target]]:
+    """The servers of both measurements. Each starts when it is entered."""
+    servers: dict[str, AbstractContextManager[Target]] = {
+        ONE: pinned_pabal(CORES[:1]),
+        TWO: pinned_pabal(CORES[:2]),
+    }
+    if options.baseline:
+        servers[BASELINE] = pinned_pabal(CORES[:1], program=options.baseline)
+    return servers
+
+
+@contextmanager
+def scaling_targets(options: Options) -> Iterator[dict[str, Target]]:
+    """Runs new servers, so that partition 0 of each topic is on the first shard.
+
+    Shards get new partitions in turn. After a topic with an odd number of them, each load thread
+    would write to the shard on the other core, unlike with all other servers.
+    """
+    with ExitStack() as stack:
+        start = stack.enter_context
+        yield {
+            **{name: start(server) for name, server in pabal_servers(options).items()},
+            UNMOVED: start(pinned_pabal(CORES[:2], move=False)),
+            SEPARATE: SeparateBrokers(*(start(pinned_pabal([core])) for core in CORES[:2])),
+            RAW_ONE: RawServer(CORES[:1]),
+            RAW_TWO: RawServer(CORES[:2]),
+        }
+
+
 def measure(options: Options) -> Iterator[dict[str, Any]]:
     """Yields the figures of every run."""
     if len(CORES) < 2:
@@ -120,29 +152,18 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
     rows = options.select([*WORKLOADS, "neighbour"])
     seconds = options.seconds or 0.4
     results: dict[str, Any] = {"scaling": {}, "neighbour": {}}
-    with ExitStack() as stack:
-        targets: dict[str, Target] = {
-            ONE: stack.enter_context(pinned_pabal(1)),
-            TWO: stack.enter_context(pinned_pabal(2)),
-            UNMOVED: stack.enter_context(pinned_pabal(2, move=False)),
-            RAW_ONE: RawServer(CORES[:1]),
-            RAW_TWO: RawServer(CORES[:2]),
-        }
-        if options.baseline:
-            targets[BASELINE] = stack.enter_context(pinned_pabal(1, program=options.baseline))
-        # Latency comes first, before the machine has gigabytes to write back and to free.
-        servers: dict[str, AbstractContextManager[Target]] = {
-            name: nullcontext(targets[name]) for name in (ONE, TWO, BASELINE) if name in targets
-        }
+    # Latency comes first, before the machine has gigabytes to write back and to free.
+    if "neighbour" in rows:
+        servers = pabal_servers(options)
         if options.kafka:
             servers["Kafka"] = warm_kafka(25 * seconds)
-        if "neighbour" in rows:
-            for name in progress("neighbour", servers):
-                with servers[name] as target:
-                    results["neighbour"][name] = [
-                        beside_neighbour(target, 3 * seconds) for _ in range(options.runs)
-                    ]
-                yield results
+        for name in progress("neighbour", servers):
+            with servers[name] as target:
+                results["neighbour"][name] = [
+                    beside_neighbour(target, 3 * seconds) for _ in range(options.runs)
+                ]
+            yield results
+    with scaling_targets(options) as targets:
         for name in progress("shards", [row for row in rows if row in WORKLOADS]):
             results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
             yield results
@@ -177,6 +198,9 @@ def reason(workload: Workload, servers: dict[str, list[Figures]], pair: tuple[st
         findings.append("the aim is within two standard errors")
     elif TWO in pair and not workload.sticky:
         findings.append("requests wait for the other shard, to keep their order")
+    if TWO in pair and SEPARATE in servers:
+        share, share_error = speedup(servers, (TWO, SEPARATE))
+        findings.append(f"two shards reach {share:.2f} ± {share_error:.2f} of two separate brokers")
     for key in ("server_cores", "stolen_cores"):
         counts = " against ".join(f"{medians(servers[name])[key]:.2f}" for name in pair)
         findings.append(f"{COLUMNS[key]}: {counts}")
@@ -192,7 +216,9 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
         f"{SMALL.in_flight} requests in flight, or 1 MB batches with {LARGE.in_flight}. "
         "Each shard is pinned to a core, and there is one pinned load thread per shard. With "
         "fewer than four cores, the load threads run on the shards' cores, so the ratio compares "
-        "one core with two. *With a spare core*, the single shard has its core to itself, while "
+        "one core with two; where a connection has one partition, its load thread and its shard "
+        "are on the same core. *Separate brokers* have one shard each and share nothing, so they "
+        "show how far this machine lets pabal's code scale. *With a spare core*, the single shard has its core to itself, while "
         "two shards still share theirs with the load. *Connections stay* means "
         "`pabal.shards.move.connections=false`. The *baseline* is the server that was given with "
         "`--baseline`. Ratios are those of the mean rates, with their standard error. ▼ marks a "
@@ -201,13 +227,13 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
     shown = {
         title: pair
         for title, pair in RATIOS.items()
-        if any(pair[1] in servers for servers in results.values())
+        if any(servers.keys() >= set(pair) for servers in results.values())
     }
     rows, missed = [], []
     for workload, servers in results.items():
         row = [workload]
         for title, pair in shown.items():
-            if pair[1] not in servers:
+            if not servers.keys() >= set(pair):
                 row.append("-")
                 continue
             value, error = speedup(servers, pair)
@@ -223,8 +249,8 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
     speedups = {
         workload: {
             new: speedup(servers, (new, old))[0]
-            for new, old in ((TWO, ONE), (UNMOVED, ONE), (RAW_TWO, RAW_ONE))
-            if old in servers
+            for new, old in ((TWO, ONE), (UNMOVED, ONE), (SEPARATE, ONE), (RAW_TWO, RAW_ONE))
+            if new in servers
         }
         for workload, servers in results.items()
     }

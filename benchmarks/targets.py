@@ -69,9 +69,9 @@ class Brokers:
         return Brokers({1: server.port}, [server.pid], [server.log_dir])
 
     @contextmanager
-    def topic(self, workload: Workload) -> Iterator[Topic]:
+    def topic(self, workload: Workload, name: str = "") -> Iterator[Topic]:
         """Creates a topic. Afterwards, deletes it and waits until its files are gone."""
-        name = f"load{next(_topic_numbers)}"
+        name = name or f"load{next(_topic_numbers)}"
         leaders = self._create(name, workload)
         try:
             yield Topic(name, self.pids, lambda _, partition: self.ports[leaders[partition]])
@@ -114,7 +114,25 @@ def _retry(request: Callable[..., int], *arguments: object) -> None:
     wait_until(lambda: request(*arguments) == 0, f"{request.__name__} fails for {arguments[0]}")
 
 
-Target = RawServer | Brokers
+@dataclass(frozen=True)
+class SeparateBrokers:
+    """Two brokers that share nothing but the machine, and so show the limit for two shards."""
+
+    first: Brokers
+    second: Brokers
+
+    @contextmanager
+    def topic(self, workload: Workload) -> Iterator[Topic]:
+        """Creates the topic on both. Clients are spread evenly over them."""
+        with self.first.topic(workload) as even, self.second.topic(workload, even.name) as odd:
+            yield Topic(
+                even.name,
+                [*even.pids, *odd.pids],
+                lambda client, partition: (odd if client % 2 else even).port(client, partition),
+            )
+
+
+Target = RawServer | Brokers | SeparateBrokers
 
 
 @contextmanager
@@ -131,16 +149,16 @@ def started(name: str, replicas: int = 1) -> Iterator[Brokers]:
 
 @contextmanager
 def pinned_pabal(
-    shards: int, *, move: bool = True, program: Path | None = None
+    cores: Sequence[int], *, move: bool = True, program: Path | None = None
 ) -> Iterator[Brokers]:
-    """Runs a server on the first cores, one for each shard."""
+    """Runs a server with a shard on each of these cores."""
     config = {
         **CONFIG,
-        "pabal.shards": str(shards),
+        "pabal.shards": str(len(cores)),
         "pabal.shards.pin": "true",
         "pabal.shards.move.connections": str(move).lower(),
     }
-    launcher = raw.pinned(raw.CORES[:shards])
+    launcher = raw.pinned(cores)
     if program:  # The shell replaces the installed program, which is its first argument.
         launcher += ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())]
     with closing(servers.Pabal(config, launcher)) as server:
