@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from benchmarks.load import Figures, loading, medians
-from benchmarks.matrix import warm_up
+from benchmarks.matrix import is_worse, warm_up
 from benchmarks.options import Options
 from benchmarks.plots import timelines
 from benchmarks.report import number, progress, ratio, table
@@ -78,7 +78,7 @@ def shortfalls(results: dict[str, list[Figures]]) -> Iterator[str]:
         yield from (
             f"{LISTED[key]} in the {quarter} quarter, {ratio(pabal[key], kafka[key])} times Kafka's"
             for key in COSTS
-            if pabal[key] > kafka[key]
+            if is_worse(key, pabal, kafka)
         )
 
 
