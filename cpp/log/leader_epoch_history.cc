@@ -28,15 +28,13 @@ bool LeaderEpochHistory::truncate_from_end(Offset end) {
     return changed;
 }
 
-bool LeaderEpochHistory::truncate_from_start(Offset start) {
+void LeaderEpochHistory::truncate_from_start(Offset start) {
     const auto after = std::find_if(entries_.begin(), entries_.end(),
                                     [&](const Entry& entry) { return entry.start_offset > start; });
-    if (after == entries_.begin()) return false;
+    if (after == entries_.begin()) return;
     const auto first = after - 1;
-    const bool changed = first != entries_.begin() || first->start_offset != start;
     first->start_offset = start;
     entries_.erase(entries_.begin(), first);
-    return changed;
 }
 
 std::optional<LeaderEpoch> LeaderEpochHistory::latest() const {

@@ -28,8 +28,8 @@ public:
     // Removes entries that begin at or after `end`. Returns true if there were any.
     bool truncate_from_end(Offset end);
     // Removes epochs that end at or below `start` and moves the oldest remaining entry up to
-    // `start`. Returns true if something changed.
-    bool truncate_from_start(Offset start);
+    // `start`. The file need not be rewritten for this, because recovery repeats it.
+    void truncate_from_start(Offset start);
     void clear() { entries_.clear(); }
 
     std::optional<LeaderEpoch> latest() const;

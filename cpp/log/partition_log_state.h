@@ -44,7 +44,7 @@ struct PartitionLog::State {
     std::int64_t unflushed_records = 0;
     std::uint32_t truncations = 0;
     bool new_names = false;     // The directory changed since the last flush.
-    bool epochs_dirty = false;  // The file differs from `epochs`.
+    bool epochs_dirty = false;  // The file differs from `epochs` above the log start offset.
     bool producers_dirty = false;
     bool was_compacted = false;  // Offsets may have gaps.
     LeaderEpochHistory epochs;

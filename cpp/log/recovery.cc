@@ -107,7 +107,7 @@ IoStatus Recovery::run() {
     if (standing_holds_) log_.standing = checkpoint_.standing;
 
     if (log_.epochs.truncate_from_end(log_.log_end)) log_.epochs_dirty = true;
-    if (log_.epochs.truncate_from_start(log_.log_start)) log_.epochs_dirty = true;
+    log_.epochs.truncate_from_start(log_.log_start);
     PABAL_TRY(recover_producers());
     return sync_transaction_indexes();
 }

@@ -23,7 +23,7 @@ IoStatus PartitionLog::State::delete_segments(std::size_t count, WallTime now) {
         log_start = std::max(log_start, segments.front()->base());
         new_names = true;
     }
-    if (epochs.truncate_from_start(log_start)) epochs_dirty = true;
+    epochs.truncate_from_start(log_start);
     return remove_snapshots_below(segments.front()->base());
 }
 
@@ -32,7 +32,7 @@ IoStatus PartitionLog::raise_log_start_offset(Offset offset) {
     ASSERT(offset <= log.log_end, "the log start offset lies within the log");
     if (offset <= log.log_start) return {};
     log.log_start = offset;
-    if (log.epochs.truncate_from_start(offset)) log.epochs_dirty = true;
+    log.epochs.truncate_from_start(offset);
     return {};
 }
 

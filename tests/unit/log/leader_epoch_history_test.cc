@@ -43,9 +43,11 @@ TEST(LeaderEpochHistoryTest, TruncatesAtBothEnds) {
     EXPECT_FALSE(known.truncate_from_end(Offset(41)));
     EXPECT_TRUE(known.truncate_from_end(Offset(40)));
     EXPECT_EQ(known.latest(), LeaderEpoch(3));
-    EXPECT_FALSE(known.truncate_from_start(Offset(9)));
-    EXPECT_FALSE(known.truncate_from_start(Offset(10)));
-    EXPECT_TRUE(known.truncate_from_start(Offset(25)));
+    const auto before = known.entries();
+    known.truncate_from_start(Offset(9));
+    known.truncate_from_start(Offset(10));
+    EXPECT_EQ(known.entries(), before);
+    known.truncate_from_start(Offset(25));
     EXPECT_EQ(known.entries(), (std::vector<Entry>{{LeaderEpoch(3), Offset(25)}}));
     EXPECT_EQ(known.epoch_of(Offset(24)), std::nullopt);
     EXPECT_EQ(known.epoch_of(Offset(25)), LeaderEpoch(3));

@@ -101,6 +101,29 @@ TEST(RetentionTest, DeletedFilesStayUntilTheDelayHasPassed) {
     EXPECT_TRUE(log->take_deleted_files(after_hours(1000)).empty());
 }
 
+TEST(RetentionTest, DoesNotRewriteTheLeaderEpochs) {
+    MemoryDisk disk;
+    LogConfig config;
+    config.retention_bytes = 0;
+    auto log = open_log(disk, config);
+    for (int i = 0; i < 6; ++i) {
+        must_append(*log, {}, LeaderEpoch(i / 2));
+        ASSERT_TRUE(log->roll(noon).ok());
+    }
+    ASSERT_TRUE(log->flush().ok());
+    const std::string epochs = directory + "/leader-epoch-checkpoint";
+    const auto written = disk.files.at(epochs);
+    ASSERT_TRUE(*log->apply_retention(Offset(2), noon));
+    ASSERT_TRUE(log->raise_log_start_offset(Offset(3)).ok());
+    for (int start = 0; start < 2; ++start) {
+        ASSERT_TRUE(log->flush().ok());
+        EXPECT_EQ(disk.files.at(epochs), written);
+        EXPECT_EQ(log->epoch_of(Offset(2)), std::nullopt);
+        EXPECT_EQ(log->epoch_of(Offset(3)), LeaderEpoch(1));
+        log = open_log(disk, config, log->checkpoint());
+    }
+}
+
 TEST(RetentionTest, ExpiredProducersStayExpiredAfterARestart) {
     MemoryDisk disk;
     LogConfig config;
