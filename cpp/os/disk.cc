@@ -16,6 +16,7 @@
 #include <climits>
 #include <cstdio>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "os/directory_lock.h"
@@ -68,6 +69,13 @@ int remove_tree(int parent, const char* name) {
     if (error != 0) return error;
     if (unlinkat(parent, name, AT_REMOVEDIR) == 0 || errno == ENOENT) return 0;
     return errno;
+}
+
+// On a shard, marks the file at `path` as in use. If it is removed or replaced meanwhile, its blocks
+// are freed on the disk pool; see Machine::close_removed.
+std::optional<NamedFile> hold_on_shard(OpenFiles& files, const std::string& path) {
+    if (!Shard::on_any()) return std::nullopt;
+    return std::make_optional<NamedFile>(files, path, O_RDONLY);
 }
 
 }  // namespace
@@ -277,11 +285,13 @@ IoStatus Disk::make_directories(const std::string& path) {
 
 IoStatus Disk::rename(const std::string& from, const std::string& to) {
     if (power_->is_off()) return killed_error("cannot rename " + from);
+    const auto replaced = hold_on_shard(machine_->open_files, to);
     return machine_->open_files.rename(from, to);
 }
 
 IoStatus Disk::remove(const std::string& path) {
     if (power_->is_off()) return killed_error("cannot remove " + path);
+    const auto removed = hold_on_shard(machine_->open_files, path);
     machine_->open_files.forget(path);
     const int error = remove_tree(AT_FDCWD, path.c_str());
     if (error != 0 && error != ENOTDIR) return system_error(error, "cannot remove " + path);

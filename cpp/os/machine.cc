@@ -4,12 +4,26 @@
 
 #include <mutex>
 
+#include "os/shard.h"
+
 namespace pabal::os {
 
 Machine::Machine(std::size_t descriptor_limit)
-    : open_files(descriptor_limit, [this](int descriptor) {
-          disk_pool(io::DiskQueue::background).submit([descriptor] { ::close(descriptor); });
-      }) {}
+    : open_files(descriptor_limit, [this](int descriptor) { close_removed(descriptor); }) {}
+
+// Closing the last descriptor of a removed file frees its blocks. Even for a small file that can
+// wait for the disk, so a shard leaves it to the disk pool, unless descriptors would run short.
+void Machine::close_removed(int descriptor) {
+    if (!Shard::on_any() || closing_count_ >= open_files.limit() / 4) {
+        ::close(descriptor);
+        return;
+    }
+    ++closing_count_;
+    disk_pool(io::DiskQueue::background).submit([this, descriptor] {
+        ::close(descriptor);
+        --closing_count_;
+    });
+}
 
 std::shared_ptr<Machine> Machine::shared() {
     static std::mutex mutex;

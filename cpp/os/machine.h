@@ -2,6 +2,7 @@
 // Created with the first node, destroyed with the last.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 
@@ -30,6 +31,9 @@ public:
     ThreadPool handshake_pool{"pabal-tls", (core_count() + 1) / 2};
 
 private:
+    void close_removed(int descriptor);
+
+    std::atomic<std::size_t> closing_count_{0};  // Descriptors that wait for the disk pool.
     ThreadPool disk_pools_[io::disk_queue_count] = {{"pabal-disk", core_count() + 2},
                                                     {"pabal-flush", core_count() + 2},
                                                     {"pabal-metadata", core_count() + 2}};

@@ -1,7 +1,6 @@
 #include "os/open_files.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,15 +12,6 @@
 #include "os/system_error.h"
 
 namespace pabal::os {
-namespace {
-
-bool is_large(int descriptor) {
-    constexpr off_t large_bytes = 1 << 20;
-    struct stat status {};
-    return ::fstat(descriptor, &status) == 0 && status.st_size >= large_bytes;
-}
-
-}  // namespace
 
 NamedFile::NamedFile(OpenFiles& files, std::string path, int open_flags)
     : files_(files), open_flags_(open_flags) {
@@ -79,8 +69,8 @@ void OpenFiles::remove(NamedFile* file) {
         file->state_.load(std::memory_order_acquire) & NamedFile::descriptor_bits;
     if (descriptor == 0) return;
     const int last = static_cast<int>(descriptor - 1);
-    if (file->is_removed() && is_large(last)) {
-        close_later_(last);
+    if (file->is_removed()) {
+        close_removed_(last);
     } else {
         ::close(last);
     }

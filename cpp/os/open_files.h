@@ -81,10 +81,9 @@ private:
 class OpenFiles {
 public:
     // Keeps at most `limit` descriptors open, unless more are pinned at the same time.
-    // `close_later` gets the last descriptor of a large removed file: closing it frees the file's
-    // pages and blocks, which would stop a shard for tens of milliseconds.
-    OpenFiles(std::size_t limit, std::function<void(int descriptor)> close_later)
-        : limit_(limit < 4 ? 4 : limit), close_later_(std::move(close_later)) {}
+    // `close_removed` closes the descriptors of removed files.
+    OpenFiles(std::size_t limit, std::function<void(int descriptor)> close_removed)
+        : limit_(limit < 4 ? 4 : limit), close_removed_(std::move(close_removed)) {}
     // Returns a quarter of the process's limit for open files.
     static std::size_t default_limit();
 
@@ -125,7 +124,7 @@ private:
     void pin_for_good(NamedFile* file);
 
     const std::size_t limit_;
-    const std::function<void(int)> close_later_;
+    const std::function<void(int)> close_removed_;
 
     // Held shared while a name is used, exclusively while names change.
     std::shared_mutex names_mutex_;

@@ -16,6 +16,7 @@
 #include "os/disk.h"
 #include "os/machine.h"
 #include "os/power.h"
+#include "os/shard.h"
 #include "tests/unit/os/os_world.h"
 
 namespace pabal::os {
@@ -49,6 +50,27 @@ protected:
         const ByteView pieces[] = {as_bytes(text)};
         return file.write(0, pieces);
     }
+    // Runs `action` on a shard while the disk pool is busy, with a limit of 16 open files. Returns
+    // the number of descriptors that stay open until the pool is free.
+    std::size_t left_to_the_pool(const std::function<void(Disk&)>& action) {
+        Shard shard("test", std::make_shared<PolicyTime>());
+        const std::size_t before = descriptor_count();
+        std::size_t left = 0;
+        {
+            const auto machine = std::make_shared<Machine>(16);
+            Disk disk(machine, power_, &shard);
+            std::promise<void> release;
+            const std::shared_future<void> released = release.get_future();
+            ThreadPool& pool = machine->disk_pool(io::DiskQueue::background);
+            for (std::size_t i = 0; i < 2 * core_count() + 8; ++i)
+                pool.submit([released] { released.wait(); });
+            shard.run([&] { action(disk); });
+            left = descriptor_count() - before;
+            release.set_value();
+        }
+        EXPECT_EQ(descriptor_count(), before);
+        return left;
+    }
 
     TemporaryDirectory directory_;
     std::shared_ptr<Power> power_ = std::make_shared<Power>();
@@ -63,23 +85,33 @@ TEST_F(OpenFilesTest, truncating_an_empty_file_does_not_touch_it) {
     EXPECT_EQ(file->modified().value(), earlier);
 }
 
-TEST_F(OpenFilesTest, a_large_removed_file_is_closed_on_the_disk_pool) {
-    const std::size_t before = descriptor_count();
-    {
-        const auto machine = std::make_shared<Machine>(16);
-        Disk disk(machine, std::make_shared<Power>(), nullptr);
-        std::promise<void> release;
-        const std::shared_future<void> released = release.get_future();
-        for (std::size_t i = 0; i < 2 * core_count() + 8; ++i)
-            machine->disk_pool(io::DiskQueue::background).submit([released] { released.wait(); });
-        auto file = create(disk, path(0));
-        EXPECT_TRUE(file->truncate(16 << 20).ok());
+TEST_F(OpenFilesTest, a_shard_does_not_free_a_file_that_was_removed_while_in_use) {
+    const auto close = [&](Disk& disk) {
+        const auto file = create(disk, path(0));
+        EXPECT_TRUE(write(*file, "x").ok());
+        std::thread([&] { EXPECT_TRUE(disk.remove(path(0)).ok()); }).join();
+    };
+    EXPECT_EQ(left_to_the_pool(close), 1u);
+}
+
+TEST_F(OpenFilesTest, a_shard_does_not_free_a_file_that_it_removes_or_replaces) {
+    const auto change = [&](Disk& disk) {
+        EXPECT_TRUE(io::replace_file_unsynced(disk, path(0), "old").ok());
+        EXPECT_TRUE(io::replace_file_unsynced(disk, path(0), "new").ok());
         EXPECT_TRUE(disk.remove(path(0)).ok());
-        file.reset();
-        EXPECT_EQ(descriptor_count(), before + 1);
-        release.set_value();
-    }
-    EXPECT_EQ(descriptor_count(), before);
+    };
+    EXPECT_EQ(left_to_the_pool(change), 2u);
+    EXPECT_FALSE(std::filesystem::exists(path(0)));
+}
+
+TEST_F(OpenFilesTest, few_descriptors_wait_for_the_disk_pool) {
+    const auto remove_many = [&](Disk& disk) {
+        for (int i = 0; i < 100; ++i) {
+            create(disk, path(i));
+            EXPECT_TRUE(disk.remove(path(i)).ok());
+        }
+    };
+    EXPECT_EQ(left_to_the_pool(remove_many), 4u);
 }
 
 TEST_F(OpenFilesTest, ten_thousand_files_need_at_most_64_descriptors) {
