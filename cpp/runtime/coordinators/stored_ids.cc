@@ -1,9 +1,11 @@
 #include "runtime/coordinators/stored_ids.h"
 
 #include <utility>
+#include <vector>
 
 #include "base/crc32c.h"
 #include "base/probe.h"
+#include "record/compression.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -12,9 +14,13 @@ namespace {
 
 constexpr char key_format = 1;
 // Must change with the layout of values, and when a machine learns a new type of record.
-constexpr std::int8_t position_version = 2;
+constexpr std::int8_t position_version = 3;
 constexpr std::int8_t max_chunk_count = 32;
 constexpr int page_id_count = 2048;
+// The records of an id repeat most of their bytes. Unlike compression in the store, this also
+// shrinks its write-ahead log and the work of its compactions.
+constexpr auto chunk_compression = record::Compression::lz4;
+constexpr int chunk_compression_level = 1;
 
 struct IdHead {
     std::int8_t chunk_count = 0;
@@ -89,8 +95,16 @@ Bytes encode_chunk(const std::vector<LogChange>& changes) {
     return writer.take_bytes();
 }
 
-Result<std::vector<LogChange>> parse_chunk(const Bytes& bytes) {
-    wire::Reader reader(bytes);
+void put_chunk(const std::string& key, const Bytes& chunk, io::StoreBatch* batch) {
+    std::vector<std::uint8_t> compressed;
+    record::Codecs().compress(chunk_compression, chunk_compression_level, chunk, compressed);
+    put_sealed(key, Bytes::copy_of(compressed), batch);
+}
+
+Result<std::vector<LogChange>> parse_chunk(const Bytes& compressed, record::Codecs* codecs) {
+    const Result<Bytes> chunk = codecs->decompress(chunk_compression, compressed, INT32_MAX);
+    if (!chunk.ok()) return unreadable_store(chunk.error().message);
+    wire::Reader reader(*chunk);
     reader.set_flexible(true);
     std::vector<LogChange> changes;
     while (reader.ok() && reader.remaining() > 0) {
@@ -152,8 +166,9 @@ StoredIds::StoredIds(io::Store* store, char family, PartitionIndex partition)
       prefix_(std::string{key_format, family} +
               four_bytes(static_cast<std::uint32_t>(partition.value()))) {}
 
-std::string StoredIds::chunk_prefix(const std::string& id) const {
-    return prefix_ + 'c' + four_bytes(static_cast<std::uint32_t>(id.size())) + id;
+std::string StoredIds::chunk_key(const std::string& id, int number) const {
+    return prefix_ + 'c' + four_bytes(static_cast<std::uint32_t>(id.size())) + id +
+           static_cast<char>(number);
 }
 
 // --- reading
@@ -188,12 +203,16 @@ Result<std::optional<StoredPosition>> StoredIds::position() const {
 }
 
 Status StoredIds::load(const std::string& id, ReplayedState* state) const {
-    // One scan, so that all chunks are from the same moment.
-    return scan(chunk_prefix(id), "", [&](std::string, Bytes chunk) -> Result<bool> {
-        PABAL_TRY_ASSIGN(const auto changes, parse_chunk(chunk));
+    // A scan would read from every level of the store; single keys are found by its filters.
+    record::Codecs codecs;
+    for (int number = 0; number < max_chunk_count; ++number) {
+        PABAL_TRY_ASSIGN(const auto chunk, get(chunk_key(id, number)));
+        if (!chunk) break;
+        PABAL_TRY_ASSIGN(const auto changes, parse_chunk(*chunk, &codecs));
         state->replay_all(changes);
-        return !SABOTAGED("stored-changes-are-skipped");
-    });
+        if (SABOTAGED("stored-changes-are-skipped")) break;
+    }
+    return Status();
 }
 
 Status StoredIds::load_busy(ReplayedState* state) const {
@@ -268,7 +287,6 @@ Result<StoredPosition> StoredIds::apply(StoredPosition position, LogChanges read
 
 Result<int> StoredIds::update(const std::string& id, const std::vector<LogChange>& changes,
                               ReplayedState* scratch, io::StoreBatch* batch) const {
-    const auto chunk_key = [&](int number) { return chunk_prefix(id) + static_cast<char>(number); };
     PABAL_TRY_ASSIGN(const auto stored, get(head_key(id)));
     IdHead head;
     if (stored) {
@@ -277,7 +295,7 @@ Result<int> StoredIds::update(const std::string& id, const std::vector<LogChange
         head.spare_bytes -= std::ssize(chunk);
         if (head.spare_bytes >= 0 && head.chunk_count < max_chunk_count &&
             scratch->keeps_summary(head.summary, changes)) {
-            put_sealed(chunk_key(head.chunk_count++), chunk, batch);
+            put_chunk(chunk_key(id, head.chunk_count++), chunk, batch);
             put_sealed(head_key(id), encode_head(head), batch);
             return 0;
         }
@@ -286,7 +304,7 @@ Result<int> StoredIds::update(const std::string& id, const std::vector<LogChange
     scratch->replay_all(changes);
     const std::optional<IdSnapshot> snapshot = scratch->take(id);
     for (int number = snapshot ? 1 : 0; number < head.chunk_count; ++number)
-        batch->remove(chunk_key(number));
+        batch->remove(chunk_key(id, number));
     const bool busy = snapshot && snapshot->busy;
     if (busy && !head.busy) put_sealed(busy_key(id), Bytes(), batch);
     if (!busy && head.busy) batch->remove(busy_key(id));
@@ -295,7 +313,7 @@ Result<int> StoredIds::update(const std::string& id, const std::vector<LogChange
         return stored ? -1 : 0;
     }
     const Bytes chunk = encode_chunk(snapshot->changes);
-    put_sealed(chunk_key(0), chunk, batch);
+    put_chunk(chunk_key(id, 0), chunk, batch);
     put_sealed(head_key(id), encode_head({1, std::ssize(chunk), busy, snapshot->summary}), batch);
     return stored ? 0 : 1;
 }

@@ -4,7 +4,7 @@
 //   prefix 'p'                    the position: how much of which log was applied
 //   prefix 'h' id                 the head of an id: its summary, and the size of its chunks
 //   prefix 'b' id                 present while the id is busy
-//   prefix 'c' length id number   chunks of changes: a snapshot, then the changes since
+//   prefix 'c' length id number   compressed chunks of changes: a snapshot, then the changes since
 //
 // Every value ends with a checksum of key and value. Errors: CORRUPT_MESSAGE if something cannot be
 // read, KAFKA_STORAGE_ERROR if it cannot be written.
@@ -41,7 +41,8 @@ public:
     StoredIds(io::Store* store, char family, PartitionIndex partition);
 
     Result<std::optional<StoredPosition>> position() const;
-    // Replays the state of the id, if it has any.
+    // Replays the state of the id, if it has any. It is void if the id is written meanwhile; that
+    // happens only after the coordinator has lost the partition.
     Status load(const std::string& id, ReplayedState* state) const;
     Status load_busy(ReplayedState* state) const;
     // Visits a limited number of ids from `from` on. Returns the next id, if there is one.
@@ -67,7 +68,7 @@ private:
     std::string position_key() const { return prefix_ + 'p'; }
     std::string head_key(const std::string& id) const { return prefix_ + 'h' + id; }
     std::string busy_key(const std::string& id) const { return prefix_ + 'b' + id; }
-    std::string chunk_prefix(const std::string& id) const;
+    std::string chunk_key(const std::string& id, int number) const;
 
     io::Store* store_;
     std::string prefix_;

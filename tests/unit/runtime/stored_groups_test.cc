@@ -214,6 +214,26 @@ TEST_F(StoredGroupsTest, small_commits_to_a_large_group_are_appended_and_merged_
     EXPECT_EQ(committed("large", 99), 0);
 }
 
+TEST_F(StoredGroupsTest, an_offset_takes_few_bytes_in_the_store) {
+    const auto stored_bytes = [this] {
+        std::size_t bytes = 0;
+        for (const auto& [key, value] : stored()) bytes += key.size() + value.size();
+        return bytes;
+    };
+    world.create_topic("payments", 100);
+    follow();
+    auto request = request_for<wire::OffsetCommitRequest>("a-group-with-a-long-name", 0, 100);
+    request.topics[0].name = "payments";
+    Prng random(1);
+    for (auto& partition : request.topics[0].partitions)
+        partition.committed_offset = Offset(random.between(0, 1'000'000'000));
+    const std::size_t before = stored_bytes();
+    ASSERT_EQ(world.run(groups->commit(request, 9)).topics.at(0).partitions.at(99).error_code,
+              ErrorCode::none);
+    settle();
+    EXPECT_THAT((stored_bytes() - before) / 100, testing::AllOf(testing::Gt(3u), testing::Lt(20u)));
+}
+
 TEST_F(StoredGroupsTest, pending_offsets_keep_their_order_in_the_store) {
     auto request = request_for<wire::TxnOffsetCommitRequest>("pending", 5, 2);
     request.producer_id = ProducerId(9);
