@@ -71,8 +71,8 @@ int remove_tree(int parent, const char* name) {
     return errno;
 }
 
-// On a shard, marks the file at `path` as in use. If it is removed or replaced meanwhile, its blocks
-// are freed on the disk pool; see Machine::close_removed.
+// On a shard, marks the file at `path` as in use. If it is removed or replaced meanwhile, its
+// blocks are freed on the disk pool; see Machine::close_unused.
 std::optional<NamedFile> hold_on_shard(OpenFiles& files, const std::string& path) {
     if (!Shard::on_any()) return std::nullopt;
     return std::make_optional<NamedFile>(files, path, O_RDONLY);

@@ -9,11 +9,11 @@
 namespace pabal::os {
 
 Machine::Machine(std::size_t descriptor_limit)
-    : open_files(descriptor_limit, [this](int descriptor) { close_removed(descriptor); }) {}
+    : open_files(descriptor_limit, [this](int descriptor) { close_unused(descriptor); }) {}
 
-// Closing the last descriptor of a removed file frees its blocks. Even for a small file that can
-// wait for the disk, so a shard leaves it to the disk pool, unless descriptors would run short.
-void Machine::close_removed(int descriptor) {
+// Closing a file frees the blocks that were reserved for it, or all of them if it was removed. That
+// can wait for the disk, so a shard leaves it to the disk pool, unless descriptors would run short.
+void Machine::close_unused(int descriptor) {
     if (!Shard::on_any() || closing_count_ >= open_files.limit() / 4) {
         ::close(descriptor);
         return;

@@ -31,7 +31,7 @@ public:
     ThreadPool handshake_pool{"pabal-tls", (core_count() + 1) / 2};
 
 private:
-    void close_removed(int descriptor);
+    void close_unused(int descriptor);
 
     std::atomic<std::size_t> closing_count_{0};  // Descriptors that wait for the disk pool.
     ThreadPool disk_pools_[io::disk_queue_count] = {{"pabal-disk", core_count() + 2},

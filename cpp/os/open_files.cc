@@ -67,13 +67,7 @@ void OpenFiles::remove(NamedFile* file) {
     leave_ring(file);
     const std::uint64_t descriptor =
         file->state_.load(std::memory_order_acquire) & NamedFile::descriptor_bits;
-    if (descriptor == 0) return;
-    const int last = static_cast<int>(descriptor - 1);
-    if (file->is_removed()) {
-        close_removed_(last);
-    } else {
-        ::close(last);
-    }
+    if (descriptor != 0) close_unused_(static_cast<int>(descriptor - 1));
 }
 
 IoResult<NamedFile::Pin> OpenFiles::open(NamedFile* file) {

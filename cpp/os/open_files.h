@@ -81,9 +81,9 @@ private:
 class OpenFiles {
 public:
     // Keeps at most `limit` descriptors open, unless more are pinned at the same time.
-    // `close_removed` closes the descriptors of removed files.
-    OpenFiles(std::size_t limit, std::function<void(int descriptor)> close_removed)
-        : limit_(limit < 4 ? 4 : limit), close_removed_(std::move(close_removed)) {}
+    // `close_unused` closes the descriptor of a NamedFile that is destroyed.
+    OpenFiles(std::size_t limit, std::function<void(int descriptor)> close_unused)
+        : limit_(limit < 4 ? 4 : limit), close_unused_(std::move(close_unused)) {}
     // Returns a quarter of the process's limit for open files.
     static std::size_t default_limit();
 
@@ -124,7 +124,7 @@ private:
     void pin_for_good(NamedFile* file);
 
     const std::size_t limit_;
-    const std::function<void(int)> close_removed_;
+    const std::function<void(int)> close_unused_;
 
     // Held shared while a name is used, exclusively while names change.
     std::shared_mutex names_mutex_;

@@ -85,19 +85,16 @@ TEST_F(OpenFilesTest, truncating_an_empty_file_does_not_touch_it) {
     EXPECT_EQ(file->modified().value(), earlier);
 }
 
-TEST_F(OpenFilesTest, a_shard_does_not_free_a_file_that_was_removed_while_in_use) {
-    const auto close = [&](Disk& disk) {
-        const auto file = create(disk, path(0));
-        EXPECT_TRUE(write(*file, "x").ok());
-        std::thread([&] { EXPECT_TRUE(disk.remove(path(0)).ok()); }).join();
-    };
+TEST_F(OpenFilesTest, a_shard_does_not_close_a_file_that_it_has_written) {
+    const auto close = [&](Disk& disk) { EXPECT_TRUE(write(*create(disk, path(0)), "x").ok()); };
     EXPECT_EQ(left_to_the_pool(close), 1u);
 }
 
 TEST_F(OpenFilesTest, a_shard_does_not_free_a_file_that_it_removes_or_replaces) {
     const auto change = [&](Disk& disk) {
-        EXPECT_TRUE(io::replace_file_unsynced(disk, path(0), "old").ok());
-        EXPECT_TRUE(io::replace_file_unsynced(disk, path(0), "new").ok());
+        create(disk, path(0));
+        create(disk, path(1));
+        EXPECT_TRUE(disk.rename(path(1), path(0)).ok());
         EXPECT_TRUE(disk.remove(path(0)).ok());
     };
     EXPECT_EQ(left_to_the_pool(change), 2u);
