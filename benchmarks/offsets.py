@@ -179,6 +179,6 @@ def describe(results: dict[str, Any], _folder: Path) -> Iterator[str]:
     yield report.table()
     if statistics.median(report.figures.get(MOVE, {}).get("pabal", [0])) > MOVE_AIM_MS:
         yield (
-            "▼ The move misses its aim. It begins right after the last commit, so it includes what "
-            "the followers have not yet applied to their stores, and reading the sample."
+            "▼ The move misses its aim. It includes reading the sample from the stores, on a disk "
+            "that all three brokers share and to which the stopping one syncs its logs."
         )

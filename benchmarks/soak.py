@@ -102,8 +102,4 @@ def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
         ]
     yield table(["", *LISTED.values()], rows)
     if behind := list(shortfalls(results)):
-        yield (
-            f"▼ pabal is behind in {'; '.join(behind)}. A known cause of long latencies: when "
-            "retention deletes a segment, the shard itself renames and closes files, and the file "
-            "system can hold these calls for tens of milliseconds."
-        )
+        yield f"▼ pabal is behind in {'; '.join(behind)}."
