@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
+
+import pytest
 
 ROOT = Path(__file__).parents[2]
 
@@ -52,6 +55,17 @@ def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> Non
     assert "## 200 offsets in 2 groups" in page
     assert "| move of a broker's coordinators, ms |" in page
     assert "| 200 partitions: start after a clean stop, s |" in page
+
+
+@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="two shards need two cores")
+def test_two_shards_are_compared_with_one(tmp_path: Path) -> None:
+    row = "100 B, one partition per connection"
+    options = ("--no-kafka", "--runs", "1", "--seconds", "0.05", "--output", tmp_path / "figures")
+    run_benchmarks("shards", "--cell", row, "--cell", "neighbour", *options)
+    page = (tmp_path / "figures.md").read_text(encoding="utf-8")
+    assert f"| {row} | 1 shard |" in page
+    assert "| 2 separate brokers |" in page
+    assert "(figures/neighbour.svg)" in page
 
 
 def test_the_soak_marks_the_figures_in_which_kafka_is_ahead(tmp_path: Path) -> None:
