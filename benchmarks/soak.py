@@ -11,7 +11,7 @@ from benchmarks.matrix import is_worse, warm_up
 from benchmarks.options import Options
 from benchmarks.plots import timelines
 from benchmarks.report import number, progress, ratio, table
-from benchmarks.servers import resident_bytes
+from benchmarks.servers import resident_bytes, stolen_seconds
 from benchmarks.targets import Brokers, started
 from benchmarks.workload import Workload
 
@@ -19,7 +19,13 @@ WORKLOAD = Workload(partitions=4, groups=1, retention_bytes=16 << 20)
 RATE = 1000
 INTERVAL_COUNT = 60
 PLOTTED = {"memory": "resident MB", "p99": "p99 ms", "p99.9": "p99.9 ms", "disk": "log MB"}
-LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requests/s"}
+LISTED = {
+    **PLOTTED,
+    "p50": "p50 ms",
+    "server_cores": "cores",
+    "requests": "requests/s",
+    "stolen_cores": "cores taken by the host",
+}
 # A broker does better if these are lower.
 COSTS = ("memory", "p99", "p99.9", "p50", "server_cores")
 
@@ -40,11 +46,13 @@ def soak(name: str, broker: Brokers, minutes: float) -> Iterator[Figures]:
     steps = progress(f"soak of {name}", [f"until minute {end:.2f}" for end in ends])
     with loading(broker, WORKLOAD) as clients:
         for end, _ in zip(ends, steps, strict=True):
+            before = stolen_seconds()
             sample = clients.measure(minutes * 60 / count, RATE)
             yield {
                 "minute": end,
                 "memory": resident_bytes(broker.pids[0]) / 1e6,
                 "disk": segment_bytes(broker.log_dirs[0], clients.topic.name) / 1e6,
+                "stolen_cores": (stolen_seconds() - before) / sample.seconds,
                 **sample.latency(),
                 **sample.throughput(),
             }
@@ -89,17 +97,19 @@ def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
         f"For {results['pabal'][-1]['minute']:g} minutes, {WORKLOAD.producers} producers write "
         f"{RATE:,} batches of 16 KB per second to {WORKLOAD.partitions} partitions. A group reads "
         f"them, and retention keeps {WORKLOAD.retention_bytes >> 20} MiB of each partition. The "
-        "first quarter of the time counts as warm-up."
+        "first quarter of the time counts as warm-up. The brokers run one after the other, so a "
+        "busy period of a virtual machine's host can hit only one of them."
     )
     yield timelines(folder / "soak.svg", "memory and latency over time", PLOTTED, results)
+    listed = [key for key in LISTED if key in results["pabal"][0]]
     rows = []
     for name, points in results.items():
         early, late = quarters(points)
         rows += [
-            [f"{name}, second quarter", *(number(early[key]) for key in LISTED)],
-            [f"{name}, last quarter", *(number(late[key]) for key in LISTED)],
-            ["last / second", *(ratio(late[key], early[key]) for key in LISTED)],
+            [f"{name}, second quarter", *(number(early[key]) for key in listed)],
+            [f"{name}, last quarter", *(number(late[key]) for key in listed)],
+            ["last / second", *(ratio(late[key], early[key]) for key in listed)],
         ]
-    yield table(["", *LISTED.values()], rows)
+    yield table(["", *(LISTED[key] for key in listed)], rows)
     if behind := list(shortfalls(results)):
         yield f"▼ pabal is behind in {'; '.join(behind)}."
