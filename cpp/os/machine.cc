@@ -4,6 +4,7 @@
 
 #include <mutex>
 
+#include "os/descriptor_limit.h"
 #include "os/shard.h"
 
 namespace pabal::os {
@@ -14,7 +15,8 @@ Machine::Machine(std::size_t descriptor_limit)
 // Closing a file frees the blocks that were reserved for it, or all of them if it was removed. That
 // can wait for the disk, so a shard leaves it to the disk pool, unless descriptors would run short.
 void Machine::close_unused(int descriptor) {
-    if (!Shard::on_any() || closing_count_ >= open_files.limit() / 4) {
+    if (!Shard::on_any() || closing_count_ >= open_files.limit() / 4 ||
+        is_too_high_for_connection(descriptor)) {
         ::close(descriptor);
         return;
     }

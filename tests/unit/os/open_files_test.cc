@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "base/prng.h"
+#include "os/descriptor_limit.h"
 #include "os/disk.h"
 #include "os/machine.h"
 #include "os/power.h"
@@ -109,6 +110,21 @@ TEST_F(OpenFilesTest, few_descriptors_wait_for_the_disk_pool) {
         }
     };
     EXPECT_EQ(left_to_the_pool(remove_many), 4u);
+}
+
+TEST_F(OpenFilesTest, reserved_descriptors_do_not_wait_for_the_disk_pool) {
+    rlimit before{};
+    getrlimit(RLIMIT_NOFILE, &before);
+    const rlimit tight{64, before.rlim_max};
+    ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &tight), 0);
+    const auto close_while_short = [&](Disk& disk) {
+        std::vector<int> taken = {dup(2)};
+        while (!is_too_high_for_connection(taken.back())) taken.push_back(dup(2));
+        EXPECT_TRUE(write(*create(disk, path(0)), "x").ok());
+        for (const int descriptor : taken) close(descriptor);
+    };
+    EXPECT_EQ(left_to_the_pool(close_while_short), 0u);
+    setrlimit(RLIMIT_NOFILE, &before);
 }
 
 TEST_F(OpenFilesTest, ten_thousand_files_need_at_most_64_descriptors) {
