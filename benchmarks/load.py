@@ -16,7 +16,7 @@ from pathlib import Path
 
 from benchmarks import raw
 from benchmarks.clusters import wait_until
-from benchmarks.servers import measured
+from benchmarks.servers import measured, stolen_seconds
 from benchmarks.targets import Target, Topic
 from benchmarks.wire import PRODUCE, frame, produce_body
 from benchmarks.workload import Workload
@@ -39,6 +39,7 @@ class Sample:
     fetched_bytes: int = 0
     server_cpu: float = 0.0
     client_cpu: float = 0.0
+    stolen_cpu: float = 0.0  # Taken by the host of a virtual machine.
     latencies: Counter[int] = field(default_factory=Counter)  # Produce requests by nanoseconds.
 
     def percentile_ms(self, share: float) -> float:
@@ -64,6 +65,7 @@ class Sample:
             "cpu_per_gb": self.server_cpu / max(total_bytes, 1) * 1e9,
             "server_cores": self.server_cpu / self.seconds,
             "client_cores": self.client_cpu / self.seconds,
+            "stolen_cores": self.stolen_cpu / self.seconds,
         }
 
 
@@ -126,9 +128,11 @@ class Clients:
         self._collect(Sample())
         sample = Sample()
         pids = [program.pid for program in self._programs]
+        stolen_before = stolen_seconds()
         with measured(*self.topic.pids) as server, measured(*pids) as client:
             yield sample
             self._collect(sample)
+        sample.stolen_cpu = stolen_seconds() - stolen_before
         sample.seconds, sample.server_cpu, sample.client_cpu = (
             client.seconds,
             server.cpu,

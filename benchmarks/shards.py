@@ -16,7 +16,6 @@ from benchmarks.options import Options
 from benchmarks.plots import bars
 from benchmarks.raw import CORES
 from benchmarks.report import number, progress, spread, table
-from benchmarks.servers import stolen_seconds
 from benchmarks.targets import (
     Brokers,
     RawServer,
@@ -89,10 +88,7 @@ def scaling(
                 if workload.batch_bytes:
                     touch_free_memory()
                 clients.measure(min(seconds / 3, 0.3))
-                before = stolen_seconds()
-                sample = clients.measure(seconds)
-                stolen = (stolen_seconds() - before) / sample.seconds
-                results[name].append({**sample.throughput(), "stolen_cores": stolen})
+                results[name].append(clients.measure(seconds).throughput())
     return results
 
 

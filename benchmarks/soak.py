@@ -11,7 +11,7 @@ from benchmarks.matrix import is_worse, warm_up
 from benchmarks.options import Options
 from benchmarks.plots import timelines
 from benchmarks.report import number, progress, ratio, table
-from benchmarks.servers import resident_bytes, stolen_seconds
+from benchmarks.servers import resident_bytes
 from benchmarks.targets import Brokers, started
 from benchmarks.workload import Workload
 
@@ -46,13 +46,11 @@ def soak(name: str, broker: Brokers, minutes: float) -> Iterator[Figures]:
     steps = progress(f"soak of {name}", [f"until minute {end:.2f}" for end in ends])
     with loading(broker, WORKLOAD) as clients:
         for end, _ in zip(ends, steps, strict=True):
-            before = stolen_seconds()
             sample = clients.measure(minutes * 60 / count, RATE)
             yield {
                 "minute": end,
                 "memory": resident_bytes(broker.pids[0]) / 1e6,
                 "disk": segment_bytes(broker.log_dirs[0], clients.topic.name) / 1e6,
-                "stolen_cores": (stolen_seconds() - before) / sample.seconds,
                 **sample.latency(),
                 **sample.throughput(),
             }
