@@ -106,6 +106,11 @@ class Clients:
 
         wait_until(have_arrived, f"the server did not answer {count} requests")
 
+    def pause(self) -> None:
+        """Sends no further produce requests until the next measurement."""
+        self._rate = 0
+        self._collect(Sample())
+
     def measure(self, seconds: float, rate: int = CLOSED_LOOP) -> Sample:
         """Sends ``rate`` produce requests per second, or as many as the server takes."""
         deadline = time.monotonic() + seconds

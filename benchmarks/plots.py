@@ -112,7 +112,7 @@ def timelines(
         for axes, (key, label) in zip(column, labels.items(), strict=True):
             values = [point[key] for point in points]
             axes.plot([point["minute"] for point in points], values)
-            axes.set(ylabel=label, ylim=(0, 1.15 * max(values)))
+            axes.set(ylabel=label, ylim=(0, 1.15 * max(values) or 1))
         column[0].set_title(name)
         column[-1].set_xlabel("minutes")
     return _save(figure, path, title)

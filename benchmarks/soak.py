@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from benchmarks.load import Figures, loading, medians
+from benchmarks.load import Clients, Figures, loading, medians
 from benchmarks.matrix import is_worse, warm_up
 from benchmarks.options import Options
 from benchmarks.plots import timelines
@@ -18,14 +18,14 @@ from benchmarks.workload import Workload
 WORKLOAD = Workload(partitions=4, groups=1, retention_bytes=16 << 20)
 RATE = 1000
 INTERVAL_COUNT = 60
-PLOTTED = {"memory": "resident MB", "p99": "p99 ms", "p99.9": "p99.9 ms", "disk": "log MB"}
-LISTED = {
-    **PLOTTED,
-    "p50": "p50 ms",
-    "server_cores": "cores",
-    "requests": "requests/s",
-    "stolen_cores": "cores taken by the host",
+PLOTTED = {
+    "memory": "resident MB",
+    "p99": "p99 ms",
+    "p99.9": "p99.9 ms",
+    "disk": "log MB",
+    "stolen_cores": "host's cores",
 }
+LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requests/s"}
 # A broker does better if these are lower.
 COSTS = ("memory", "p99", "p99.9", "p50", "server_cores")
 
@@ -39,34 +39,37 @@ def segment_bytes(log_dir: Path, topic: str) -> int:
     return total
 
 
-def soak(name: str, broker: Brokers, minutes: float) -> Iterator[Figures]:
-    """Yields the figures of each interval."""
-    count = max(4, min(INTERVAL_COUNT, round(minutes * 30)))
-    ends = [minutes * (index + 1) / count for index in range(count)]
-    steps = progress(f"soak of {name}", [f"until minute {end:.2f}" for end in ends])
-    with loading(broker, WORKLOAD) as clients:
-        for end, _ in zip(ends, steps, strict=True):
-            sample = clients.measure(minutes * 60 / count, RATE)
-            yield {
-                "minute": end,
-                "memory": resident_bytes(broker.pids[0]) / 1e6,
-                "disk": segment_bytes(broker.log_dirs[0], clients.topic.name) / 1e6,
-                **sample.latency(),
-                **sample.throughput(),
-            }
+def take_turn(broker: Brokers, clients: Clients, seconds: float) -> Figures:
+    """Loads the broker for one interval, and returns its figures."""
+    sample = clients.measure(seconds, RATE)
+    clients.pause()
+    return {
+        "memory": resident_bytes(broker.pids[0]) / 1e6,
+        "disk": segment_bytes(broker.log_dirs[0], clients.topic.name) / 1e6,
+        **sample.latency(),
+        **sample.throughput(),
+    }
 
 
 def measure(options: Options) -> Iterator[dict[str, list[Figures]]]:
     """Yields the intervals of each broker. The short form has no time to warm Kafka up."""
     minutes = options.soak_minutes or (0.5 if options.short else 30)
-    results: dict[str, list[Figures]] = {}
-    for name in ["pabal"] if options.short else options.brokers:
-        with started(name) as broker:
+    count = max(4, min(INTERVAL_COUNT, round(minutes * 30)))
+    ends = [minutes * (index + 1) / count for index in range(count)]
+    with ExitStack() as stack:
+        sides = {}
+        for name in ["pabal"] if options.short else options.brokers:
+            broker = stack.enter_context(started(name))
             if name == "Kafka":
                 warm_up(broker, 60 * (options.seconds or 1))
-            for interval in soak(name, broker, minutes):
-                results.setdefault(name, []).append(interval)
-                yield results
+            sides[name] = broker, stack.enter_context(loading(broker, WORKLOAD))
+        results: dict[str, list[Figures]] = {name: [] for name in sides}
+        steps = progress("soak", [f"until minute {end:.2f}" for end in ends])
+        for end, _ in zip(ends, steps, strict=True):
+            for name, (broker, clients) in sides.items():
+                figures = take_turn(broker, clients, minutes * 60 / count)
+                results[name].append({"minute": end, **figures})
+            yield results
 
 
 def quarters(points: list[Figures]) -> tuple[Figures, Figures]:
@@ -95,19 +98,20 @@ def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
         f"For {results['pabal'][-1]['minute']:g} minutes, {WORKLOAD.producers} producers write "
         f"{RATE:,} batches of 16 KB per second to {WORKLOAD.partitions} partitions. A group reads "
         f"them, and retention keeps {WORKLOAD.retention_bytes >> 20} MiB of each partition. The "
-        "first quarter of the time counts as warm-up. The brokers run one after the other, so a "
-        "busy period of a virtual machine's host can hit only one of them."
+        "first quarter of the time counts as warm-up. The brokers take turns, one interval "
+        "each, so that a busy period of a virtual machine's host hits both. Meanwhile the other "
+        "broker keeps running with its connections open, and only minutes under load are counted. "
+        "*Host's cores* are the processor time that the host took from the machine."
     )
     yield timelines(folder / "soak.svg", "memory and latency over time", PLOTTED, results)
-    listed = [key for key in LISTED if key in results["pabal"][0]]
     rows = []
     for name, points in results.items():
         early, late = quarters(points)
         rows += [
-            [f"{name}, second quarter", *(number(early[key]) for key in listed)],
-            [f"{name}, last quarter", *(number(late[key]) for key in listed)],
-            ["last / second", *(ratio(late[key], early[key]) for key in listed)],
+            [f"{name}, second quarter", *(number(early[key]) for key in LISTED)],
+            [f"{name}, last quarter", *(number(late[key]) for key in LISTED)],
+            ["last / second", *(ratio(late[key], early[key]) for key in LISTED)],
         ]
-    yield table(["", *(LISTED[key] for key in listed)], rows)
+    yield table(["", *LISTED.values()], rows)
     if behind := list(shortfalls(results)):
         yield f"▼ pabal is behind in {'; '.join(behind)}."

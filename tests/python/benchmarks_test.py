@@ -71,6 +71,7 @@ def test_two_shards_are_compared_with_one(tmp_path: Path) -> None:
 def test_the_soak_marks_the_figures_in_which_kafka_is_ahead(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
+        same["stolen_cores"] = 0
         return [{**same, "minute": minute, "p99.9": tail} for minute, tail in enumerate(tails)]
 
     results = {"pabal": intervals(9, 1, 9, 6), "Kafka": intervals(2, 2, 2, 2)}
