@@ -28,6 +28,8 @@ PLOTTED = {
 LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requests/s"}
 # A broker does better if these are lower.
 COSTS = ("memory", "p99", "p99.9", "p50", "server_cores")
+# A cost counts as flat up to this ratio of the last quarter to the second.
+FLAT_RATIO = 1.5
 
 
 def segment_bytes(log_dir: Path, topic: str) -> int:
@@ -91,6 +93,14 @@ def shortfalls(results: dict[str, list[Figures]]) -> Iterator[str]:
         )
 
 
+def rises(points: list[Figures]) -> Iterator[str]:
+    """Describes each cost that is not flat."""
+    early, late = quarters(points)
+    for key in COSTS:
+        if late[key] > FLAT_RATIO * early[key]:
+            yield f"{LISTED[key]}, {ratio(late[key], early[key])} times the second quarter's"
+
+
 def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
     """Yields the paragraphs of the page."""
     yield "## Soak"
@@ -111,7 +121,14 @@ def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
             [f"{name}, second quarter", *(number(early[key]) for key in LISTED)],
             [f"{name}, last quarter", *(number(late[key]) for key in LISTED)],
             ["last / second", *(ratio(late[key], early[key]) for key in LISTED)],
+            ["highest interval", *(number(max(each[key] for each in points)) for key in LISTED)],
         ]
     yield table(["", *LISTED.values()], rows)
     if behind := list(shortfalls(results)):
         yield f"▼ pabal is behind in {'; '.join(behind)}."
+    if risen := list(rises(results["pabal"])):
+        early, late = (number(quarter["stolen_cores"]) for quarter in quarters(results["pabal"]))
+        yield (
+            f"▼ pabal is not flat in {'; '.join(risen)}. The host took {early} cores in the second "
+            f"quarter and {late} in the last."
+        )

@@ -68,7 +68,7 @@ def test_two_shards_are_compared_with_one(tmp_path: Path) -> None:
     assert "(figures/neighbour.svg)" in page
 
 
-def test_the_soak_marks_the_figures_in_which_kafka_is_ahead(tmp_path: Path) -> None:
+def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
         same["stolen_cores"] = 0
@@ -81,3 +81,5 @@ def test_the_soak_marks_the_figures_in_which_kafka_is_ahead(tmp_path: Path) -> N
     run_benchmarks("page", "--output", tmp_path / "out")
     page = (tmp_path / "out.md").read_text(encoding="utf-8")
     assert "▼ pabal is behind in p99.9 ms in the last quarter, 3 times Kafka's." in page
+    assert "▼ pabal is not flat in p99.9 ms, 6 times the second quarter's. The host" in page
+    assert "| highest interval | 1 | 1 | 9 |" in page
