@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/crc32c.h"
 #include "group/group_record.h"
 #include "io/gate.h"
 #include "io/store.h"
@@ -359,6 +360,25 @@ TEST_F(StoredGroupsTest, an_older_or_empty_store_catches_up) {
         EXPECT_EQ(groups->cached_bytes(), 0u);
         expect_all(200);
     }
+}
+
+TEST_F(StoredGroupsTest, a_store_of_another_version_is_rebuilt) {
+    end();
+    Contents all = stored();
+    // The position starts with the version and ends with a checksum, which also covers its key.
+    auto& [key, position] = *all.rbegin();
+    ASSERT_TRUE(key.ends_with('p'));
+    position.resize(position.size() - 4);
+    --position[0];
+    const std::uint32_t crc = crc32c(crc32c(as_bytes(key)), as_bytes(position));
+    for (const int shift : {24, 16, 8, 0}) position += static_cast<char>(crc >> shift);
+    replace_stored(all);
+    begin();
+    expect_all(100);
+    EXPECT_TRUE(logged("another version"));
+    settle();
+    EXPECT_NE(stored().at(key), position);
+    EXPECT_LE(groups->cached_bytes(), cache_bytes);
 }
 
 TEST_F(StoredGroupsTest, damage_is_repaired_once_and_then_the_store_is_given_up) {
