@@ -357,7 +357,7 @@ TEST_F(OsNetworkTest, killing_a_node_resets_connections_and_completes_pending_op
         client = std::move(connecting).value();
     });
     std::atomic<int> completed{0};
-    run([&, this]() -> Task<void> {
+    run([&]() -> Task<void> {
         auto accepted = co_await listener->accept();
         REQUIRE(accepted.ok());
         server = std::move(accepted).value();
