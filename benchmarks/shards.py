@@ -279,6 +279,11 @@ def describe_neighbour(results: dict[str, list[Figures]], folder: Path) -> Itera
             for name, each in figures.items()
         ),
     )
+    for name in missed:
+        yield (
+            f"▼ With {name}, the host of the machine took {figures[name]['stolen_cores']:.2f} "
+            "cores meanwhile. Its pauses last milliseconds, so more than 0.01 can decide p99."
+        )
     if missed and all(each["alone"] > P99_AIM_MS for each in figures.values()):
         yield (
             "▼ Every server misses the aim even without the neighbour, so the machine was too "

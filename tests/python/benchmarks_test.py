@@ -19,6 +19,15 @@ def run_benchmarks(*arguments: str | Path) -> None:
     assert done.returncode == 0, done.stderr
 
 
+def page_of(section: str, results: object, folder: Path) -> str:
+    """Draws the page from given results."""
+    saved = {"conditions": "a test", "seconds": 1, "results": results}
+    (folder / "out").mkdir()
+    (folder / "out" / f"{section}.json").write_text(json.dumps(saved), encoding="utf-8")
+    run_benchmarks("page", "--output", folder / "out")
+    return (folder / "out.md").read_text(encoding="utf-8")
+
+
 def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     """The raw client fails at any error code for its produce, fetch and commit requests."""
     folder, page = tmp_path / "figures", tmp_path / "figures.md"
@@ -75,11 +84,15 @@ def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) ->
         return [{**same, "minute": minute, "p99.9": tail} for minute, tail in enumerate(tails)]
 
     results = {"pabal": intervals(9, 1, 9, 6), "Kafka": intervals(2, 2, 2, 2)}
-    saved = {"conditions": "a test", "seconds": 1, "results": results}
-    (tmp_path / "out").mkdir()
-    (tmp_path / "out" / "soak.json").write_text(json.dumps(saved), encoding="utf-8")
-    run_benchmarks("page", "--output", tmp_path / "out")
-    page = (tmp_path / "out.md").read_text(encoding="utf-8")
+    page = page_of("soak", results, tmp_path)
     assert "▼ pabal is behind in p99.9 ms in the last quarter, 3 times Kafka's." in page
     assert "▼ pabal is not flat in p99.9 ms, 6 times the second quarter's. The host" in page
     assert "| highest interval | 1 | 1 | 9 |" in page
+
+
+def test_a_missed_latency_aim_names_the_time_that_the_host_took(tmp_path: Path) -> None:
+    run = dict.fromkeys(("alone", "p50", "p99", "p99.9", "produced_mb", "stolen_cores"), 0.25)
+    neighbour = {"1 shard": [run], "2 shards": [{**run, "p99": 7}]}
+    page = page_of("shards", {"scaling": {}, "neighbour": neighbour}, tmp_path)
+    assert "▼ With 2 shards, the host of the machine took 0.25 cores" in page
+    assert "▼ With 1 shard" not in page
