@@ -65,7 +65,7 @@ check-all: test sanitize
 	    done; \
 	done
 
-# Both write build/performance.md. The first takes hours, the second less than ten minutes.
+# Both write build/performance.md. The first takes hours, the second about ten minutes.
 bench: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
 

@@ -27,7 +27,7 @@ def parse_arguments() -> argparse.Namespace:
     add("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}")
     add("--runs", type=int, help="runs of each figure (default 3, or 1 with --short)")
     add = parser.add_argument_group(f"options of {', '.join(page.SECTIONS)}").add_argument
-    add("--short", action="store_true", help="shorter forms of the first four, within ten minutes")
+    add("--short", action="store_true", help="short forms of the first four, in about ten minutes")
     add("--seconds", type=float, help="length of one measurement; warm-ups scale with it")
     add("--soak-minutes", type=float, metavar="MINUTES", help="for each server (default 30)")
     add(
