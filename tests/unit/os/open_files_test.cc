@@ -34,6 +34,14 @@ std::size_t descriptor_count() {
 
 class OpenFilesTest : public testing::Test {
 protected:
+    OpenFilesTest() { getrlimit(RLIMIT_NOFILE, &usual_limit_); }
+    ~OpenFilesTest() override { setrlimit(RLIMIT_NOFILE, &usual_limit_); }
+
+    // Lowers the limit of the process until the test ends. Returns the result of setrlimit.
+    int limit_descriptors(rlim_t count) const {
+        const rlimit tight{count, usual_limit_.rlim_max};
+        return setrlimit(RLIMIT_NOFILE, &tight);
+    }
     std::string path(int number) const { return directory_.path() + "/" + std::to_string(number); }
     std::shared_ptr<io::File> create(Disk& disk, const std::string& path) {
         auto file = disk.open(path, io::OpenMode::create);
@@ -75,6 +83,7 @@ protected:
 
     TemporaryDirectory directory_;
     std::shared_ptr<Power> power_ = std::make_shared<Power>();
+    rlimit usual_limit_{};
 };
 
 TEST_F(OpenFilesTest, truncating_an_empty_file_does_not_touch_it) {
@@ -113,10 +122,7 @@ TEST_F(OpenFilesTest, few_descriptors_wait_for_the_disk_pool) {
 }
 
 TEST_F(OpenFilesTest, reserved_descriptors_do_not_wait_for_the_disk_pool) {
-    rlimit before{};
-    getrlimit(RLIMIT_NOFILE, &before);
-    const rlimit tight{64, before.rlim_max};
-    ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &tight), 0);
+    ASSERT_EQ(limit_descriptors(64), 0);
     const auto close_while_short = [&](Disk& disk) {
         std::vector<int> taken = {dup(2)};
         while (!is_too_high_for_connection(taken.back())) taken.push_back(dup(2));
@@ -124,44 +130,37 @@ TEST_F(OpenFilesTest, reserved_descriptors_do_not_wait_for_the_disk_pool) {
         for (const int descriptor : taken) close(descriptor);
     };
     EXPECT_EQ(left_to_the_pool(close_while_short), 0u);
-    setrlimit(RLIMIT_NOFILE, &before);
 }
 
 TEST_F(OpenFilesTest, ten_thousand_files_need_at_most_64_descriptors) {
-    rlimit before{};
-    getrlimit(RLIMIT_NOFILE, &before);
-    const rlimit tight{64, before.rlim_max};
-    ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &tight), 0);
+    ASSERT_EQ(limit_descriptors(64), 0);
     EXPECT_EQ(OpenFiles::default_limit(), 16u);
-    {
-        const auto machine = std::make_shared<Machine>(OpenFiles::default_limit());
-        Disk disk(machine, power_, nullptr);
-        std::vector<std::shared_ptr<io::File>> files;
-        for (int i = 0; i < 10000; ++i) {
-            files.push_back(create(disk, path(i)));
-            ASSERT_TRUE(write(*files.back(), std::to_string(i)).ok());
-        }
-        EXPECT_LE(machine->open_files.open_count(), 16u);
-        Prng random(1);
-        for (int i = 0; i < 20000; ++i) {
-            const auto number = random.below(10000);
-            ASSERT_EQ(read(*files[number]), std::to_string(number));
-        }
-        EXPECT_LE(machine->open_files.open_count(), 16u);
-        // Other code may use up the descriptors; then some of these files are closed.
-        std::vector<int> taken;
-        const auto take_the_rest = [&taken] {
-            for (int next = dup(0); next >= 0; next = dup(0)) taken.push_back(next);
-        };
-        take_the_rest();
-        EXPECT_TRUE(disk.open(path(10000), io::OpenMode::create).ok());
-        take_the_rest();
-        EXPECT_TRUE(disk.sync_directory(directory_.path()).ok());
-        take_the_rest();
-        for (int i = 0; i < 100; ++i) ASSERT_EQ(read(*files[i]), std::to_string(i));
-        for (const int descriptor : taken) close(descriptor);
+    const auto machine = std::make_shared<Machine>(OpenFiles::default_limit());
+    Disk disk(machine, power_, nullptr);
+    std::vector<std::shared_ptr<io::File>> files;
+    for (int i = 0; i < 10000; ++i) {
+        files.push_back(create(disk, path(i)));
+        ASSERT_TRUE(write(*files.back(), std::to_string(i)).ok());
     }
-    setrlimit(RLIMIT_NOFILE, &before);
+    EXPECT_LE(machine->open_files.open_count(), 16u);
+    Prng random(1);
+    for (int i = 0; i < 20000; ++i) {
+        const auto number = random.below(10000);
+        ASSERT_EQ(read(*files[number]), std::to_string(number));
+    }
+    EXPECT_LE(machine->open_files.open_count(), 16u);
+    // Other code may use up the descriptors; then some of these files are closed.
+    std::vector<int> taken;
+    const auto take_the_rest = [&taken] {
+        for (int next = dup(0); next >= 0; next = dup(0)) taken.push_back(next);
+    };
+    take_the_rest();
+    EXPECT_TRUE(disk.open(path(10000), io::OpenMode::create).ok());
+    take_the_rest();
+    EXPECT_TRUE(disk.sync_directory(directory_.path()).ok());
+    take_the_rest();
+    for (int i = 0; i < 100; ++i) ASSERT_EQ(read(*files[i]), std::to_string(i));
+    for (const int descriptor : taken) close(descriptor);
 }
 
 TEST_F(OpenFilesTest, a_file_needs_no_descriptor_until_it_is_used) {
