@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -112,7 +113,7 @@ def timelines(
         for axes, (key, label) in zip(column, labels.items(), strict=True):
             values = [point[key] for point in points]
             axes.plot([point["minute"] for point in points], values)
-            axes.set(ylabel=label, ylim=(0, 1.15 * max(values) or 1))
+            axes.set(ylabel=textwrap.fill(label, 12), ylim=(0, 1.15 * max(values) or 1))
         column[0].set_title(name)
         column[-1].set_xlabel("minutes")
     return _save(figure, path, title)

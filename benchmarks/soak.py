@@ -23,7 +23,7 @@ PLOTTED = {
     "p99": "p99 ms",
     "p99.9": "p99.9 ms",
     "disk": "log MB",
-    "stolen_cores": "host's cores",
+    "stolen_cores": "cores taken by the host",
 }
 LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requests/s"}
 # A broker does better if these are lower.
@@ -110,8 +110,7 @@ def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
         f"them, and retention keeps {WORKLOAD.retention_bytes >> 20} MiB of each partition. The "
         "first quarter of the time counts as warm-up. The brokers take turns, one interval "
         "each, so that a busy period of a virtual machine's host hits both. Meanwhile the other "
-        "broker keeps running with its connections open, and only minutes under load are counted. "
-        "*Host's cores* are the processor time that the host took from the machine."
+        "broker keeps running with its connections open, and only minutes under load are counted."
     )
     yield timelines(folder / "soak.svg", "memory and latency over time", PLOTTED, results)
     rows = []
