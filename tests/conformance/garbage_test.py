@@ -736,13 +736,12 @@ def test_requests_after_a_malformed_one_get_no_response(server: Server) -> None:
 
 @pytest.fixture(scope="module")
 def strict_server() -> Iterator[Server]:
-    """A broker with low limits for idle time, memory and connections."""
+    """A broker with low limits for idle time and memory."""
     config = {
         "node.id": 1,
         "connections.max.idle.ms": 1000,
         "queued.max.request.bytes": MIB,
         "socket.request.max.bytes": 4 * MIB,
-        "max.connections.per.ip": 50,
     }
     with pabal.Cluster(isolation="process", config=config) as cluster:
         yield Server(cluster)
@@ -780,20 +779,4 @@ def test_frames_wait_while_the_memory_for_requests_is_full(strict_server: Server
     with strict_server.wire() as wire:  # A request above the limit is served alone.
         wire.send_frame(frame_of("metadata", 12) + bytes(3 * MIB))
         assert wire.receive_frame()
-    strict_server.check()
-
-
-def test_connections_per_host_are_limited(strict_server: Server) -> None:
-    strict_server.check()
-    connections = [strict_server.socket() for _ in range(70)]
-    asked = framed(frame_of("api_versions", 3))
-    served = 0
-    for connection in connections:
-        try:
-            connection.sendall(asked)
-            served += len(connection.recv(4, socket.MSG_WAITALL)) == 4
-        except ConnectionError:
-            pass
-        connection.close()
-    assert 0 < served <= 50
     strict_server.check()

@@ -119,12 +119,22 @@ def test_a_full_listener_lets_clients_wait_but_not_brokers(serve: Serve, setting
         assert second.answer("api_versions", 0)["error_code"] == "none"
 
 
-def test_an_address_can_have_its_own_limit(serve: Serve) -> None:
-    limits = {"max.connections.per.ip": 0, "max.connections.per.ip.overrides": "::1:5,127.0.0.1:2"}
+@pytest.mark.parametrize(
+    "limits",
+    [
+        {"max.connections.per.ip": 50},
+        {"max.connections.per.ip": 0, "max.connections.per.ip.overrides": "::1:5,127.0.0.1:50"},
+    ],
+    ids=["default", "override"],
+)
+def test_an_address_is_served_up_to_its_limit(serve: Serve, limits: Plain) -> None:
     server = serve("PLAINTEXT", limits)
     with ExitStack() as stack:
-        served = [is_served(stack.enter_context(Wire(server.port))) for _ in range(3)]
-    assert served == [True, True, False]
+        # All stay open: closing one would make room for another that the broker has yet to accept.
+        wires = [stack.enter_context(Wire(server.port)) for _ in range(70)]
+        assert [is_served(wire) for wire in wires] == [True] * 50 + [False] * 20
+        wires[0].close()
+        eventually(lambda: is_served(stack.enter_context(Wire(server.port))))
 
 
 def test_connections_far_above_the_rate_of_an_address_are_closed(server: Server) -> None:
