@@ -174,10 +174,10 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             io::detach(watch_input());
             if (input_ready_) continue;
         }
-        wake_.emplace(shared_.context->clock);
-        co_await wake_->opened(output_due_);
-        wake_.reset();
+        co_await woken(output_due_);
     }
+    // With acks=0, a client may reset the connection right after its last Produce.
+    for (start_work(); is_appending() && !closing_; start_work()) co_await woken(Instant::never());
     closing_ = true;
     shared_.context->clock.cancel(login_timer_);
     end_waits();
@@ -187,11 +187,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         stream_->close();
     }
     release_delayed();
-    while (running_count_ > 0 || watching_) {
-        wake_.emplace(shared_.context->clock);
-        co_await wake_->opened(Instant::never());
-        wake_.reset();
-    }
+    while (running_count_ > 0 || watching_) co_await woken(Instant::never());
     // A connection that the broker ended says nothing about the client.
     if (peer_.group_heartbeat && !input_ended_) {
         const group::LastHeartbeat& last = *peer_.group_heartbeat;
@@ -213,6 +209,12 @@ io::Task<void> Connection::watch_input() {
 
 void Connection::wake() {
     if (wake_) wake_->open();
+}
+
+io::Task<void> Connection::woken(Instant deadline) {
+    wake_.emplace(shared_.context->clock);
+    co_await wake_->opened(deadline);
+    wake_.reset();
 }
 
 void Connection::stop() {
@@ -246,7 +248,7 @@ void Connection::expire() {
 }
 
 bool Connection::should_write() {
-    const bool more_follow = !peer_.appends.is_free() && calls_.size() >= output_count_;
+    const bool more_follow = is_appending() && calls_.size() >= output_count_;
     if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
         output_due_ = std::min(output_due_, now + output_delay);
@@ -400,12 +402,21 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
 void Connection::start_work() {
     while (started_count_ < calls_.size() && !closing_ && !is_throttled()) {
         Work* work = calls_[started_count_].get();
-        if (running_count_ > 0 && !(work->call.pipelined() && last_started()->call.pipelined()))
-            return;
+        if (running_count_ > 0 && !(work->call.pipelined() && last_started()->appended)) return;
+        work->call.request.appended = [this, work] {
+            work->appended = true;
+            wake();
+        };
         ++started_count_;
         ++running_count_;
         io::detach(work_on(work));
     }
+}
+
+bool Connection::is_appending() const {
+    if (running_count_ == 0) return false;
+    const Work& last = *last_started();
+    return last.call.pipelined() && !last.appended && !last.done;
 }
 
 io::Task<void> Connection::work_on(Work* work) {

@@ -98,6 +98,7 @@ private:
         Bytes buffer;  // The frame's own buffer; empty if the frame is part of the read buffer.
         std::size_t reserved_bytes = 0;
         bool is_bare_message = false;  // Of SASL.
+        bool appended = false;         // Of Produce.
         bool done = false;
     };
 
@@ -124,7 +125,9 @@ private:
     void refuse(std::string_view reason);
     void release_read_buffer();
     void wake();
+    io::Task<void> woken(Instant deadline);
     Work* last_started() const { return calls_[started_count_ - 1].get(); }
+    bool is_appending() const;
     io::Task<void> work_on(Work* work);
     io::Task<void> watch_input();
 

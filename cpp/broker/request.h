@@ -14,7 +14,6 @@
 #include "broker/affinity.h"
 #include "group/consumer/last_heartbeat.h"
 #include "io/gate.h"
-#include "io/turnstile.h"
 #include "security/principal.h"
 
 namespace pabal::broker {
@@ -38,8 +37,6 @@ struct Peer {
     BrokerId heartbeat_of = no_broker;
     BrokerEpoch heartbeat_epoch{-1};
     std::optional<group::LastHeartbeat> group_heartbeat;
-    // Produce requests pass through this one after the other while they append.
-    io::Turnstile appends;
     Affinity affinity;
 
     // Returns whether the response to a group heartbeat may be held back without delaying the
@@ -61,6 +58,9 @@ struct RequestContext {
     std::string client_id;       // Empty if the client sent none.
     Instant received;            // Link time at which the frame was complete.
     std::size_t size_bytes = 0;  // The frame's length.
+    // Produce calls this when all its batches are in their logs. The connection's next Produce then
+    // starts, while this one waits for its acknowledgements.
+    std::function<void()> appended = [] {};
 
     // The handler sets the following fields.
 

@@ -348,15 +348,12 @@ io::Task<wire::ProduceResponse> handle_produce(Context* context, RequestContext*
     Produce produce(context, request, &message);
     Batches batches(&context->partitions);
 
-    // Invariant: requests-in-order.
-    io::Turnstile::Pass pass(&request->peer->appends, &context->clock);
-    co_await pass.admitted();
     produce.split(&response, &batches);
     Batches::Work work = [&produce](io::ShardId shard, auto parts) {
         return produce.append(shard, parts);
     };
     if (!produce.has_appended_all()) co_await batches.run(work);
-    pass.leave();
+    request->appended();  // Invariant: requests-in-order.
 
     for (const auto& part : batches.parts()) request->peer->affinity.used(part.route->shard);
     std::erase_if(batches.parts(), [](const auto& part) { return !part.item.waits; });

@@ -286,6 +286,22 @@ TEST(Connection, requests_before_a_half_close_get_responses) {
     EXPECT_EQ(world.partition("topic")->high_watermark(), Offset(1));
 }
 
+TEST(Connection, produce_requests_that_arrived_before_a_reset_are_appended) {
+    ConnectionWorld world(Settings{{"pabal.shards.turn.bytes", "1000"}});
+    world.create_topic("topic");
+    auto& faults = world.machine.disk().faults;
+    faults.job_least = faults.job_most = Duration::seconds(2);
+    auto request = HandlerWorld::produce_request(0);
+    HandlerWorld::add(&request, "topic", 0, world.batch({std::string(10'000, 'x')}));
+    Client client(&world);
+    for (std::int32_t i = 0; i < 5; ++i) client.send(world.frame(request, 9, i));
+    world.run_for(Duration::milliseconds(500));
+    ASSERT_EQ(world.partition("topic")->high_watermark(), Offset(0));
+    client.reset();
+    EXPECT_TRUE(world.soon([&] { return world.connections->count() == 0; }));
+    EXPECT_EQ(world.partition("topic")->high_watermark(), Offset(5));
+}
+
 TEST(Connection, a_lost_connection_frees_its_memory) {
     ConnectionWorld world;
     world.create_topic("topic");
