@@ -8,8 +8,9 @@
 namespace pabal::io {
 namespace {
 
-// The receiver may be idle, so a long turn does not hold its messages back until it ends.
-constexpr Duration longest_batch_wait = Duration::microseconds(50);
+// About the time of one small request. The receiver may be idle, so messages that wait for the end
+// of the turn would make the shards work in turns instead of side by side.
+constexpr Duration longest_batch_wait = Duration::microseconds(5);
 
 }  // namespace
 
