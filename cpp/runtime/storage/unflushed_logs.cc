@@ -8,6 +8,7 @@ void UnflushedLogs::update(FlushableLog* log, std::int64_t bytes, std::int64_t f
     total_bytes_ += bytes - log->unflushed_bytes_;
     log->unflushed_bytes_ = bytes;
     log->flush_milliseconds_ = flush_milliseconds;
+    flush_largest_at_ = std::min(flush_largest_at_, next_limit());
     if (bytes == 0) {
         if (log->dirty_index_ < 0) return;
         auto& place = dirty_[static_cast<std::size_t>(log->dirty_index_)];
@@ -47,8 +48,13 @@ void UnflushedLogs::flush_largest() {
         left -= log->unflushed_bytes_;
         log->want_flush();
     }
-    // Bytes count until their flush ends. Raising the limit keeps every append from sorting again.
-    flush_largest_at_ = std::max(limits_.bytes_of_all, total_bytes_ + limits_.bytes_of_all / 4);
+    flush_largest_at_ = next_limit();
+}
+
+// Bytes count until their flush ends. Meanwhile the limit stays above the total, so that not every
+// append sorts the logs again.
+std::int64_t UnflushedLogs::next_limit() const {
+    return std::max(limits_.bytes_of_all, total_bytes_ + limits_.bytes_of_all / 4);
 }
 
 void UnflushedLogs::flush_overdue() {

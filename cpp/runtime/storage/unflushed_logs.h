@@ -48,6 +48,7 @@ public:
 
 private:
     void flush_largest();
+    std::int64_t next_limit() const;
     void flush_overdue();
     void arm_timer(Instant due);
     void disarm_timer();

@@ -445,6 +445,29 @@ TEST(Partitions, unsynced_bytes_are_flushed_above_a_limit) {
     EXPECT_LT(unflushed, 300'000);
 }
 
+TEST(Partitions, the_limit_for_unsynced_bytes_holds_after_many_flushes_and_a_burst) {
+    DataWorld world;
+    world.limits.unflushed_limits.bytes_of_all = 100'000;
+    ASSERT_TRUE(world.start().ok());
+    world.create_topic("orders", 20);
+    const std::string value(5000, 'x');
+    const auto write_round = [&] {
+        for (int index = 0; index < 20; ++index)
+            ASSERT_EQ(world.produce(world.partition("orders", index), {value}), ErrorCode::none);
+    };
+    auto& faults = world.machine.disk().faults;
+    faults.job_least = faults.job_most = Duration::milliseconds(100);
+    for (int round = 0; round < 10; ++round) write_round();
+    for (int round = 0; round < 20; ++round) {
+        write_round();
+        world.scheduler.run_for(Duration::seconds(10));
+        std::int64_t unflushed = 0;
+        for (int index = 0; index < 20; ++index)
+            unflushed += world.partition("orders", index)->log()->unflushed_bytes();
+        ASSERT_LT(unflushed, 100'000) << "in round " << round;
+    }
+}
+
 TEST(Partitions, flush_ms_limits_how_long_records_stay_unsynced) {
     DataWorld world;
     ASSERT_TRUE(world.start().ok());
