@@ -220,6 +220,11 @@ def describe_scaling(results: dict[str, dict[str, list[Figures]]], folder: Path)
         "with `--baseline`. Ratios are those of the mean rates, with their standard error. ▼ marks "
         "a missed aim."
     )
+    yield (
+        "With 1 MB batches, pabal writes to the disk during a run, and the raw "
+        "server does not. On a virtual machine, the host may take the time for that from the two "
+        "busy cores. `TMPDIR=/dev/shm` measures without the disk."
+    )
     shown = {
         title: pair
         for title, pair in RATIOS.items()
