@@ -177,7 +177,11 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         co_await woken(output_due_);
     }
     // With acks=0, a client may reset the connection right after its last Produce.
-    for (start_work(); is_appending() && !closing_; start_work()) co_await woken(Instant::never());
+    start_work();
+    while (is_appending() && !closing_) {
+        co_await woken(Instant::never());
+        start_work();
+    }
     closing_ = true;
     shared_.context->clock.cancel(login_timer_);
     end_waits();
