@@ -423,6 +423,13 @@ TEST(Partitions, retention_follows_policy_time) {
     EXPECT_EQ(partition->high_watermark(), Offset(2));
 }
 
+std::int64_t unflushed_order_bytes(DataWorld& world, int partition_count) {
+    std::int64_t sum = 0;
+    for (int index = 0; index < partition_count; ++index)
+        sum += world.partition("orders", index)->log()->unflushed_bytes();
+    return sum;
+}
+
 TEST(Partitions, unsynced_bytes_are_flushed_above_a_limit) {
     DataWorld world;
     world.limits.unflushed_limits.bytes_of_one = 50'000;
@@ -439,10 +446,7 @@ TEST(Partitions, unsynced_bytes_are_flushed_above_a_limit) {
             ASSERT_EQ(world.produce(world.partition("orders", index), {value}), ErrorCode::none);
         world.scheduler.run_for(Duration::milliseconds(2));
     }
-    std::int64_t unflushed = 0;
-    for (int index = 0; index < 20; ++index)
-        unflushed += world.partition("orders", index)->log()->unflushed_bytes();
-    EXPECT_LT(unflushed, 300'000);
+    EXPECT_LT(unflushed_order_bytes(world, 20), 300'000);
 }
 
 TEST(Partitions, the_limit_for_unsynced_bytes_holds_after_many_flushes_and_a_burst) {
@@ -461,10 +465,7 @@ TEST(Partitions, the_limit_for_unsynced_bytes_holds_after_many_flushes_and_a_bur
     for (int round = 0; round < 20; ++round) {
         write_round();
         world.scheduler.run_for(Duration::seconds(10));
-        std::int64_t unflushed = 0;
-        for (int index = 0; index < 20; ++index)
-            unflushed += world.partition("orders", index)->log()->unflushed_bytes();
-        ASSERT_LT(unflushed, 100'000) << "in round " << round;
+        ASSERT_LT(unflushed_order_bytes(world, 20), 100'000) << "in round " << round;
     }
 }
 
