@@ -98,7 +98,7 @@ void Connection::throttle(Duration pause) {
     throttle_timer_ = clock.at(throttled_until_, [this] {
         throttle_timer_ = 0;
         last_active_ = throttled_until_;
-        wake();
+        changed_.notify_all();
     });
 }
 
@@ -174,12 +174,12 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             io::detach(watch_input());
             if (input_ready_) continue;
         }
-        co_await woken(output_due_);
+        co_await changed_.wait(&shared_.context->clock, output_due_);
     }
     // With acks=0, a client may reset the connection right after its last Produce.
     start_work();
     while (is_appending() && !closing_) {
-        co_await woken(Instant::never());
+        co_await changed_.wait(&shared_.context->clock);
         start_work();
     }
     closing_ = true;
@@ -191,7 +191,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         stream_->close();
     }
     release_delayed();
-    while (running_count_ > 0 || watching_) co_await woken(Instant::never());
+    while (running_count_ > 0 || watching_) co_await changed_.wait(&shared_.context->clock);
     // A connection that the broker ended says nothing about the client.
     if (peer_.group_heartbeat && !input_ended_) {
         const group::LastHeartbeat& last = *peer_.group_heartbeat;
@@ -208,24 +208,14 @@ io::Task<void> Connection::watch_input() {
     // An error is handled by the next read or write, which fails too.
     static_cast<void>(readable);
     input_ready_ = true;
-    wake();
-}
-
-void Connection::wake() {
-    if (wake_) wake_->open();
-}
-
-io::Task<void> Connection::woken(Instant deadline) {
-    wake_.emplace(shared_.context->clock);
-    co_await wake_->opened(deadline);
-    wake_.reset();
+    changed_.notify_all();
 }
 
 void Connection::stop() {
     input_ended_ = true;
     end_waits();
     if (!waiting_input_) {
-        wake();
+        changed_.notify_all();
     } else if (served_) {
         stream_->close();
     } else {
@@ -238,7 +228,7 @@ void Connection::reset() {
     broken_ = true;
     closing_ = true;
     stream_->reset();
-    wake();
+    changed_.notify_all();
 }
 
 void Connection::expire() {
@@ -247,7 +237,7 @@ void Connection::expire() {
     } else {
         input_ended_ = true;
         stream_->close();
-        wake();
+        changed_.notify_all();
     }
 }
 
@@ -409,7 +399,7 @@ void Connection::start_work() {
         if (running_count_ > 0 && !(work->call.pipelined() && last_started()->appended)) return;
         work->call.request.appended = [this, work] {
             work->appended = true;
-            wake();
+            changed_.notify_all();
         };
         ++started_count_;
         ++running_count_;
@@ -441,7 +431,7 @@ io::Task<void> Connection::work_on(Work* work) {
     work->done = true;
     --running_count_;
     if (!work->answer.close_because.empty()) input_ended_ = true;
-    wake();
+    changed_.notify_all();
 }
 
 // Ends the wait of a delayed response, that of a heartbeat or a follower's fetch. Otherwise the

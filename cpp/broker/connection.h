@@ -23,7 +23,6 @@
 #include "broker/login.h"
 #include "broker/request.h"
 #include "io/condition.h"
-#include "io/gate.h"
 #include "io/network.h"
 #include "io/task.h"
 #include "runtime/partitions/turn_length.h"
@@ -124,8 +123,6 @@ private:
     void release_delayed();
     void refuse(std::string_view reason);
     void release_read_buffer();
-    void wake();
-    io::Task<void> woken(Instant deadline);
     Work* last_started() const { return calls_[started_count_ - 1].get(); }
     bool is_appending() const;
     io::Task<void> work_on(Work* work);
@@ -156,7 +153,7 @@ private:
     std::size_t output_count_ = 0;            // Requests that have ended since the last write.
     Instant output_due_ = Instant::never();   // While the output waits for further responses.
     std::optional<io::ShardId> destination_;  // No request is read while this is set.
-    std::optional<io::Gate> wake_;
+    io::Condition changed_;                   // Wakes `run`.
     Instant last_active_;
     bool watching_ = false;        // watch_input runs.
     bool waiting_input_ = false;   // `run` waits for input only.
