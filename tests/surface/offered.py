@@ -1,9 +1,10 @@
 """Lists the public surface of the installed pabal: sorted lines, one for each promise.
 
-``promised.txt`` is the list of the first release, and `surface_test.py` compares the installed
-package with it. After a release, update the file::
+``promised.txt`` has the lines of all releases, and `surface_test.py` compares the installed
+package with it. After a release, add its lines to the file::
 
-    python tests/surface/offered.py > tests/surface/promised.txt
+    cd tests/surface
+    PYTHONPATH=.. python -m surface.offered | LC_ALL=C sort -u -o promised.txt - promised.txt
 """
 
 from __future__ import annotations
@@ -27,6 +28,14 @@ from unittest import mock
 
 import pabal
 from pabal import config, settings
+from pabal.connect import Sink, Source
+from surface.arguments import accepted
+from surface.connect import connect_lines
+from surface.exposition import metrics_in
+from surface.kafka_connect import kafka_connect_settings
+from surface.registry import registry_lines
+from surface.security import security_lines
+from surface.streams import streams_lines, streams_objects
 
 # The modules that the documentation names. Their __all__ is public.
 MODULES = (
@@ -34,11 +43,14 @@ MODULES = (
     "pabal.admin",
     "pabal.aio",
     "pabal.config",
+    "pabal.connect",
     "pabal.data_files",
     "pabal.errors",
     "pabal.explore",
     "pabal.pytest_plugin",
     "pabal.records",
+    "pabal.registry",
+    "pabal.registry_client",
     "pabal.reset",
     "pabal.schemas",
     "pabal.serializers",
@@ -47,14 +59,19 @@ MODULES = (
     "pabal.streams",
 )
 KAFKA_TOOLS = (
+    "kafka-acls",
     "kafka-configs",
     "kafka-console-consumer",
     "kafka-console-producer",
     "kafka-consumer-groups",
     "kafka-consumer-perf-test",
+    "kafka-delegation-tokens",
+    "kafka-delete-records",
     "kafka-dump-log",
     "kafka-get-offsets",
     "kafka-producer-perf-test",
+    "kafka-streams-application-reset",
+    "kafka-streams-groups",
     "kafka-topics",
 )
 # Classes whose objects come from pabal's own calls: their constructors are internal.
@@ -68,15 +85,39 @@ RETURNED = (
     "pabal.Topic",
     "pabal.simulation.HistoryEvent",
     "pabal.simulation.Progress",
+    "pabal.streams.Context",
+    "pabal.streams.Expr",
+    "pabal.streams.Flow",
+    "pabal.streams.Grouped",
+    "pabal.streams.Running",
+    "pabal.streams.Stream",
+    "pabal.streams.Table",
+    "pabal.streams.TableView",
+    "pabal.streams.TestClock",
+    "pabal.streams.Windowed",
 )
-CREATED = ("pabal.reset.Shift",)  # A dataclass that users create.
-PUBLIC_BASES = ("KafkaError", "PabalError", "RetriableError", "ValueError", "tuple")
+# Dataclasses and errors that users create, besides connectors.
+CREATED = (
+    "pabal.Acl",
+    "pabal.AclFilter",
+    "pabal.connect.ConnectRecord",
+    "pabal.connect.Context",
+    "pabal.connect.Offset",
+    "pabal.connect.Rejected",
+    "pabal.connect.SourceBatch",
+    "pabal.connect.SourceRecord",
+    "pabal.reset.Shift",
+)
+PUBLIC_BASES = (
+    *("KafkaError", "PabalError", "RetriableError", "ValueError", "tuple"),
+    *("Connectors", "Expr", "Flow"),
+)
 # Special methods that users rely on: "with", "for", "await", "in", len() and so on.
 OPERATORS = (
     *("__aenter__", "__aiter__", "__anext__", "__await__", "__call__", "__contains__"),
     *("__enter__", "__getitem__", "__iter__", "__len__", "__next__"),
     *("__arrow_c_array__", "__arrow_c_schema__", "__arrow_c_stream__"),
-    *("_repr_html_", "__rich__", "__rich_console__"),
+    *("_repr_html_", "_repr_svg_", "__rich__", "__rich_console__"),
 )
 
 
@@ -91,6 +132,8 @@ def offered() -> list[str]:
         *broker_settings(),
         *metrics(),
         *pytest_words(),
+        *services(),
+        *kafka_connect_settings(),
     }
     return sorted(lines)
 
@@ -117,10 +160,14 @@ def exported(path: str, value: Any) -> Iterator[str]:
     """A function, or a class with its constructor and members."""
     if not inspect.isclass(value):
         yield f"python {path}{signature(value)}"
+        yield from accepted(path, value)
         return
     is_returned = path in RETURNED or dataclasses.is_dataclass(value)
-    if path in CREATED or not (is_returned or issubclass(value, Exception | dict)):
+    is_created = path in CREATED or issubclass(value, Source | Sink)
+    if is_created or not (is_returned or issubclass(value, Exception | dict)):
         yield f"python {path}{signature(value)}"
+        if not issubclass(value, Source | Sink):  # Their choices are listed as settings.
+            yield from accepted(path, value)
     else:
         yield f"python {path}"
     if not issubclass(value, dict):  # Settings are listed by client_settings().
@@ -131,17 +178,19 @@ def members(path: str, owner: type) -> Iterator[str]:
     """The bases, attributes and methods of a class, inherited ones included."""
     for base in owner.__bases__:
         if base is not object and base is not Exception and base.__name__ in PUBLIC_BASES:
-            yield f"python {path.rstrip('.')} is a {base.__name__}"
+            yield f"python {path.rstrip('. ')} is a {base.__name__}"
     for name in sorted({*dir(owner), *documented_attributes(owner)}):
         member = getattr(owner, name, None)
         is_inherited = any(member is getattr(base, name, ...) for base in (dict, tuple, Exception))
-        makes_another = inspect.ismethod(member) and member.__self__ is owner
-        is_private = name.startswith("_") and name not in OPERATORS
+        is_hook = name == "from_kafka_connect"  # A class method that users override.
+        makes_another = inspect.ismethod(member) and member.__self__ is owner and not is_hook
+        is_private = name.startswith("_") and (name not in OPERATORS or member is None)
         if is_inherited or makes_another or is_private:
             continue
         if inspect.isroutine(member) and name not in OPERATORS:
             awaited = "await " if inspect.iscoroutinefunction(member) else ""
             yield f"python {awaited}{path}{name}{signature(member)}"
+            yield from accepted(f"{path}{name}", member)
         elif issubclass(owner, Exception) and isinstance(member, bool | int | str):
             yield f"python {path}{name} = {member!r}"
         elif not name.startswith("n_"):  # Such as n_fields, in named tuples from C.
@@ -201,11 +250,21 @@ def results() -> Iterator[str]:
             "Producer.send": sent,
             "Producer.send_many": many,
             "Producer.transaction": producer.transaction(),
+            "Cluster.timeline": cluster.timeline(),
             "Group.members": group.members[0],
             "Group.partitions": group.partitions()[0],
         }
     for path, value in returned.items():
         yield from members(f"pabal.{path} -> ", type(value))
+
+
+def services() -> Iterator[str]:
+    """What stream programs, workers, the registry and security offer besides exported names."""
+    with pabal.Cluster(config={"group.initial.rebalance.delay.ms": 0}) as cluster:
+        for lines in (streams_lines, connect_lines, registry_lines, security_lines):
+            yield from lines(cluster)
+        for path, value in streams_objects(cluster).items():
+            yield from members(f"pabal.{path} -> ", type(value))
 
 
 def client_settings() -> Iterator[str]:
@@ -325,11 +384,7 @@ def metrics() -> Iterator[str]:
         with contextlib.suppress(pabal.errors.PabalError):
             cluster.topic("missing").describe()
         text = cluster.broker(0).metrics()
-    kinds = dict(re.findall(r"^# TYPE (\S+) (\S+)", text, re.MULTILINE))
-    for name, kind in kinds.items():
-        row = re.search(rf"^{name}(?:_count)?(?:{{(.*)}})? ", text, re.MULTILINE)
-        labels = re.findall(r'(\w+)="', (row and row[1]) or "")
-        yield f"metric {name}{{{','.join(labels)}}} {kind}"
+    yield from metrics_in(text)
 
 
 def pytest_words() -> Iterator[str]:
