@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import json
 import pickle
 import threading
@@ -222,6 +223,7 @@ def test_a_function_that_never_returns_is_reported_with_its_line(
     place = f"in stubborn at {__file__}:{stubborn.__code__.co_firstlineno + 1}"
     running = shop.start(topics.servers, session_timeout_ms=1000)
     try:
+        _thread.start_new_thread(lambda: released.wait(), ())  # As execnet does; not to blame.
         eventually(lambda: place in caplog.text)
         status, health = http(f"{running.url}/health")
         assert status == 503 and health["message"].endswith(place)

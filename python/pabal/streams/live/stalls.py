@@ -30,5 +30,7 @@ def _calls_of_native_threads() -> list[str]:
         if thread == threading.main_thread().ident or stack[0].filename == threading.__file__:
             continue
         calls = [call for call in stack if not call.filename.startswith(_PACKAGE)]
+        if len(calls) == len(stack):
+            continue  # Native threads enter through pabal; a library started this one with _thread.
         places += [f"{call.name} at {call.filename}:{call.lineno}" for call in calls[:1]]
     return places
