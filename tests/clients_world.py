@@ -15,6 +15,14 @@ def fresh(prefix: str = "topic") -> str:
     return f"{prefix}-{uuid.uuid4().hex[:12]}"
 
 
+def topic_for_old_records(servers: str) -> str:
+    """Creates a topic without retention, which a shared broker may check at any time."""
+    topic = fresh()
+    with pabal.Admin(servers) as admin:
+        admin.create_topic(topic, config={"retention.ms": -1})
+    return topic
+
+
 def eventually(
     condition: Callable[[], object],
     what: str = "condition not met in time",

@@ -19,6 +19,7 @@ import pytest
 import pabal
 from conformance.batches import crc32c, record_batch, unsigned_varint, varint
 from conformance.messages import API_NAMES
+from conformance.scripts import create
 from conformance.wire import Closed, Plain, Wire
 
 MIB = 1 << 20
@@ -35,7 +36,7 @@ class Server:
     def __init__(self, cluster: pabal.Cluster) -> None:
         self.port = int(cluster.bootstrap_servers.rpartition(":")[2])
         self._process = psutil.Process(cluster.broker(0).pid)
-        cluster.create_topic("good")
+        cluster.create_topic("good", config={"retention.ms": "-1"})
         cluster.create_topic("target", config={"retention.ms": "-1"})
         with self.wire() as wire:
             produce(wire, "good", record_batch([b"one", b"two"], NOW))
@@ -656,13 +657,7 @@ def test_the_broker_stops_reading_from_a_client_that_reads_no_responses(
 
 def test_unread_fetch_responses_stay_in_the_log_files(server: Server) -> None:
     with server.wire() as wire:
-        made = wire.ask(
-            "create_topics",
-            7,
-            topics=[{"name": "large", "num_partitions": 1, "replication_factor": 1}],
-            timeout=10_000,
-        )
-        assert made["topics"][0]["error_code"] == "none"
+        create(wire, "large", **{"retention.ms": "-1"})
         large = record_batch([bytes(MIB - 200)], NOW)
         for _ in range(16):
             assert produce(wire, "large", large)["error_code"] == "none"

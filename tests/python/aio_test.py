@@ -61,7 +61,7 @@ def test_the_asyncio_clients_have_the_same_methods(name: str) -> None:
 
 
 async def test_offsets_lag_and_pauses_of_a_consumer(cluster: pabal.Cluster) -> None:
-    topic = cluster.create_topic(fresh(), partitions=1).name
+    topic = cluster.create_topic(fresh(), partitions=1, config={"retention.ms": -1}).name
     place = (topic, 0)
     async with aio.Producer(cluster.bootstrap_servers) as producer:
         assert await producer.partitions_for(topic) == 1

@@ -16,7 +16,7 @@ COUNT = 500
 @pytest.fixture
 def topic(cluster: pabal.Cluster) -> str:
     name = f"topic-{uuid.uuid4().hex[:12]}"
-    cluster.create_topic(name, partitions=3)
+    cluster.create_topic(name, partitions=3, config={"retention.ms": -1})
     return name
 
 

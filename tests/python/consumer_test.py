@@ -14,7 +14,7 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 import pabal
-from clients_world import eventually, fresh, read
+from clients_world import eventually, fresh, read, topic_for_old_records
 from pabal import errors, serializers
 from pabal.records import OffsetAndMetadata
 from pabal.serializers import SerializationError
@@ -22,9 +22,7 @@ from pabal.serializers import SerializationError
 
 def sent(servers: str, count: int, *, partition: int = 0, prefix: str = "v") -> str:
     """A new topic with this many old records."""
-    topic = fresh()
-    with pabal.Admin(servers) as admin:
-        admin.create_topic(topic, config={"retention.ms": -1})
+    topic = topic_for_old_records(servers)
     with pabal.Producer(servers) as producer:
         values = [f"{prefix}{number}" for number in range(count)]
         times = [1000 + 10 * number for number in range(count)]
@@ -38,7 +36,7 @@ def consumer(servers: str, *topics: str, **config: object) -> pabal.Consumer:
 
 
 def test_records_keep_their_order_and_fields(servers: str) -> None:
-    topic = fresh()
+    topic = topic_for_old_records(servers)
     with pabal.Producer(servers) as producer:
         producer.send(topic, "v", key="k", timestamp=5, partition=0, headers={"a": b"1", "b": None})
         producer.send(topic, None, timestamp=6, partition=0)

@@ -29,6 +29,8 @@ def run(pabal_cluster: pabal.Cluster, capsys: pytest.CaptureFixture[str]) -> Run
 @pytest.fixture
 def group(pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic) -> str:
     """A group without members that has committed 5 of the 8 records of partition 0."""
+    with pabal_cluster.admin() as admin:  # The records are old.
+        admin.alter_configs("topic", pabal_topic.name, {"retention.ms": -1})
     servers = {"bootstrap.servers": pabal_cluster.bootstrap_servers, "log_level": 0}
     producer = Producer(servers)
     for number in range(8):

@@ -19,7 +19,7 @@ import pandas
 import pytest
 
 import pabal
-from clients_world import eventually, fresh, read
+from clients_world import eventually, fresh, read, topic_for_old_records
 from pabal import errors
 from pabal.serializers import SerializationError, json_serializer, long_serializer
 
@@ -91,12 +91,16 @@ def test_murmur2_has_the_same_hashes_as_kafka() -> None:
 def test_records_without_a_key_fill_one_batch_after_the_other(cluster: pabal.Cluster) -> None:
     topic = cluster.create_topic(fresh(), partitions=3).name
     with cluster.producer(linger=50, batch_size=4000) as producer:
-        futures = [producer.send(topic, b"x" * 100) for _ in range(400)]
-        producer.flush()
-        chosen = [future.result().partition for future in futures]
-    assert set(chosen) == {0, 1, 2}
-    changes = sum(before != after for before, after in itertools.pairwise(chosen))
-    assert changes < 20
+        # Each batch goes to a random partition, so one round in thirty misses a partition.
+        for _ in range(6):
+            futures = [producer.send(topic, b"x" * 100) for _ in range(400)]
+            producer.flush()
+            chosen = [future.result().partition for future in futures]
+            changes = sum(before != after for before, after in itertools.pairwise(chosen))
+            assert changes < 20
+            if len(used := set(chosen)) == 3:
+                break
+    assert used == {0, 1, 2}
 
 
 def test_round_robin_and_callable_partitioners(cluster: pabal.Cluster) -> None:
@@ -261,7 +265,7 @@ def test_many_records_share_their_headers(cluster: pabal.Cluster) -> None:
 
 
 def test_many_records_with_one_call(servers: str) -> None:
-    topic = fresh()
+    topic = topic_for_old_records(servers)
     with pabal.Producer(servers) as producer:
         bulk = producer.send_many(
             topic,

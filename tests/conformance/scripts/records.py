@@ -10,10 +10,12 @@ from conformance.batches import record_batch
 from conformance.scripts import NOW, create, script, settled
 from conformance.wire import Closed, Plain, Wire
 
+KEPT = {"retention.ms": "-1"}  # The records are old, and retention may be checked at any time.
+
 
 @script
 def records(wire: Wire) -> Iterator[tuple[str, Plain]]:
-    ids = create(wire, "records-a", 2)
+    ids = create(wire, "records-a", 2, **KEPT)
     yield "topic ids", ids
     identity = next(iter(ids))
     absent = str(uuid.UUID(int=99))
@@ -236,7 +238,7 @@ def init_producer_id(wire: Wire) -> Iterator[tuple[str, Plain]]:
 
 @script
 def producer_sequences(wire: Wire) -> Iterator[tuple[str, Plain]]:
-    create(wire, "sequences-a", 2)
+    create(wire, "sequences-a", 2, **KEPT)
     fresh = {"transactional_id": None, "producer_id": -1, "producer_epoch": -1}
     producer = settled(wire, "init_producer_id", 4, **fresh)["producer_id"]
     other = settled(wire, "init_producer_id", 4, **fresh)["producer_id"]
@@ -277,7 +279,7 @@ def producer_sequences(wire: Wire) -> Iterator[tuple[str, Plain]]:
 
 @script
 def fetch_sessions(wire: Wire) -> Iterator[tuple[str, Plain]]:
-    ids = create(wire, "session-a", 3) | create(wire, "session-b")
+    ids = create(wire, "session-a", 3, **KEPT) | create(wire, "session-b", **KEPT)
     yield "topic ids", ids
     first, second = ids
 
@@ -392,7 +394,7 @@ def fetch_sessions(wire: Wire) -> Iterator[tuple[str, Plain]]:
 
 @script
 def describe_log_dirs(wire: Wire) -> Iterator[tuple[str, Plain]]:
-    create(wire, "dirs-a", 2)
+    create(wire, "dirs-a", 2, **KEPT)
     for version in range(1, 6):
         for label, topics in {
             "all": None,
