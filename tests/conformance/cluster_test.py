@@ -14,6 +14,7 @@ import pytest
 import pabal
 from clients_world import eventually
 from conformance.kafka import KafkaReference
+from conformance.propagation import await_applied_at
 from conformance.wire import Wire
 
 TOOLS = "org.apache.kafka.tools."
@@ -43,7 +44,11 @@ def tool(kafka: KafkaReference, cluster: pabal.Cluster) -> Tool:
         where = ("--bootstrap-server", cluster.bootstrap_servers)
         # This tool expects its subcommand first.
         both = (*arguments, *where) if class_name == CLUSTER else (*where, *arguments)
+        # The tool asks any broker, and so may the test afterwards.
+        ports = [port_of(cluster, broker.id) for broker in cluster.brokers if broker.is_running]
+        await_applied_at(*ports)
         ended = kafka.tool(class_name, *both)
+        await_applied_at(*ports)
         said = ended.stdout + ended.stderr
         assert ended.returncode == 0, said
         return said

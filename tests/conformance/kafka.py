@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import atexit
+import collections
 import contextlib
+import fcntl
+import functools
 import os
 import re
 import shutil
@@ -15,6 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from conformance.tool_runner import ToolRunner
 from pabal.cluster.process import ServerProcess
 
 if TYPE_CHECKING:
@@ -75,6 +80,18 @@ class KafkaReference:
             raise KafkaMissing("Apache Kafka needs Java 17 or later, which is not installed")
         self._java = [java, *java_options]
         self.libs = self._find_libs()
+        self._runner: ToolRunner | None = None
+
+    @contextlib.contextmanager
+    def tools_in_one_jvm(self) -> Iterator[None]:
+        """Within this block, `tool` reuses one JVM instead of starting one for each call."""
+        with tempfile.TemporaryDirectory(prefix="pabal-kafka-") as directory:
+            self._runner = ToolRunner(self._tool_command("512m", Path(directory)))
+            try:
+                yield
+            finally:
+                self._runner.close()
+                self._runner = None
 
     def tool(
         self,
@@ -83,13 +100,21 @@ class KafkaReference:
         input: str | None = None,
         timeout: float = 120,
         heap: str = "512m",
+        own_jvm: bool = False,
     ) -> subprocess.CompletedProcess[str]:
-        """Runs one of Kafka's command-line tools, given by its class."""
+        """Runs one of Kafka's command-line tools, given by its class.
+
+        A tool that shares a JVM starts within milliseconds, so it may not see the change that the
+        previous tool made: see `conformance.propagation`.
+        """
+        if self._runner is not None and not own_jvm:
+            done = self._runner.run(class_name, arguments, (input or "").encode(), timeout)
+            return subprocess.CompletedProcess(
+                done.args, done.returncode, done.stdout.decode(), done.stderr.decode()
+            )
         with tempfile.TemporaryDirectory(prefix="pabal-kafka-") as directory:
-            logging = Path(directory) / "log4j2.properties"
-            logging.write_text(LOGGING.format(file=Path(directory) / "tool.log", level="warn"))
             return subprocess.run(
-                [*self._command(heap, logging), class_name, *arguments],
+                [*self._tool_command(heap, Path(directory)), class_name, *arguments],
                 input=input,
                 stdin=subprocess.DEVNULL if input is None else None,
                 capture_output=True,
@@ -101,6 +126,11 @@ class KafkaReference:
     def broker(self, config: Mapping[str, str] | None = None, heap: str = "1g") -> KafkaBroker:
         """Formats and starts a broker; close it, or use it in ``with``."""
         return KafkaBroker(self, config or {}, heap)
+
+    def _tool_command(self, heap: str, directory: Path) -> list[str]:
+        logging = directory / "log4j2.properties"
+        logging.write_text(LOGGING.format(file=directory / "tool.log", level="warn"))
+        return self._command(heap, logging)
 
     def _command(self, heap: str, logging: Path) -> list[str]:
         return [
@@ -140,7 +170,16 @@ def install_jars(libs: Path, dependencies: list[tuple[str, str, str]]) -> None:
         f"<version>{version}</version></dependency>"
         for group, artifact, version in dependencies
     )
-    with tempfile.TemporaryDirectory(prefix="pabal-maven-") as directory:
+    cache = libs.parents[1]
+    cache.mkdir(parents=True, exist_ok=True)
+    with (
+        (cache / "maven.lock").open("w") as lock,
+        tempfile.TemporaryDirectory(prefix="pabal-maven-") as directory,
+    ):
+        # One lock for all installations: concurrent downloads corrupt Maven's own repository.
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if any(libs.glob("*.jar")):
+            return
         pom = Path(directory) / "pom.xml"
         pom.write_text(
             '<project xmlns="http://maven.apache.org/POM/4.0.0">'
@@ -152,6 +191,7 @@ def install_jars(libs: Path, dependencies: list[tuple[str, str, str]]) -> None:
         result = subprocess.run(
             [maven, "-B", "-q", "-f", str(pom), "dependency:copy-dependencies"]
             + ["-DincludeScope=runtime", f"-DoutputDirectory={partial}"],
+            env={**os.environ, "MAVEN_OPTS": " ".join([*QUICK_START, os.getenv("MAVEN_OPTS", "")])},
             capture_output=True,
             text=True,
             timeout=600,
@@ -160,10 +200,7 @@ def install_jars(libs: Path, dependencies: list[tuple[str, str, str]]) -> None:
         if result.returncode != 0:
             shutil.rmtree(partial, ignore_errors=True)
             raise KafkaMissing(f"Maven could not install Apache Kafka: {result.stdout[-500:]}")
-        try:
-            partial.rename(libs)
-        except OSError:  # Another process installed them at the same time.
-            shutil.rmtree(partial, ignore_errors=True)
+        partial.rename(libs)
 
 
 class KafkaNode:
@@ -281,6 +318,7 @@ class KafkaBroker(KafkaNode):
             "transaction.state.log.min.isr": "1",
             "share.coordinator.state.topic.replication.factor": "1",
             "share.coordinator.state.topic.min.isr": "1",
+            "group.initial.rebalance.delay.ms": "0",  # As in pabal; Kafka waits three seconds.
             **with_listeners(config, self.port, controller_port),
         }
         super().__init__(kafka, properties, "--standalone", heap=heap)
@@ -343,18 +381,32 @@ def wait_until_served(port: int, process: subprocess.Popen[bytes], timeout: floa
     raise TimeoutError(f"the broker on port {port} is not ready after {timeout} s")
 
 
+_reservations: collections.deque[socket.socket] = collections.deque()
+
+
 def free_ports(count: int) -> list[int]:
-    """Ports of 127.0.0.1 that are currently free."""
+    """Ports of 127.0.0.1 for servers that set SO_REUSEADDR, as pabal and Java do.
+
+    A socket that never listens reserves each of the last 64 ports, so the kernel gives them to no
+    other test while their server is starting or down.
+    """
     sockets = [socket.socket() for _ in range(count)]
-    try:
-        for each in sockets:
-            each.bind(("127.0.0.1", 0))
-        return [each.getsockname()[1] for each in sockets]
-    finally:
-        for each in sockets:
-            each.close()
+    for each in sockets:
+        each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        each.bind(("127.0.0.1", 0))
+    ports = [each.getsockname()[1] for each in sockets]
+    _reservations.extend(sockets)
+    _release_ports(keep=64)
+    return ports
 
 
+@atexit.register
+def _release_ports(keep: int = 0) -> None:
+    while len(_reservations) > keep:
+        _reservations.popleft().close()
+
+
+@functools.cache
 def _java_version(java: str) -> int:
     said = subprocess.run([java, "-version"], capture_output=True, text=True, check=False).stderr
     found = re.search(r'version "(\d+)', said)

@@ -12,6 +12,7 @@ import pytest
 
 from built import BUILD
 from conformance.kafka import KafkaBroker, KafkaReference
+from conformance.propagation import await_applied_at
 
 pytestmark = pytest.mark.reference
 
@@ -88,7 +89,9 @@ def test_kafka_metadata_shell_lists_pabals_snapshot(kafka: KafkaReference, ours:
     shown: set[str] = set()
     # The shell lists nothing if it runs the command before it has loaded the snapshot.
     for _ in range(10):
-        result = kafka.tool(SHELL, "--snapshot", str(snapshot), "ls", "/image/topics/byName")
+        result = kafka.tool(
+            SHELL, "--snapshot", str(snapshot), "ls", "/image/topics/byName", own_jvm=True
+        )
         assert result.returncode == 0, result.stderr
         if shown := set(result.stdout.split()):
             break
@@ -118,6 +121,7 @@ def test_pabal_reads_kafkas_metadata_log(
         *("--config", "retention.ms=12345"),
     )
     assert created.returncode == 0, created.stdout + created.stderr
+    await_applied_at(kafka_broker.port)
     described = kafka.tool(TOPICS, *bootstrap, "--describe", "--topic", "metadata-of-kafka")
     topic_id = re.search(r"TopicId: (\S+)", described.stdout)
     assert topic_id, described.stdout

@@ -319,6 +319,8 @@ def test_kafkas_tools_describe_nodes_with_a_single_role(
     at_broker = ("--bootstrap-server", f"127.0.0.1:{nodes.broker_ports[3]}")
     at_controller = ("--bootstrap-controller", f"127.0.0.1:{nodes.controller_ports[1]}")
     leader = nodes.leader()
+    eventually(lambda: len(nodes.quorum(leader)["nodes"]) == 3, "a controller has not registered")
+    eventually(nodes.all_caught_up)
     for where in (at_broker, at_controller):
         status = tool(QUORUM_TOOL, *where, "describe", "--status")
         assert re.search(rf"LeaderId: +{leader}\n", status)
@@ -585,6 +587,7 @@ def test_kafkas_tool_adds_and_removes_voters(
     nodes.running[2].wait(30)
 
     def tool(*arguments: str, class_name: str = QUORUM_TOOL) -> str:
+        eventually(nodes.all_caught_up)
         ended = kafka.tool(class_name, *arguments)
         assert ended.returncode == 0, ended.stdout + ended.stderr
         said: str = ended.stdout

@@ -9,11 +9,11 @@ from pathlib import Path
 
 from conformance.answers import as_json, keep, normal
 from conformance.kafka import QUICK_START, KafkaNode, KafkaReference, free_ports
+from conformance.propagation import await_applied
 from conformance.scripts.security import (
     FOUNDER,
     SECURED_SCRIPTS,
     Clients,
-    quota,
     secured,
     security_state,
 )
@@ -33,12 +33,7 @@ class PatientWire(Wire):
     def ask(self, api: str, version: int, **fields: Plain) -> Plain:
         answer = super().ask(api, version, **fields)
         if not api.startswith(("describe", "sasl", "metadata")):
-            # The first marker may become visible while its update is still being applied.
-            for rate in (1, None):
-                marker = quota({"user": "marker"}, producer_byte_rate=rate)
-                self._admin.ask("alter_client_quotas", 1, entries=[marker])
-                while ("marker" in str(self._admin.ask("describe_client_quotas", 1))) != bool(rate):
-                    pass
+            await_applied(self._admin)
         return answer
 
 

@@ -14,6 +14,7 @@ import pytest
 
 import pabal
 from conformance.kafka import KafkaBroker, KafkaReference
+from conformance.propagation import await_applied_at
 
 TOOLS = "org.apache.kafka.tools."
 TOPICS = TOOLS + "TopicCommand"
@@ -70,6 +71,7 @@ def both(kafka: KafkaReference, kafka_broker: KafkaBroker, cluster: pabal.Cluste
             for pattern, replacement in BY_NATURE:
                 printed = re.sub(pattern, replacement, printed, flags=re.MULTILINE)
             said.append(printed)
+        await_applied_at(kafka_broker.port)
         return said[0], said[1]
 
     return run

@@ -255,7 +255,10 @@ def test_kafka_transactions_lists_describes_finds_and_aborts(
     producer.flush(PATIENCE)
 
     def tool(*arguments: str) -> str:
-        result = kafka.tool(TRANSACTIONS, "--bootstrap-server", servers, *arguments, heap="256m")
+        # The tool never closes its client, which would end a shared JVM each time.
+        result = kafka.tool(
+            TRANSACTIONS, "--bootstrap-server", servers, *arguments, heap="256m", own_jvm=True
+        )
         assert result.returncode == 0, result.stdout + result.stderr
         return result.stdout
 

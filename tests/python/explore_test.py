@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.kafka import KafkaReference
+from conformance.kafka import QUICK_START, KafkaReference
 from pabal import explore
 
 # From UtilsTest of Apache Kafka.
@@ -56,7 +56,7 @@ def test_the_java_clients_hashes(kafka: KafkaReference, tmp_path: Path) -> None:
     keys = random_keys(2000)
     (tmp_path / "Murmur.java").write_text(JAVA, encoding="utf-8")
     done = subprocess.run(
-        ["java", "-cp", str(kafka.libs / "*"), str(tmp_path / "Murmur.java")],
+        ["java", *QUICK_START, "-cp", str(kafka.libs / "*"), str(tmp_path / "Murmur.java")],
         input="\n".join(key.hex() for key in keys) + "\n",
         capture_output=True,
         text=True,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import socket
 import subprocess
 import sys
 import threading
@@ -16,6 +15,7 @@ from pathlib import Path
 import pytest
 
 import pabal
+from conformance.kafka import free_ports
 from pabal import errors
 from pabal.cluster.process import server_program
 
@@ -32,13 +32,9 @@ ISOLATIONS = pytest.mark.parametrize("isolation", ["thread", "process"])
 PATIENCE = 60.0
 
 
-def free_ports(count: int) -> list[int]:
-    """Ports that are currently free."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports
+def with_ports(text: str, ports: dict[str, int]) -> str:
+    """Replaces ports in one pass, because a new port may contain the digits of an old one."""
+    return re.sub("|".join(ports), lambda old: str(ports[old[0]]), text)
 
 
 class Traffic:
@@ -416,8 +412,7 @@ def test_the_properties_of_a_single_server_work(tmp_path: Path) -> None:
     """The first example of docs/servers.md, on free ports."""
     text, *_ = re.findall(r"```properties\n(.*?)```", SERVERS, re.DOTALL)
     command, _ = re.findall(r"```sh\n(pabal-server .*?)\n```", SERVERS, re.DOTALL)
-    for port, free in zip((9092, 9093), free_ports(2), strict=True):
-        text = text.replace(str(port), str(free))
+    text = with_ports(text, dict(zip(("9092", "9093"), free_ports(2), strict=True)))
     properties = text.replace("/var/lib/pabal", str(tmp_path / "data"))
     (tmp_path / "server.properties").write_text(properties, encoding="utf-8")
     program, *arguments = command.split()
@@ -451,11 +446,9 @@ def test_the_properties_of_three_servers_form_a_cluster(tmp_path: Path) -> None:
             for line in template.splitlines():
                 line = line.replace("/var/lib/pabal/0", str(tmp_path / f"data-{node}"))
                 if line.startswith("controller.quorum.voters"):
-                    for port, free in voters.items():
-                        line = line.replace(port, str(free))
+                    line = with_ports(line, voters)
                 elif line.startswith("listeners"):
-                    line = line.replace("9092", str(ports[node]))
-                    line = line.replace("9093", str(ports[3 + node]))
+                    line = with_ports(line, {"9092": ports[node], "9093": ports[3 + node]})
                 lines.append(line.replace("node.id=0", f"node.id={node}"))
             (tmp_path / f"{node}.properties").write_text("\n".join(lines) + "\n")
             program, *arguments = command.replace("0.properties", f"{node}.properties").split()

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-import socket
 import urllib.request
 from pathlib import Path
 
 import pytest
 
 import pabal
+from conformance.kafka import free_ports
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGE = (DOCS / "monitoring.md").read_text(encoding="utf-8")
@@ -21,8 +21,7 @@ DASHBOARD = (DOCS / "monitoring" / "dashboard.json").read_text(encoding="utf-8")
 @pytest.fixture(scope="module")
 def served() -> str:
     """What Prometheus reads from a broker that has refused a request and throttled a client."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = f"127.0.0.1:{free_ports(1)[0]}"
     config = {"pabal.metrics.listener": address}
     with pabal.Cluster(config=config, security=pabal.Security(users=["ann"])) as cluster:
         cluster.allow("ann", "produce", topic="orders")

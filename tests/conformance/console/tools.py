@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import io
-import subprocess
-from base64 import b64decode, b64encode
+import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, redirect_stdout
-from pathlib import Path
+from contextlib import closing, contextmanager, redirect_stdout
 from unittest import mock
 
 from conformance.console.transcript import Tool
-from conformance.kafka import KafkaReference
+from conformance.kafka import QUICK_START, KafkaReference
+from conformance.tool_runner import ToolRunner
 from pabal.command.cli import main
 
 CLASSES = {
@@ -34,18 +33,13 @@ def kafkas_tools(kafka: KafkaReference) -> Iterator[Tool]:
     """One JVM that runs the tools."""
     # The tools log to the standard error, as with Kafka's scripts.
     logging = "org.apache.logging.log4j.simple.SimpleLoggerContextFactory"
-    command = ["java", "-XX:TieredStopAtLevel=1", f"-Dlog4j2.loggerContextFactory={logging}"]
-    command += ["-cp", f"{kafka.libs}/*", str(Path(__file__).with_name("ToolRunner.java"))]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as java:
+    command = ["java", *QUICK_START, f"-Dlog4j2.loggerContextFactory={logging}"]
+    with closing(ToolRunner([*command, "-cp", f"{kafka.libs}/*"])) as java:
 
         def run(words: list[str], given: bytes) -> tuple[int, bytes]:
-            assert java.stdin and java.stdout
-            tool = f"org.apache.kafka.tools.{CLASSES[words[0]]}"
-            fields = [tool.encode(), given, *map(str.encode, words[1:])]
-            java.stdin.write(b" ".join(map(b64encode, fields)) + b"\n")
-            java.stdin.flush()
-            status, output = java.stdout.readline().split(b" ")
-            return int(status), b64decode(output)
+            done = java.run(f"org.apache.kafka.tools.{CLASSES[words[0]]}", words[1:], given)
+            sys.stderr.write(done.stderr.decode(errors="replace"))
+            return done.returncode, done.stdout
 
         yield run
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 
+from conformance.propagation import await_applied
 from conformance.scripts import create, script
 from conformance.wire import Plain, Wire
 
@@ -51,24 +51,19 @@ def describe_configs(wire: Wire) -> Iterator[tuple[str, Plain]]:
 
 
 def settings_seen(wire: Wire, topic: str) -> Plain:
-    """The effective settings, once stable; Kafka applies them after it responded."""
+    """The effective settings; Kafka applies them after it responded."""
     keys = ["retention.ms", "segment.ms", "log.retention.ms"]
     resources = [
         {"resource_type": TOPIC, "resource_name": topic, "configuration_keys": keys},
         {"resource_type": BROKER, "resource_name": "1", "configuration_keys": keys},
     ]
-    before: Plain = None
-    since = time.monotonic()
-    while time.monotonic() - since < 0.25:
-        seen = wire.ask("describe_configs", 4, resources=resources)
-        now = [
-            [one["name"], one["value"], one["config_source"]]
-            for result in seen["results"]
-            for one in result["configs"]
-        ]
-        if now != before:
-            before, since = now, time.monotonic()
-    return before
+    await_applied(wire)
+    seen = wire.ask("describe_configs", 4, resources=resources)
+    return [
+        [one["name"], one["value"], one["config_source"]]
+        for result in seen["results"]
+        for one in result["configs"]
+    ]
 
 
 @script

@@ -19,7 +19,7 @@ from kio.schema.index import schema_name_map
 from kio.static.constants import EntityType
 from text import snake
 
-from conformance.kafka import KafkaReference
+from conformance.kafka import QUICK_START, KafkaReference
 
 HERE = Path(__file__).parent
 
@@ -77,7 +77,7 @@ def test_kafkas_classes_encode_every_message_equally(
 ) -> None:
     rows = emitted(wire_bridge, "2", "4")
     done = subprocess.run(
-        ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{kafka.libs}/*", HERE / "Recode.java"],
+        ["java", *QUICK_START, "-cp", f"{kafka.libs}/*", HERE / "Recode.java"],
         input="\n".join(" ".join(row) for row in rows) + "\n",
         capture_output=True,
         text=True,

@@ -10,7 +10,7 @@ import configs
 import errors
 import pytest
 
-from conformance.kafka import KafkaReference
+from conformance.kafka import QUICK_START, KafkaReference
 
 pytestmark = pytest.mark.reference
 
@@ -41,7 +41,7 @@ KEPT_BY_KAFKA_ONLY = {"unclean.leader.election.interval.ms"}
 @pytest.fixture(scope="module")
 def facts(kafka: KafkaReference) -> list[list[str]]:
     done = subprocess.run(
-        ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{kafka.libs}/*",
+        ["java", *QUICK_START, "-cp", f"{kafka.libs}/*",
          Path(__file__).parent / "Facts.java"],
         capture_output=True,
         text=True,
