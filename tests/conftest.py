@@ -2,21 +2,64 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import gc
+import sys
+from collections.abc import Generator, Iterator
 
 import pytest
 
 from conformance.kafka import QUICK_START, KafkaBroker, KafkaMissing, KafkaReference
 from conformance.old_kafka import OldKafka, started
 
+# The files that use one of these fixtures run on one worker, which pays for the fixture once.
+SHARED_FIXTURES = {
+    "kafka_broker": "kafka",
+    "kafka_port": "kafka",
+    "old_kafka": "kafka",
+    "servers": "kafka",
+    "mypy": "mypy",
+}
+# These start first, so that no worker is left alone with a long file at the end.
+LONG_GROUPS = ("kafka", "mypy", "notebooks_test", "benchmarks_test", "wheel_test", "fail_over_test")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(
+    config: pytest.Config, items: list[pytest.Item]
+) -> Generator[None, None, None]:
+    """Groups the tests by file for ``-n 3 --dist loadgroup --no-loadscope-reorder``."""
+    if not hasattr(config, "workerinput"):
+        return (yield)
+    groups = {item.path: item.nodeid.partition("::")[0] for item in items}
+    for item in items:
+        for name in SHARED_FIXTURES.keys() & getattr(item, "fixturenames", ()):
+            groups[item.path] = SHARED_FIXTURES[name]
+    for item in items:
+        item.add_marker(pytest.mark.xdist_group(groups[item.path]))
+    yield
+    items.sort(key=lambda item: not groups[item.path].removesuffix(".py").endswith(LONG_GROUPS))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keeps the garbage collector away from the imported modules, which live until the end."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
 
 @pytest.fixture(scope="session")
-def kafka() -> KafkaReference:
+def kafka() -> Iterator[KafkaReference]:
     """A local Apache Kafka as the reference. Tests that use it are skipped if there is none."""
     try:
-        return KafkaReference(QUICK_START)
+        reference = KafkaReference(QUICK_START)
     except KafkaMissing as missing:
         pytest.skip(f"NOT COMPARED WITH APACHE KAFKA: {missing}")
+    with reference.tools_in_one_jvm():
+        yield reference
 
 
 @pytest.fixture(scope="session")
@@ -34,3 +77,10 @@ def old_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OldKafka]:
             yield broker
     except KafkaMissing as missing:
         pytest.skip(f"NOT TESTED WITH AN OLD APACHE KAFKA: {missing}")
+
+
+@pytest.fixture(scope="session")
+def mypy(tmp_path_factory: pytest.TempPathFactory) -> list[str]:
+    """The command of strict mypy, with one cache, so that the package is analyzed only once."""
+    cache = f"--cache-dir={tmp_path_factory.mktemp('mypy')}"
+    return [sys.executable, "-m", "mypy", "--strict", "--config-file", "", cache]

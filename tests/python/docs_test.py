@@ -8,7 +8,6 @@ import os
 import pkgutil
 import re
 import shlex
-import socket
 import subprocess
 import sys
 import sysconfig
@@ -17,6 +16,7 @@ from pathlib import Path
 import pytest
 
 import pabal
+from conformance.kafka import free_ports
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
@@ -78,8 +78,7 @@ def test_examples_of_tests_pass(example: str, tmp_path: Path) -> None:
 
 def test_readme_commands_run(tmp_path: Path) -> None:
     (session,) = re.findall(r"```sh\n(pabal cluster up .*?)```", README, re.DOTALL)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    (port,) = free_ports(1)
     scripts = sysconfig.get_path("scripts")
     done = subprocess.run(
         ["bash", "-ec", "trap 'pabal cluster down' ERR\n" + session.replace("9092", str(port))],
@@ -116,9 +115,13 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.RecordMetadata\\..*\n"
     )
+    # The modules that the stub imports are checked by the next test; stubtest would not cache them.
+    config = tmp_path / "mypy.ini"
+    config.write_text("[mypy]\nfollow_imports = skip\n")
     done = subprocess.run(
         [
             *(sys.executable, "-m", "mypy.stubtest", "pabal._core"),
+            *("--mypy-config-file", str(config)),
             *("--allowlist", str(allowed), "--ignore-unused-allowlist"),
         ],
         capture_output=True,
@@ -129,9 +132,9 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_package_is_typed(tmp_path: Path) -> None:
+def test_the_package_is_typed(tmp_path: Path, mypy: list[str]) -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "mypy", "--strict", "--config-file", "", "-p", "pabal"],
+        [*mypy, "-p", "pabal"],
         cwd=tmp_path,
         capture_output=True,
         text=True,

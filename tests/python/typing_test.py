@@ -115,11 +115,11 @@ def test_type_errors_of_callers_are_found(tmp_path: Path) -> None:
     assert "container" in second
 
 
-def test_settings_have_types(tmp_path: Path) -> None:
+def test_settings_have_types(tmp_path: Path, mypy: list[str]) -> None:
     (tmp_path / "user.py").write_text(SETTINGS)
     wrong = ("compresion", "erliest", "linger_ms", "max_pol_records")
     done = subprocess.run(
-        [sys.executable, "-m", "mypy", "--strict", "--config-file", "", "user.py"],
+        [*mypy, "user.py"],
         cwd=tmp_path,
         capture_output=True,
         text=True,

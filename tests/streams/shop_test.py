@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import subprocess
-import sys
 from dataclasses import asdict
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
@@ -180,12 +179,9 @@ with shop.start("localhost:9092") as running:
 
 
 @pytest.mark.slow
-def test_types_flow_through_the_steps(tmp_path: Path) -> None:
+def test_types_flow_through_the_steps(tmp_path: Path, mypy: list[str]) -> None:
     program = Path(__file__).with_name("shop.py").read_text(encoding="utf-8")
     (tmp_path / "shop.py").write_text(program + USES, encoding="utf-8")
-    # Reading these libraries would take most of the time.
-    skipped = "[mypy]\n[mypy-polars.*,matplotlib.*,numpy.*,pandas.*]\nfollow_imports = skip\n"
-    (tmp_path / "mypy.ini").write_text(skipped + "follow_imports_for_stubs = true\n")
-    command = [sys.executable, "-m", "mypy", "--strict", "shop.py"]
+    command = [*mypy, "shop.py"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
