@@ -112,12 +112,13 @@ def test_a_token_from_any_broker_works_there_until_the_clusters_clock_expires_it
     config = {"delegation.token.secret.key": "key"}
     with pabal.Cluster(brokers=3, security=security, config=config) as cluster:
         for broker in cluster.brokers:
-            with connect(broker) as owner, connect(broker) as early, connect(broker) as late:
+            with connect(broker) as owner, connect(broker) as early:
                 assert log_in_plain(owner, "ann", PASSWORD)
                 token = owner.ask("create_delegation_token", 2)
                 assert token["principal_name"] == "ann"
                 assert log_in_token(early, token)
-                cluster.clock.advance(timedelta(hours=25))
+            cluster.clock.advance(timedelta(hours=25))
+            with connect(broker) as late:
                 assert not log_in_token(late, token)
 
 
