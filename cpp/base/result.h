@@ -3,11 +3,11 @@
 // in pabal. The core uses no exceptions.
 #pragma once
 
+#include <new>
 #include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "base/assert.h"
 #include "base/error_code.h"
@@ -30,28 +30,53 @@ struct IoError {
     bool operator==(const IoError&) const = default;
 };
 
+// A union instead of std::variant, which instantiates about a hundred functions for each T.
 template <class T, class E>
 class [[nodiscard]] Expected {
 public:
     using Value = T;
 
-    Expected(T value) : state_(std::in_place_index<0>, std::move(value)) {}
-    Expected(E error) : state_(std::in_place_index<1>, std::move(error)) {}
+    Expected(T value) : value_(std::move(value)), ok_(true) {}
+    Expected(E error) : error_(std::move(error)), ok_(false) {}
+    Expected(const Expected& other)
+        requires std::is_copy_constructible_v<T>
+        : ok_(other.ok_) {
+        if (ok_)
+            new (&value_) T(other.value_);
+        else
+            new (&error_) E(other.error_);
+    }
+    Expected(Expected&& other) noexcept : ok_(other.ok_) {
+        if (ok_)
+            new (&value_) T(std::move(other.value_));
+        else
+            new (&error_) E(std::move(other.error_));
+    }
+    Expected& operator=(Expected other) noexcept {
+        this->~Expected();
+        return *new (this) Expected(std::move(other));
+    }
+    ~Expected() {
+        if (ok_)
+            value_.~T();
+        else
+            error_.~E();
+    }
 
-    bool ok() const { return state_.index() == 0; }
+    bool ok() const { return ok_; }
     explicit operator bool() const { return ok(); }
 
     T& value() & {
         ASSERT(ok(), "value of a failed result");
-        return *std::get_if<0>(&state_);
+        return value_;
     }
     const T& value() const& {
         ASSERT(ok(), "value of a failed result");
-        return *std::get_if<0>(&state_);
+        return value_;
     }
     T&& value() && {
         ASSERT(ok(), "value of a failed result");
-        return std::move(*std::get_if<0>(&state_));
+        return std::move(value_);
     }
     T& operator*() & { return value(); }
     const T& operator*() const& { return value(); }
@@ -61,11 +86,15 @@ public:
 
     const E& error() const {
         ASSERT(!ok(), "error of a good result");
-        return *std::get_if<1>(&state_);
+        return error_;
     }
 
 private:
-    std::variant<T, E> state_;
+    union {
+        T value_;
+        E error_;
+    };
+    bool ok_;
 };
 
 // Success without a value.

@@ -8,7 +8,7 @@
 
 #include <coroutine>
 #include <exception>
-#include <optional>
+#include <new>
 #include <utility>
 
 #include "base/assert.h"
@@ -45,13 +45,27 @@ template <class T>
 class [[nodiscard]] Task {
 public:
     struct promise_type : detail::PromiseBase {
-        std::optional<T> value;
+        // std::optional would be the same, but is slow to compile for so many types.
+        union {
+            T value;
+        };
+        bool has_value = false;
+
+        promise_type() {}
+        ~promise_type() {
+            if (has_value) value.~T();
+        }
         Task get_return_object() {
             return Task(std::coroutine_handle<promise_type>::from_promise(*this));
         }
-        void return_value(T result) { value.emplace(std::move(result)); }
+        void return_value(T result) {
+            new (&value) T(std::move(result));
+            has_value = true;
+        }
     };
 
+    // A task without a coroutine, which must not be awaited.
+    Task() = default;
     Task(Task&& other) noexcept : handle_(std::exchange(other.handle_, nullptr)) {}
     Task& operator=(Task&& other) noexcept {
         std::swap(handle_, other.handle_);
@@ -66,11 +80,11 @@ public:
         handle_.promise().awaiter = awaiter;
         return handle_;
     }
-    T await_resume() { return std::move(*handle_.promise().value); }
+    T await_resume() { return std::move(handle_.promise().value); }
 
 private:
     explicit Task(std::coroutine_handle<promise_type> handle) : handle_(handle) {}
-    std::coroutine_handle<promise_type> handle_;
+    std::coroutine_handle<promise_type> handle_ = nullptr;
 };
 
 template <>

@@ -1,5 +1,6 @@
 // Reads and writes arrays of structs, for generated code only. Each generated file has static
-// functions `read` and `write` for its structs; the templates find them by argument type.
+// functions `read` and `write` for its structs; the templates find them by argument type. They
+// use indexes and `swap`, because iterators and assignments for hundreds of types compile slowly.
 #pragma once
 
 #include <optional>
@@ -14,10 +15,10 @@ template <class T>
 void read_elements(Reader& reader, std::vector<T>& out, std::int64_t count, int version,
                    const char* field) {
     if (count == 0) return;
-    out = std::vector<T>(static_cast<std::size_t>(count));
+    std::vector<T>(static_cast<std::size_t>(count)).swap(out);
     reader.enter(field, true);
-    for (T& element : out) {
-        read(reader, element, version);
+    for (std::size_t index = 0; index < out.size(); ++index) {
+        read(reader, out[index], version);
         if (!reader.next_element()) break;
     }
     reader.leave();
@@ -70,7 +71,7 @@ void read_tagged_struct(Reader& reader, std::optional<T>& out, int version, cons
 template <class T>
 void write_array(Writer& writer, const std::vector<T>& values, int version) {
     writer.array_count(values.size());
-    for (const T& value : values) write(writer, value, version);
+    for (std::size_t at = 0; at < values.size(); ++at) write(writer, values[at], version);
 }
 
 template <class T>
