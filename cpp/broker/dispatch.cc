@@ -4,11 +4,8 @@
 
 #include <map>
 
-#include "broker/access.h"
 #include "broker/authorizer.h"
-#include "broker/client_quotas.h"
-#include "broker/refusals.h"
-#include "broker/routing.h"
+#include "broker/exchange.h"
 #include "wire/add_offsets_to_txn.h"
 #include "wire/add_partitions_to_txn.h"
 #include "wire/add_raft_voter.h"
@@ -94,7 +91,8 @@ namespace pabal::broker {
 
 struct Dispatch::Row {
     const wire::ApiRow* api = nullptr;
-    io::Task<Answer> (Dispatch::*run)(Call* call) = nullptr;
+    std::unique_ptr<Exchange> (*make_exchange)(RequestContext* request) = nullptr;
+    bool forwarded = false;  // To the active controller.
     Counter* requests = nullptr;
     Counter* bytes_in = nullptr;
     Counter* bytes_out = nullptr;
@@ -104,47 +102,26 @@ struct Dispatch::Row {
 
 namespace {
 
-template <class Response>
-Rope encoded(const Dispatch::Call& call, const Response& response) {
+template <class Kind>
+std::unique_ptr<Exchange> make_exchange(RequestContext* request) {
+    return std::unique_ptr<Exchange>(new Kind(request));
+}
+
+Rope encoded(const Dispatch::Call& call, const Exchange& exchange) {
     if (call.request.suppress_reply) return {};
     wire::Writer writer;
     begin_response(writer, *call.row->api, call.request.version, call.request.correlation_id);
-    encode(writer, response, call.request.version);
+    exchange.encode_response(writer);
     return writer.take();
-}
-
-// Returns false, and the refusal in `response`, if the client lacks a right for the whole request.
-template <class Response, class Request>
-bool authorize(Context* context, RequestContext* request, const Request& message,
-               Response* response) {
-    constexpr ApiRights rights = rights_of(Request::api_key);
-    static_assert(rights.listed, "every API needs a row in broker/api_rights.h");
-    constexpr bool on_transaction = rights.dispatch_checks(AclResource::transactional_id);
-    constexpr bool on_group = rights.dispatch_checks(AclResource::group);
-    if constexpr (on_transaction || on_group || rights.dispatch_checks(AclResource::cluster)) {
-        if (!context->authorizer) return true;
-        std::string_view transactional_id, group;
-        if constexpr (on_transaction) transactional_id = message.transactional_id;
-        if constexpr (on_group) group = message.group_id;
-        const Status allowed = Access(context, request).check_request(transactional_id, group);
-        if (!allowed.ok()) {
-            request->failed(allowed.error().code);
-            *response = refuse<Response>(message, request->version, allowed.error());
-            return false;
-        }
-    }
-    return true;
 }
 
 }  // namespace
 
-template <class Request, class Response,
-          io::Task<Response> (*handle)(Context*, RequestContext*, Request)>
 io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
     Answer answer;
-    Request message;
+    const std::unique_ptr<Exchange> exchange = call->row->make_exchange(&call->request);
     wire::Reader reader(call->frame.slice(call->body_position));
-    Status decoded = decode(reader, message, call->request.version);
+    Status decoded = exchange->decode_request(reader);
     // From here on, only the message's slices keep the frame's memory.
     call->frame = Bytes();
     if (!decoded.ok()) {
@@ -153,20 +130,19 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
                         call->request.version, decoded.error().message);
         co_return accounted(*call, std::move(answer));
     }
-    Usage usage(context_, &call->request, &message);
-    if constexpr (Request::api_key == wire::ApiKey::fetch) {
-        if (usage.has_quota()) co_await usage.look_up_debt();
+    Usage usage = exchange->usage(context_);
+    if (usage.has_quota() && call->row->api->key == wire::ApiKey::fetch) {
+        co_await usage.look_up_debt();
     }
-    Visit visit(context_, &call->request, shard_for(*context_, message));
+    Visit visit(context_, &call->request, exchange->shard(*context_));
     co_await visit.begin();
-    if constexpr (rights_of(Request::api_key).forwarded) {
+    if (call->row->forwarded) {
         Authorizer* authorizer = visit.context()->authorizer;
         if (authorizer) co_await authorizer->catch_up(call->request.peer);
     }
     co_await usage.measure(visit.context());
-    Response response;
-    if (authorize(visit.context(), &call->request, message, &response))
-        response = co_await handle(visit.context(), &call->request, std::move(message));
+    const bool allowed = exchange->authorize(visit.context());
+    if (allowed) co_await exchange->handle(visit.context());
     co_await visit.end();
     if (call->request.close_connection) {
         answer.close_because =
@@ -174,24 +150,25 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
                         call->row->api->name, error_name(call->request.first_error));
         co_return accounted(*call, std::move(answer));
     }
-    if constexpr (requires { response.error_code; }) call->request.failed(response.error_code);
-    answer.reply = encoded(*call, response);
+    call->request.failed(exchange->error_code());
+    answer.reply = encoded(*call, *exchange);
     if (usage.has_quota()) {
         co_await usage.charge(answer.reply.size());
-        if (tell_throttle(call->request, &response)) answer.reply = encoded(*call, response);
+        if (exchange->add_throttle_time()) answer.reply = encoded(*call, *exchange);
     }
     co_return accounted(*call, std::move(answer));
 }
 
 Dispatch::Dispatch(Context* context) : context_(context) {
-    auto add = [&](wire::ApiKey key, io::Task<Answer> (Dispatch::*answer)(Call*)) {
+    auto add = [&](wire::ApiKey key, decltype(Row::make_exchange) make) {
         const wire::ApiRow* api = wire::find_api(key);
         ASSERT(api, "a served API is in the table");
         auto index = static_cast<std::size_t>(key);
         if (rows_.size() <= index) rows_.resize(index + 1);
         auto row = std::make_unique<Row>();
         row->api = api;
-        row->run = answer;
+        row->make_exchange = make;
+        row->forwarded = rights_of(key).forwarded;
         Metrics& metrics = context->metrics;
         row->requests =
             &metrics.counter("pabal_requests_total", "Requests answered.", {{"api", api->name}});
@@ -207,7 +184,7 @@ Dispatch::Dispatch(Context* context) : context_(context) {
     };
 #define PABAL_SERVED_API(Name, name)  \
     add(wire::Name##Request::api_key, \
-        &Dispatch::run_row<wire::Name##Request, wire::Name##Response, &handle_##name>);
+        &make_exchange<ExchangeOf<wire::Name##Request, wire::Name##Response, &handle_##name>>);
 #include "wire/served_apis.inc"
 #undef PABAL_SERVED_API
 }
@@ -261,7 +238,7 @@ bool Dispatch::open(Bytes frame, Peer* peer, Instant received, Call* call,
 }
 
 io::Task<Dispatch::Answer> Dispatch::run(Call* call) {
-    return call->row ? (this->*call->row->run)(call) : unknown_api_versions(call);
+    return call->row ? run_row(call) : unknown_api_versions(call);
 }
 
 io::Task<Dispatch::Answer> Dispatch::unknown_api_versions(const Call* call) const {

@@ -61,8 +61,6 @@ public:
     io::Task<Answer> run(Call* call);
 
 private:
-    template <class Request, class Response,
-              io::Task<Response> (*handle)(Context*, RequestContext*, Request)>
     io::Task<Answer> run_row(Call* call);
     io::Task<Answer> unknown_api_versions(const Call* call) const;
     // Counts the request in the metrics.
