@@ -97,23 +97,41 @@ Status Connection::check_header(wire::Reader* reader, wire::ApiKey api, int vers
     return {};
 }
 
-io::Task<Status> Connection::write(Rope frame, Instant deadline) {
-    if (unanswered_count_ == 0 && session_.should_log_in_again()) {
-        Status renewed = co_await log_in(deadline);
-        if (!renewed.ok()) co_return renewed;
-    }
-    ++unanswered_count_;
-    auto written = co_await stream_->write(std::move(frame), deadline);
-    if (!written.ok()) co_return connection_error(written.error());
-    co_return Status();
+io::Task<Result<Connection::Incoming>> Connection::exchange(Result<Outgoing> outgoing,
+                                                            Instant deadline) {
+    auto sent = co_await write_request(std::move(outgoing), deadline);
+    if (!sent.ok()) co_return sent.error();
+    const Sent awaited = *sent;
+    co_return co_await read_response(awaited, deadline);
 }
 
-io::Task<Result<Bytes>> Connection::read_response(wire::ApiKey api, Instant deadline) {
+io::Task<Result<Connection::Sent>> Connection::write_request(Result<Outgoing> outgoing,
+                                                             Instant deadline) {
+    if (!outgoing.ok()) co_return outgoing.error();
+    if (unanswered_count_ == 0 && session_.should_log_in_again()) {
+        Status renewed = co_await log_in(deadline);
+        if (!renewed.ok()) co_return renewed.error();
+    }
+    ++unanswered_count_;
+    Rope frame = std::move(outgoing->frame);
+    auto written = co_await stream_->write(std::move(frame), deadline);
+    if (!written.ok()) co_return connection_error(written.error());
+    co_return outgoing->sent;
+}
+
+io::Task<Result<Connection::Incoming>> Connection::read_response(Sent sent, Instant deadline) {
     auto frame = co_await read_frame(deadline);
     --unanswered_count_;
-    if (frame.ok() || closed_ || api == wire::ApiKey::sasl_handshake) co_return frame;
-    auto error = co_await session_.explain(frame.error(), deadline);
-    co_return error;
+    if (!frame.ok()) {
+        if (closed_ || sent.api == wire::ApiKey::sasl_handshake) co_return frame.error();
+        auto error = co_await session_.explain(frame.error(), deadline);
+        co_return error;
+    }
+    wire::Reader reader(std::move(*frame));
+    const Status header = check_header(&reader, sent.api, sent.version, sent.correlation_id);
+    if (!header.ok()) co_return header.error();
+    Incoming incoming{std::move(reader), sent.version};
+    co_return incoming;
 }
 
 // Reads one response, and bytes of the next one if the buffer has room for them. After the first

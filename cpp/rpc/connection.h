@@ -39,11 +39,9 @@ public:
     // malformed.
     template <class Response, class Request>
     io::Task<Result<Response>> call(Request request, Instant deadline) {
-        auto sent = co_await send(std::move(request), deadline);
-        if (!sent.ok()) co_return sent.error();
-        const Sent awaited = *sent;
-        auto response = co_await receive<Response>(awaited, deadline);
-        co_return response;
+        Result<Outgoing> outgoing = encode_request(std::move(request));
+        auto incoming = co_await exchange(std::move(outgoing), deadline);
+        co_return decode_response<Response>(incoming);
     }
 
     // A request that was sent, as needed by `receive`.
@@ -57,30 +55,13 @@ public:
     // sent.
     template <class Request>
     io::Task<Result<Sent>> send(Request request, Instant deadline) {
-        const auto version = version_of(request.api_key);
-        if (!version.ok()) co_return version.error();
-        // Some requests have fields that depend on the version.
-        if constexpr (requires { request.fill(0); }) request.fill(*version);
-        wire::Writer writer;
-        Sent sent{request.api_key, *version, begin(&writer, request.api_key, *version)};
-        encode(writer, request, *version);
-        Rope frame = writer.take();
-        auto written = co_await write(std::move(frame), deadline);
-        if (!written.ok()) co_return written.error();
-        co_return sent;
+        Result<Outgoing> outgoing = encode_request(std::move(request));
+        co_return co_await write_request(std::move(outgoing), deadline);
     }
     template <class Response>
     io::Task<Result<Response>> receive(Sent sent, Instant deadline) {
-        auto reply = co_await read_response(sent.api, deadline);
-        if (!reply.ok()) co_return reply.error();
-        wire::Reader reader(*reply);
-        const Status header = check_header(&reader, sent.api, sent.version, sent.correlation_id);
-        if (!header.ok()) co_return header.error();
-        Response response;
-        const Status body = decode(reader, response, sent.version);
-        if (!body.ok()) co_return body.error();
-        session_.received(response);
-        co_return response;
+        auto incoming = co_await read_response(sent, deadline);
+        co_return decode_response<Response>(incoming);
     }
 
     const io::Address& address() const { return address_; }
@@ -94,15 +75,45 @@ public:
     void reset();
 
 private:
+    // Messages of any API. The steps that wait use these, so they are compiled only once.
+    struct Outgoing {
+        Sent sent;
+        Rope frame;
+    };
+    struct Incoming {
+        wire::Reader body;
+        int version;
+    };
+
     Connection(std::unique_ptr<io::Stream> stream, io::Address address, std::string client_id,
                Session session);
+
+    template <class Request>
+    Result<Outgoing> encode_request(Request request) {
+        PABAL_TRY_ASSIGN(const int version, version_of(request.api_key));
+        // Some requests have fields that depend on the version.
+        if constexpr (requires { request.fill(0); }) request.fill(version);
+        wire::Writer writer;
+        const Sent sent{request.api_key, version, begin(&writer, request.api_key, version)};
+        encode(writer, request, version);
+        return Outgoing{sent, writer.take()};
+    }
+    template <class Response>
+    Result<Response> decode_response(Result<Incoming>& incoming) {
+        if (!incoming.ok()) return incoming.error();
+        Response response;
+        PABAL_TRY(decode(incoming->body, response, incoming->version));
+        session_.received(response);
+        return response;
+    }
 
     Result<int> version_of(wire::ApiKey api) const;
     std::int32_t begin(wire::Writer* writer, wire::ApiKey api, int version);
     Status check_header(wire::Reader* reader, wire::ApiKey api, int version,
                         std::int32_t correlation_id) const;
-    io::Task<Status> write(Rope frame, Instant deadline);
-    io::Task<Result<Bytes>> read_response(wire::ApiKey api, Instant deadline);
+    io::Task<Result<Incoming>> exchange(Result<Outgoing> outgoing, Instant deadline);
+    io::Task<Result<Sent>> write_request(Result<Outgoing> outgoing, Instant deadline);
+    io::Task<Result<Incoming>> read_response(Sent sent, Instant deadline);
     io::Task<Result<Bytes>> read_frame(Instant deadline);
     Buffer take_buffer();
     static Buffer larger(Buffer small, std::size_t filled, std::size_t needed);
