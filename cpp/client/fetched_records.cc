@@ -221,7 +221,11 @@ void FetchedRecords::assign(const std::vector<CommittedPosition>& partitions,
 }
 
 void FetchedRecords::add(const CommittedPosition& start, std::int64_t reset_to, bool by_id) {
-    Lock lock(mutex_);
+    add(lock(), start, reset_to, by_id);
+}
+
+void FetchedRecords::add(const Lock&, const CommittedPosition& start, std::int64_t reset_to,
+                         bool by_id) {
     const NamedPartition& partition = start.partition;
     auto& place = all_[partition];
     if (place) return;
@@ -271,7 +275,10 @@ void FetchedRecords::fail(Error error) {
 }
 
 void FetchedRecords::propose(Rebalance rebalance) {
-    Lock lock(mutex_);
+    propose(lock(), std::move(rebalance));
+}
+
+void FetchedRecords::propose(const Lock& lock, Rebalance rebalance) {
     if (rebalance.kind == Rebalance::Kind::lost) {
         for (const NamedPartition& partition : rebalance.partitions) remove(lock, partition);
     }

@@ -171,6 +171,7 @@ public:
     // Replaces the assignment. Partitions that stay keep their positions.
     void assign(const std::vector<CommittedPosition>& partitions, std::int64_t reset_to);
     void add(const CommittedPosition& start, std::int64_t reset_to, bool by_id = false);
+    void add(const Lock&, const CommittedPosition& start, std::int64_t reset_to, bool by_id);
     void remove(const NamedPartition& partition);
     // Adds fetched batches, unless `version` is out of date.
     void deliver(Assigned* partition, std::uint64_t version,
@@ -178,6 +179,7 @@ public:
     void fail(Error error);
     // Gives the poller a rebalance to handle. Lost partitions are removed in the same step.
     void propose(Rebalance rebalance);
+    void propose(const Lock& lock, Rebalance rebalance);
     // Cancels a rebalance that the poller has not started to handle, unless it is a loss. Returns
     // true if it was cancelled.
     bool withdraw();

@@ -240,15 +240,17 @@ io::Task<void> GroupMembership::reconcile() {
     }
     std::map<NamedPartition, TopicId> topic_ids;
     for (const auto& [share, name] : arriving) topic_ids[name] = share.topic_id;
+    // One lock, so that the poller does not see a new partition before its rebalance.
+    const FetchedRecords::Lock lock = records_.lock();
     for (CommittedPosition& position : *positions) {
         const bool by_id = topic_ids[position.partition] != TopicId();
         if (by_id) position.topic_id = topic_ids[position.partition];
-        records_.add(position, options_.reset_to, by_id);
+        records_.add(lock, position, options_.reset_to, by_id);
     }
     arriving_ = std::move(arriving);
     rebalance_pending_ = true;
     target_.reset();
-    records_.propose({Rebalance::Kind::assigned, names_of(arriving_)});
+    records_.propose(lock, {Rebalance::Kind::assigned, names_of(arriving_)});
 }
 
 io::Task<void> GroupMembership::leave() {
