@@ -17,12 +17,11 @@ option(PABAL_BENCHMARKS "Build the micro benchmarks (Google Benchmark)" OFF)
 option(PABAL_PYTHON "Build the Python extension module" OFF)
 option(PABAL_SHARED "Link the extension and the server to a shared libpabal.so" OFF)
 option(PABAL_SIMULATOR "Build pabal-sim" ON)
-option(PABAL_PROBES "Compile the simulator's probes into all programs" ${tests_by_default})
 option(PABAL_SANITIZE "Build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(PABAL_THREAD_SANITIZE "Build with ThreadSanitizer" OFF)
 # See docs/decisions/0017-files-are-compiled-in-batches.md.
 option(CMAKE_UNITY_BUILD "Compile several files as one, which halves the time" ON)
-set(PABAL_BATCH_BYTES 60000 CACHE STRING "Approximate size of a batch of sources")
+set(PABAL_BATCH_BYTES 400000 CACHE STRING "Largest size of a batch of sources")
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
@@ -36,6 +35,12 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_CXX_VISIBILITY_PRESET hidden)
 set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+
+# The compiler needs up to 1.5 GB for a batch, so a machine with little memory runs fewer at once.
+cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR compilers "1 + ${megabytes} / 2048")
+set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
+set(CMAKE_JOB_POOL_COMPILE compilers)
 
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)

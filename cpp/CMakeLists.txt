@@ -30,11 +30,3 @@ add_subdirectory(bin)
 if(PABAL_PYTHON)
     add_subdirectory(bindings)
 endif()
-
-# In a release, the state machines that no record passes through are optimized for size, which
-# halves them.
-foreach(part raft metadata controller transaction sim_cluster)
-    if(TARGET pabal_${part})
-        target_compile_options(pabal_${part} PRIVATE $<$<CONFIG:Release>:-Os>)
-    endif()
-endforeach()

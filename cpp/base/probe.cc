@@ -21,8 +21,6 @@ const std::vector<Witness*>& witnesses() {
     return current_witnesses;
 }
 
-#ifdef PABAL_PROBES
-
 bool enabled = false;
 
 void reached(const char* id) {
@@ -32,8 +30,6 @@ bool sabotaged(const char* id) {
     return current_sabotage() == id;
 }
 
-#endif
-
 const std::map<std::string, std::uint64_t>& counts() {
     return all_counts();
 }
@@ -42,15 +38,11 @@ void begin(const std::string& sabotage, std::vector<Witness*> observing) {
     current_witnesses = std::move(observing);
     all_counts().clear();
     current_sabotage() = sabotage;
-#ifdef PABAL_PROBES
     enabled = true;
-#endif
 }
 
 void end() {
-#ifdef PABAL_PROBES
     enabled = false;
-#endif
     current_sabotage().clear();
     current_witnesses.clear();
 }

@@ -1,8 +1,8 @@
 // Marks in the code for the simulator. REACHED("id") reports that a rare place was visited; a batch
 // of seeds that never reaches it fails. SABOTAGED("id") is true only if the simulator has enabled
 // this fault, to prove that its checkers detect it. WITNESS(event) shows the checkers what no
-// client can see. In all other programs a probe is a test of a global that is never set; without
-// PABAL_PROBES the probes are compiled out.
+// client can see. In all other programs a probe is a test of a global that is never set: only the
+// simulator links `begin`.
 #pragma once
 
 #include <cstdint>
@@ -33,10 +33,8 @@ const std::vector<Witness*>& witnesses();
             for (auto* witness : ::pabal::probe::witnesses()) witness->event; \
     } while (false)
 
-#ifdef PABAL_PROBES
-
 // Set only by the single-threaded simulator, before a run starts.
-extern bool enabled;
+[[gnu::visibility("hidden")]] extern bool enabled;
 
 void reached(const char* id);
 bool sabotaged(const char* id);
@@ -47,15 +45,6 @@ bool sabotaged(const char* id);
             ::pabal::probe::reached(id);          \
     } while (false)
 #define SABOTAGED(id) (::pabal::probe::enabled && ::pabal::probe::sabotaged(id))
-
-#else
-
-inline constexpr bool enabled = false;
-
-#define REACHED(id) static_cast<void>(0)
-#define SABOTAGED(id) false
-
-#endif
 
 // Returns how often each probe was reached since `begin`. Empty while probes are off.
 const std::map<std::string, std::uint64_t>& counts();

@@ -2,32 +2,45 @@ find_package(Python3 3.10 REQUIRED COMPONENTS Interpreter Development.Module)
 set(PYBIND11_FINDPYTHON ON)
 find_package(pybind11 2.13 CONFIG REQUIRED)
 
-# Code that runs rarely is optimized lightly, like SELDOM in cmake/PabalTargets.cmake.
-set(seldom bind_admin.cc bind_batch_codecs.cc bind_broker.cc bind_security.cc)
-list(APPEND seldom expression_object.cc)
-list(APPEND seldom column_types.cc)
-list(APPEND seldom bind_driver.cc bind_plan.cc step_object.cc)
-list(APPEND seldom bind_application.cc report_object.cc table_page.cc)
-list(TRANSFORM seldom PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
-add_library(_core_seldom OBJECT ${seldom})
-target_compile_options(_core_seldom PRIVATE $<$<CONFIG:Release>:-Og>)
-target_link_libraries(_core_seldom PRIVATE pabal pybind11::module)
-pabal_batches(_core_seldom ${seldom})
+# pabal_extension(TARGET HEADERS SUFFIX COMPONENT): the extension module for the Python with these
+# headers and this suffix of module files.
+function(pabal_extension target headers suffix component)
+    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+    pabal_cold(${target} sources
+        bind_admin.cc bind_application.cc bind_broker.cc bind_plan.cc bind_security.cc
+        expression_object.cc report_object.cc step_object.cc table_page.cc)
+    add_library(${target}_hot OBJECT ${sources})
+    pabal_batches(${target}_hot ${sources})
+    add_library(${target} MODULE $<TARGET_OBJECTS:${target}_hot> $<TARGET_OBJECTS:${target}_cold>)
+    foreach(part ${target}_hot ${target}_cold)
+        target_include_directories(${part} SYSTEM PRIVATE ${headers})
+        target_link_libraries(${part} PRIVATE pabal pybind11::pybind11_headers)
+    endforeach()
+    target_link_libraries(${target} PRIVATE pabal pybind11::python_link_helper)
+    set_target_properties(${target} PROPERTIES
+        OUTPUT_NAME _core PREFIX "" SUFFIX ${suffix} INSTALL_RPATH "${PABAL_ORIGIN}/lib")
+    install(TARGETS ${target} DESTINATION pabal COMPONENT ${component})
+endfunction()
 
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-list(REMOVE_ITEM sources ${seldom})
-pybind11_add_module(_core NO_EXTRAS ${sources} $<TARGET_OBJECTS:_core_seldom>)
-pabal_batches(_core ${sources})
-target_link_libraries(_core PRIVATE pabal)
-set_target_properties(_core PROPERTIES INSTALL_RPATH "${PABAL_ORIGIN}/lib")
+pabal_extension(_core "${Python3_INCLUDE_DIRS}" ${PYTHON_MODULE_EXTENSION} python)
 if(PABAL_SHARED)
+    pabal_link_map(_core)
     # Loads the extension, which fails if it uses a symbol that libpabal.so does not export
     # (PABAL_EXPORTED).
     add_custom_command(TARGET _core POST_BUILD VERBATIM
         COMMAND ${Python3_EXECUTABLE} -c
             "import ctypes, os, sys; ctypes.CDLL(sys.argv[1], os.RTLD_NOW)" $<TARGET_FILE:_core>)
 endif()
-install(TARGETS _core DESTINATION pabal COMPONENT python)
 set(generated ${CMAKE_BINARY_DIR}/generated/python/pabal)
 install(FILES ${generated}/config.py ${generated}/errors.py ${generated}/record_layouts.py
     DESTINATION pabal COMPONENT python)
+
+# `make wheels` adds the extensions for other versions of Python, which share the compiled core.
+# Each entry is a tag such as cp314, the folder of the headers, and the suffix.
+set(others "${PABAL_OTHER_PYTHONS}")
+while(others)
+    list(POP_FRONT others tag headers suffix)
+    pabal_extension(_core_${tag} ${headers} ${suffix} ${tag})
+    set_target_properties(_core_${tag} _core_${tag}_hot _core_${tag}_cold
+        PROPERTIES EXCLUDE_FROM_ALL ON)
+endwhile()

@@ -22,7 +22,7 @@ using streams::Driver;
 using Bytes = std::optional<std::string>;
 using Headers = std::vector<std::pair<std::string, Bytes>>;
 // Key, value, headers, timestamp and partition.
-using NewRecord = std::tuple<Bytes, Bytes, Headers, std::int64_t, std::int32_t>;
+using GivenRecord = std::tuple<Bytes, Bytes, Headers, std::int64_t, std::int32_t>;
 
 std::string encoded_headers(const Headers& headers) {
     std::string encoded;
@@ -100,7 +100,7 @@ public:
         return *driver_;
     }
 
-    void append(const std::string& topic, std::vector<NewRecord> given) {
+    void append(const std::string& topic, std::vector<GivenRecord> given) {
         std::vector<Driver::StoredRecord> records;
         for (auto& [key, value, headers, timestamp, partition] : given) {
             records.push_back(

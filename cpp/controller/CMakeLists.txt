@@ -1,1 +1,5 @@
-pabal_folder(controller LINKS metadata record wire security base)
+pabal_folder(controller NO_EXCEPTIONS LINKS metadata record wire security base
+    COLD
+        acls.cc alter_partition.cc brokers.cc configs.cc directories.cc eligible_leaders.cc
+        features.cc leadership.cc mutation_quota.cc outcome.cc partition_change.cc placement.cc
+        quotas.cc reassignment.cc sessions.cc tokens.cc topics.cc users.cc)

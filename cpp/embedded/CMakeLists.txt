@@ -5,9 +5,12 @@ pabal_folder(embedded LINKS node application streams columns client record metad
 # so the extension and the server link their own copy of it. In other builds, each program contains
 # the whole core.
 if(PABAL_SHARED)
-    add_library(pabal SHARED $<TARGET_OBJECTS:pabal_embedded> $<TARGET_OBJECTS:pabal_client>
-        $<TARGET_OBJECTS:pabal_client_seldom> $<TARGET_OBJECTS:pabal_columns>
-        $<TARGET_OBJECTS:pabal_streams>)
+    # Of an inline function, the linker keeps the first copy. So the objects that can clean up after
+    # an exception come first, and the lightly optimized ones last.
+    get_property(objects GLOBAL PROPERTY PABAL_OBJECTS)
+    get_property(without_exceptions GLOBAL PROPERTY PABAL_OBJECTS_WITHOUT_EXCEPTIONS)
+    get_property(cold_objects GLOBAL PROPERTY PABAL_COLD_OBJECTS)
+    add_library(pabal SHARED ${objects} ${without_exceptions} ${cold_objects})
     # The extension uses most of these two folders.
     set_target_properties(pabal_columns pabal_streams PROPERTIES CXX_VISIBILITY_PRESET default)
     set_target_properties(pabal PROPERTIES LINKER_LANGUAGE CXX)
@@ -15,6 +18,7 @@ if(PABAL_SHARED)
     if(NOT APPLE)
         target_link_options(pabal PRIVATE -Wl,-Bsymbolic-functions -Wl,--no-undefined)
     endif()
+    pabal_link_map(pabal)
     install(TARGETS pabal DESTINATION pabal/lib COMPONENT python)
 else()
     add_library(pabal INTERFACE)

@@ -1,1 +1,1 @@
-pabal_folder(log LINKS io record wire base)
+pabal_folder(log NO_EXCEPTIONS LINKS io record wire base)

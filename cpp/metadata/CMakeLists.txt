@@ -1,1 +1,1 @@
-pabal_folder(metadata LINKS record wire security base)
+pabal_folder(metadata NO_EXCEPTIONS LINKS record wire security base)

@@ -1,1 +1,3 @@
-pabal_folder(raft LINKS record wire base)
+pabal_folder(raft NO_EXCEPTIONS LINKS record wire base
+    COLD
+        epoch_history.cc quorum.cc quorum_replication.cc quorum_state.cc quorum_voters.cc voters.cc)

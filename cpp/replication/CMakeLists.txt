@@ -1,1 +1,1 @@
-pabal_folder(replication LINKS record wire base)
+pabal_folder(replication NO_EXCEPTIONS LINKS record wire base)

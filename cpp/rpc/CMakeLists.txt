@@ -1,1 +1,1 @@
-pabal_folder(rpc LINKS io wire security base SELDOM credentials.cc http.cc session.cc)
+pabal_folder(rpc NO_EXCEPTIONS LINKS io wire security base)

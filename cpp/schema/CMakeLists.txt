@@ -20,17 +20,12 @@ add_custom_command(
 add_custom_target(pabal_schema DEPENDS ${out}/stamp)
 set(PABAL_GENERATED ${files} CACHE INTERNAL "Files written by the generator")
 
-# pabal_generated_sources(TARGET FOLDER): compiles the generated sources of FOLDER into TARGET, in
-# batches of five.
+# pabal_generated_sources(TARGET FOLDER): compiles the generated sources of FOLDER into TARGET, as
+# one batch.
 function(pabal_generated_sources target folder)
     set(sources ${PABAL_GENERATED})
     list(FILTER sources INCLUDE REGEX "/generated/${folder}/[^/]*\\.cc$")
     target_sources(${target} PRIVATE ${sources})
-    set(number 0)
-    foreach(path ${sources})
-        math(EXPR batch "${number} / 5")
-        math(EXPR number "${number} + 1")
-        set_source_files_properties(${path} PROPERTIES UNITY_GROUP generated_${batch})
-    endforeach()
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP generated)
     add_dependencies(${target} pabal_schema)
 endfunction()

@@ -1,3 +1,4 @@
 find_package(OpenSSL 3 REQUIRED)
 pabal_folder(security LINKS base USES OpenSSL::SSL re2
-    SELDOM certificate.cc jaas.cc json_object.cc jwt.cc key_store.cc settings.cc tls_context.cc)
+    COLD
+        certificate.cc jaas.cc json_object.cc jwt.cc key_store.cc settings.cc tls_context.cc)

@@ -3,6 +3,7 @@
 # checkers.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 add_library(pabal_sim STATIC ${sources})
+pabal_batches(pabal_sim ${sources})
 target_include_directories(pabal_sim PUBLIC ${CMAKE_SOURCE_DIR}/cpp ${CMAKE_BINARY_DIR}/generated)
 target_link_libraries(pabal_sim PUBLIC pabal_flags pabal_io pabal_base)
 
@@ -26,6 +27,7 @@ file(GLOB_RECURSE cluster_sources CONFIGURE_DEPENDS
 add_library(pabal_sim_cluster STATIC ${cluster_sources}
     ${CMAKE_BINARY_DIR}/generated/sim/scenario_files.cc)
 pabal_batches(pabal_sim_cluster ${cluster_sources})
+target_compile_options(pabal_sim_cluster PRIVATE $<$<CONFIG:Release>:-Os>)  # It halves the size.
 target_include_directories(pabal_sim_cluster PRIVATE ${TOMLPLUSPLUS_INCLUDE})
 target_link_libraries(pabal_sim_cluster
     PUBLIC pabal_sim pabal_application pabal_client pabal_wire pabal_record)

@@ -24,7 +24,7 @@ function(pabal_fuzz name)
         target_sources(${name}_fuzz PRIVATE replay.cc)
         add_test(NAME fuzz_${name}
             COMMAND ${name}_fuzz ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-        set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300)
+        set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300 LABELS short)
     endif()
 endfunction()
 

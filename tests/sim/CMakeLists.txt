@@ -38,3 +38,10 @@ foreach(scenario full_disk slow_world)
 endforeach()
 # Checks that each sabotage of the broker is detected.
 pabal_sim(sabotages --sabotages --seeds 60)
+
+# One seed of a scenario for each part of the core, for the sanitizers and for qemu, which are slow.
+foreach(scenario kill power_loss compaction leader_change quorum members transactions acls
+        applications streams)
+    pabal_sim(${scenario}_short --scenario ${scenario} --seed 1)
+    set_tests_properties(sim_${scenario}_short PROPERTIES LABELS short)
+endforeach()

@@ -126,7 +126,7 @@ def place(path: Path, number: int) -> str:
 def links(folder: str) -> set[str]:
     """The folders that `folder` links, as its CMakeLists.txt says."""
     text = (CPP / folder / "CMakeLists.txt").read_text(encoding="utf-8")
-    named = re.search(r"pabal_folder\(\s*\w+\s+LINKS\s+([\w\s]*?)\s*(?:USES|SELDOM|\))", text)
+    named = re.search(r"pabal_folder\(\s*[\w\s]+?LINKS\s+([\w\s]*?)\s*(?:USES|COLD|\))", text)
     if named:
         return set(named[1].split())
     linked = re.findall(rf"target_link_libraries\(pabal_{folder} \w+ ([\w\s]*)\)", text)
