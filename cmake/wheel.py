@@ -3,12 +3,18 @@
 pip builds a wheel for this machine; auditwheel copies the libraries that others may lack into it;
 then the licence of each bundled library is added. Libraries come from Debian's packages, and so do
 the texts of their licences.
+
+With --every-python, it also makes a wheel for each other version of Python that it finds. These
+differ only in the extension module, so the core is compiled once.
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import re
+import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,7 +22,10 @@ import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from pythons import Python, other_pythons
+
 ROOT = Path(__file__).parent.parent
+BUILD = ROOT / "build" / "release"
 DIST = ROOT / "dist"
 # Compiled in, so auditwheel cannot see them: Debian's packages of headers.
 HEADERS = ("libasio-dev", "libcli11-dev", "libtomlplusplus-dev", "nlohmann-json3-dev")
@@ -26,35 +35,67 @@ LIMIT_BYTES = 15_000_000
 
 
 def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--every-python", action="store_true")
+    others = other_pythons(ROOT / "build" / "pythons") if parser.parse_args().every_python else []
     with tempfile.TemporaryDirectory(prefix="pabal-wheel-") as name:
         work = Path(name)
         run(
             *("pip", "wheel", "--quiet", "--no-build-isolation", "--no-deps", "."),
-            *("-Cbuild-dir=build/release", "--wheel-dir", str(work / "built")),
+            *(f"-Cbuild-dir={BUILD}", "--wheel-dir", str(work / "built")),
         )
         (built,) = (work / "built").glob("*.whl")
-        run(
-            "auditwheel",
-            "repair",
-            *FROM_THE_SYSTEM,
-            str(built),
-            "--wheel-dir",
-            str(work / "repaired"),
-        )
-        (repaired,) = (work / "repaired").glob("*.whl")
-        run("wheel", "unpack", "--dest", str(work), str(repaired))
-        (unpacked,) = (path for path in work.glob("pabal-*") if path.is_dir())
-        add_licences(unpacked)
+        compile_extensions(others)
         DIST.mkdir(exist_ok=True)
         for old in DIST.glob("pabal-*.whl"):
             old.unlink()
-        run("wheel", "pack", "--dest-dir", str(DIST), str(unpacked))
-    (wheel,) = DIST.glob("pabal-*.whl")
+        finish(built, work / "own")
+        for python in others:
+            finish(with_extension_for(python, built, work / "other"), work / python.tag)
+
+
+def compile_extensions(pythons: list[Python]) -> None:
+    if not pythons:
+        return
+    entries = ";".join(f"{one.tag};{one.headers};{one.suffix}" for one in pythons)
+    cmake(str(BUILD), f"-DPABAL_OTHER_PYTHONS={entries}")
+    print(f"Compiling the extension for {', '.join(one.tag for one in pythons)}", flush=True)
+    cmake("--build", str(BUILD), "--target", *(f"_core_{one.tag}" for one in pythons))
+
+
+def with_extension_for(python: Python, wheel: Path, work: Path) -> Path:
+    """A copy of the wheel with the extension module and the tags of another Python."""
+    shutil.rmtree(work, ignore_errors=True)
+    unpacked = unpack(wheel, work)
+    (extension,) = unpacked.glob("pabal/_core.*.so")
+    extension.unlink()
+    cmake("--install", str(BUILD), "--component", python.tag, "--strip", "--prefix", str(unpacked))
+    run("wheel", "pack", "--dest-dir", str(work), str(unpacked))
+    tags = (f"--python-tag={python.tag}", f"--abi-tag={python.tag}")
+    run("wheel", "tags", "--remove", *tags, str(work / wheel.name))
+    (tagged,) = work.glob("*.whl")
+    return tagged
+
+
+def finish(built: Path, work: Path) -> None:
+    """Bundle the libraries and their licences, and put the result into dist/."""
+    run("auditwheel", "repair", *FROM_THE_SYSTEM, str(built), "--wheel-dir", str(work))
+    (repaired,) = work.glob("*.whl")
+    unpacked = unpack(repaired, work)
+    add_licences(unpacked)
+    run("wheel", "pack", "--dest-dir", str(DIST), str(unpacked))
+    wheel = DIST / repaired.name
     compress(wheel)
     size = wheel.stat().st_size
-    print(f"{wheel.relative_to(ROOT)}: {size / 1e6:.1f} MB")
+    print(f"{wheel.relative_to(ROOT)}: {size / 1e6:.1f} MB", flush=True)
     if size > LIMIT_BYTES:
         raise SystemExit(f"that is more than {LIMIT_BYTES / 1e6:.0f} MB")
+
+
+def unpack(wheel: Path, work: Path) -> Path:
+    run("wheel", "unpack", "--dest", str(work), str(wheel))
+    (unpacked,) = (path for path in work.glob("pabal-*") if path.is_dir())
+    return unpacked
 
 
 def compress(wheel: Path) -> None:
@@ -67,10 +108,19 @@ def compress(wheel: Path) -> None:
 
 
 def run(tool: str, *words: str) -> None:
-    """Run a module of this environment, whose programs it finds first."""
+    """Run a module of this environment."""
+    execute(sys.executable, "-m", tool, *words)
+
+
+def cmake(*words: str) -> None:
+    execute("cmake", *words)
+
+
+def execute(*command: str) -> None:
+    """Run a command, which finds the programs of this environment first."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", "")])
     done = subprocess.run(
-        [sys.executable, "-m", tool, *words],
+        command,
         cwd=ROOT,
         env={**os.environ, "PATH": path},
         stdout=subprocess.PIPE,
@@ -79,7 +129,7 @@ def run(tool: str, *words: str) -> None:
         check=False,
     )
     if done.returncode:
-        raise SystemExit(f"{tool} {words[0]} ended with {done.returncode}\n{done.stdout}")
+        raise SystemExit(f"{shlex.join(command)} ended with {done.returncode}\n{done.stdout}")
 
 
 def add_licences(unpacked: Path) -> None:

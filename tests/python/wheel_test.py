@@ -46,7 +46,7 @@ print(json.dumps({"topics": names, "ours": sorted(mapped() - before), "server": 
 
 @pytest.fixture(scope="module")
 def wheel() -> Path:
-    wheels = sorted((ROOT / "dist").glob("pabal-*.whl"))
+    wheels = sorted((ROOT / "dist").glob("pabal-*-cp{}{}-*.whl".format(*sys.version_info)))
     if not wheels:
         pytest.skip("WHEEL NOT TESTED: there is none in dist/; run `make wheel` to build one")
     return wheels[-1]

@@ -1,0 +1,82 @@
+"""Tries each wheel in dist/ as a user would: without root, and away from the checkout.
+
+Each gets an interpreter from conda-forge, and runs the demonstration and the tests of the pytest
+plugin. `pip install git+file://...` of the last commit is tried as well.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from pythons import VERSIONS, from_conda_forge
+
+ROOT = Path(__file__).parent.parent
+PLUGIN_TESTS = ROOT / "tests" / "python" / "pytest_plugin_test.py"
+PLUGIN_TESTS_NEED = ("aiokafka", "pytest-asyncio", "pytest-timeout", "pytest-xdist")
+
+
+class User:
+    """Runs commands in a home folder of their own. Root becomes the user "nobody"."""
+
+    def __init__(self, home: Path) -> None:
+        self._home = home
+        self._account = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
+        home.mkdir()
+        if self._account:
+            os.chown(home, self._account.pw_uid, self._account.pw_gid)
+
+    def run(self, *command: str | Path) -> None:
+        account = self._account
+        subprocess.run(
+            command,
+            cwd=self._home,
+            env=os.environ | {"HOME": str(self._home)},
+            user=account.pw_uid if account else None,
+            group=account.pw_gid if account else None,
+            extra_groups=[] if account else None,
+            check=True,
+        )
+
+
+def check_wheel(version: str, work: Path) -> None:
+    wheels = list((ROOT / "dist").glob(f"pabal-*-cp{version.replace('.', '')}-*.whl"))
+    if not wheels:
+        raise SystemExit(f"dist/ has no wheel for Python {version}: run `make wheels`")
+    python = from_conda_forge(version, work / "python")
+    user = User(work / "home")
+    wheel, tests = (shutil.copy(path, work / "home") for path in (wheels[0], PLUGIN_TESTS))
+    user.run(python, "-m", "venv", "venv")
+    user.run("venv/bin/pip", "install", "-q", "--no-compile", f"{wheel}[demo]", *PLUGIN_TESTS_NEED)
+    user.run("venv/bin/pabal", "demo")
+    user.run("venv/bin/pytest", "-q", tests)
+
+
+def check_install_from_git(work: Path) -> None:
+    subprocess.run([sys.executable, "-m", "venv", work], check=True)
+    subprocess.run([work / "bin" / "pip", "install", "-q", f"git+{ROOT.as_uri()}"], check=True)
+    start = "import pabal\nwith pabal.Cluster() as cluster: print(cluster.create_topic('orders'))"
+    subprocess.run([work / "bin" / "python", "-c", start], cwd=work, check=True)
+
+
+def main() -> None:
+    if not shutil.which("micromamba"):
+        raise SystemExit("micromamba is missing: it fetches the interpreters from conda-forge")
+    for choice in sys.argv[1:] or (*VERSIONS, "git"):
+        with tempfile.TemporaryDirectory(prefix="pabal-wheels-") as name:
+            os.chmod(name, 0o755)
+            if choice == "git":
+                print("Installing pabal from git", flush=True)
+                check_install_from_git(Path(name))
+            else:
+                print(f"Trying the wheel for Python {choice}", flush=True)
+                check_wheel(choice, Path(name))
+
+
+if __name__ == "__main__":
+    main()
