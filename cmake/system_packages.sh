@@ -1,12 +1,18 @@
 #!/bin/sh
 # Installs the Debian or Ubuntu packages that the build needs, and those named as arguments. Without
-# root or passwordless sudo it prints the command to run.
+# root or passwordless sudo it prints the command to run. With --libraries it only lists the
+# libraries that pabal is compiled against.
 set -eu
 
-packages="g++ cmake ninja-build pkg-config python3-dev python3-venv
-librocksdb-dev libasio-dev libfmt-dev libcli11-dev libtomlplusplus-dev
+libraries="librocksdb-dev libasio-dev libfmt-dev libcli11-dev libtomlplusplus-dev
 libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libssl-dev libre2-dev nlohmann-json3-dev
-libutf8proc-dev libgtest-dev libgmock-dev libbenchmark-dev $*"
+libutf8proc-dev libgtest-dev libgmock-dev libbenchmark-dev"
+packages="g++ cmake ninja-build pkg-config python3-dev python3-venv $libraries $*"
+
+if [ "${1:-}" = --libraries ]; then
+    echo $libraries
+    exit 0
+fi
 
 if ! command -v dpkg-query >/dev/null 2>&1; then
     echo "pabal: this system has no dpkg; install the equivalents of these packages:" $packages
