@@ -1,11 +1,13 @@
 # make demo   set everything up and run the demonstration
 # make test   set everything up and run every test
 # make build  set everything up and install pabal into .venv
-# make wheel  make dist/pabal-*.whl, which needs nothing installed
+# make quick  run the tests of what you changed
+# make lint   run the linters on new files; make format rewrites these files
+# make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
 # make docs   the documents and the API reference as pages, in build/docs
-# make check-all, sanitize, bench, bench-short, clean: see below
 #
-# Set-up is done once and again only when something that it depends on changed.
+# docs/developing.md describes these and the other targets. Set-up is done once and again only when
+# something that it depends on changed.
 
 PYTHON ?= python3
 VENV := .venv
@@ -15,55 +17,86 @@ DATABASES = postgresql mariadb-server-core mariadb-client-core
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 
-# Checkouts in other folders find what ccache, where there is one, has kept of this one.
+# Checkouts in other folders find what ccache has kept of this one. In its depend mode, ccache does
+# not run the preprocessor for a file that it does not know.
 export CCACHE_BASEDIR := $(CURDIR)
 export CCACHE_NOHASHDIR := true
+export CCACHE_DEPEND := true
 
-CONFIGURE_SANITIZED = cmake -S . -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
-    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" -DPython3_EXECUTABLE=$(CURDIR)/$(BIN)/python
+CTEST = ctest --output-on-failure -j $(JOBS) --test-dir
+# Many tests wait, so there is one worker more than there are cores. Without cached bytecode, each
+# process that a test starts would compile its imports again.
+PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) + 1)) \
+    --dist loadgroup --no-loadscope-reorder
+CONFIGURE = cmake -S . -G Ninja -DPython3_EXECUTABLE=$(shell $(PYTHON) -c 'import sys; print(sys.executable)')
+CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo
 # Without this, the sanitizers' reports show addresses instead of functions.
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
-.PHONY: demo test databases build wheel docs sanitize sanitize-build check-all bench bench-short clean
+.PHONY: demo build test quick lint format wheel wheels docs databases sanitize sanitize-build \
+    check-all check-compilers check-wheels check-aarch64 bench bench-short clean
 
-# The demonstration can do without pabal-sim, which takes a third of the compile time: the first
-# `make build` or `make test` adds it.
+# The demonstration can do without pabal-sim: the first `make build` or `make test` adds it.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
 	$(BIN)/pabal demo
 
 build: $(VENV)/.installed
 
+test: databases $(VENV)/.test build/.tests
+	$(CTEST) build/release
+	$(PYTEST) $(PYTEST_FLAGS)
+
+quick: $(VENV)/.test $(VENV)/.installed
+	$(BIN)/python .ci/quick.py $(if $(SINCE),--since $(SINCE)) -- $(PYTEST)
+
+lint: build/.system-lint $(VENV)/.lint
+	$(BIN)/python .ci/lint.py
+
+format: build/.system-lint $(VENV)/.lint
+	$(BIN)/python .ci/lint.py --fix
+
 wheel: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
-test: databases $(VENV)/.test build/.tests
-	ctest --test-dir build/release --output-on-failure -j $(JOBS)
-	$(BIN)/python -m pytest $(PYTEST_FLAGS)
+wheels: $(VENV)/.wheel $(VENV)/.installed
+	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py --every-python
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
 	$(BIN)/python docs/make/pages.py
 
-# The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer. They make simulations
-# several times slower, so new seeds and the checks of the simulator itself are left to `make test`.
-sanitize: export ASAN_OPTIONS = $(SYMBOLIZER)
+# The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer, on the unit tests and
+# short simulations. It does not optimize, because compiling takes longer than these tests.
+sanitize check-compilers: export ASAN_OPTIONS = $(SYMBOLIZER)
 sanitize: sanitize-build
-	ctest --test-dir build/sanitize --output-on-failure -j $(JOBS) -E '^sim_(.*_twice|.*_fresh|sabotages)$$'
+	$(CTEST) build/sanitize -L short
 
-sanitize-build: build/.system-clang $(VENV)/.test
-	CC=clang-19 CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
-	cmake --build build/sanitize -j $(JOBS)
+sanitize-build: build/.system-clang
+	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON \
+	    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O0 -g1"
+	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
-# Every other combination: each compiler, with and without sanitizers, and ThreadSanitizer.
-check-all: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
-check-all: test sanitize
+check-all: lint test sanitize check-wheels check-aarch64 check-compilers
+
+# All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
+check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
+check-compilers: build/.system-clang
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
-	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON && \
+	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON \
+	            -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" && \
 	        cmake --build build/$$compiler-$$option -j $(JOBS) && \
-	        ctest --test-dir build/$$compiler-$$option --output-on-failure || exit 1; \
+	        $(CTEST) build/$$compiler-$$option || exit 1; \
 	    done; \
 	done
+
+check-wheels: wheels
+	$(BIN)/python cmake/check_wheels.py
+
+check-aarch64: build/.system-aarch64
+	$(CONFIGURE) -B build/aarch64 --toolchain cmake/aarch64.cmake
+	cmake --build build/aarch64 -j $(JOBS)
+	$(CTEST) build/aarch64 -L short
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
 bench: $(VENV)/.test $(VENV)/.installed
@@ -77,10 +110,18 @@ clean:
 
 build/.system:
 	sh cmake/system_packages.sh
+	@sh cmake/system_packages.sh ccache || echo "pabal: going on without a compiler cache" >&2
 	mkdir -p build && touch $@
 
-build/.system-clang: build/.system
-	sh cmake/system_packages.sh clang-19 libclang-rt-19-dev
+build/.system-clang: PACKAGES = clang-19 libclang-rt-19-dev
+build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19
+build/.system-clang build/.system-lint: build/.system
+	sh cmake/system_packages.sh $(PACKAGES)
+	touch $@
+
+build/.system-aarch64: build/.system cmake/system_packages.sh
+	sh cmake/system_packages.sh g++-aarch64-linux-gnu qemu-user
+	sh cmake/aarch64_libraries.sh build/aarch64-root
 	touch $@
 
 # The tests of connectors start these servers themselves, and are skipped if they are missing.
@@ -96,13 +137,13 @@ $(VENV)/.created: build/.system
 
 # The optional dependencies of pyproject.toml that each of these needs.
 $(VENV)/.demo: EXTRAS = demo
-# The flights come with pandas, which the demonstration does not import.
-$(VENV)/.demo: PIP_FLAGS = --no-compile
+$(VENV)/.lint: EXTRAS = lint
 $(VENV)/.test: EXTRAS = test
 $(VENV)/.wheel: EXTRAS = wheel
-$(VENV)/.demo $(VENV)/.test $(VENV)/.wheel: $(VENV)/.created pyproject.toml Makefile
+# Most of their modules are never imported, so Python compiles them on demand.
+$(VENV)/.demo $(VENV)/.lint $(VENV)/.test $(VENV)/.wheel: $(VENV)/.created pyproject.toml Makefile
 	@echo "Installing the Python packages for: $(EXTRAS)"
-	@$(BIN)/pip install --quiet $(PIP_FLAGS) $$($(BIN)/python cmake/extras.py $(EXTRAS))
+	@$(BIN)/pip install --quiet --no-compile $$($(BIN)/python cmake/extras.py $(EXTRAS))
 	@touch $@
 
 # Sources that change during a build are newer than it: the mark gets the time at which it started.

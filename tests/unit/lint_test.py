@@ -1,0 +1,115 @@
+"""`make lint` finds faults in new files, and leaves older files alone."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from changes import added_after, git
+
+ROOT = Path(__file__).parents[2]
+FAULTY = "import os\n" + "".join(f"value_{number} = {number}\n" for number in range(20))
+PROJECT = """
+cmake_minimum_required(VERSION 3.22)
+project(sample CXX)
+set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+add_library(sample old.cc)
+add_custom_target(pabal_schema)
+"""
+USED_AFTER_MOVE = """#include <string>
+
+inline std::string twice(std::string text) {
+    const std::string taken = std::move(text);
+    return taken + text;
+}
+"""
+
+
+def commit(root):
+    git(root, "add", "--all")
+    identity = ("-c", "user.name=test", "-c", "user.email=test@localhost")
+    git(root, *identity, "-c", "commit.gpgsign=false", "commit", "--quiet", "-m", "Change")
+
+
+@pytest.fixture
+def root(tmp_path):
+    """A repository whose commit `start` has faults."""
+    for name in (".clang-format", ".clang-tidy", ".gitignore", "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path)
+    (tmp_path / "CMakeLists.txt").write_text(PROJECT)
+    (tmp_path / "old.py").write_text(FAULTY)
+    (tmp_path / "old.cc").write_text("int  spaced ;\n")
+    git(tmp_path, "init", "--quiet")
+    commit(tmp_path)
+    git(tmp_path, "tag", "start")
+    return tmp_path
+
+
+def lint(root, *options):
+    command = [sys.executable, ROOT / ".ci" / "lint.py", "--after", "start", *options]
+    return subprocess.run(command, cwd=root, capture_output=True, text=True, check=False)
+
+
+def test_new_files_count_before_and_after_their_commit(root):
+    (root / "with space ü.py").write_text("first = 1\n")
+    (root / "old.py").write_text(FAULTY + "more = 1\n")
+    assert added_after(root, "start") == ["with space ü.py"]
+    assert git(root, "diff", "--cached", "--name-only") == ""
+    commit(root)
+    assert added_after(root, "start") == ["with space ü.py"]
+    (root / "with space ü.py").rename(root / "moved.py")
+    assert added_after(root, "start") == ["moved.py"]
+
+
+def test_a_moved_file_stays_old_even_if_it_is_rewritten_later(root):
+    (root / "old.py").rename(root / "moved.py")
+    assert added_after(root, "start") == []
+    commit(root)
+    (root / "moved.py").write_text("nothing = 'in common'\n")
+    commit(root)
+    assert added_after(root, "start") == []
+
+
+def test_faults_in_old_files_pass(root):
+    (root / "new.py").write_text("clean = 1\n")
+    done = lint(root)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "finding"),
+    [
+        ("new.py", "import sys\n", "F401"),
+        ("new.py", "crowded=1\n", "+crowded = 1"),
+        ("new.cc", "int  wide ;\n", "clang-format-violations"),
+        ("new.cc", USED_AFTER_MOVE, "bugprone-use-after-move"),
+        ("new.h", USED_AFTER_MOVE, "bugprone-use-after-move"),
+    ],
+    ids=["ruff check", "ruff format", "clang-format", "clang-tidy", "clang-tidy on a header"],
+)
+def test_a_fault_in_a_new_file_fails(root, name, text, finding):
+    if not name.endswith(".py") and not shutil.which("clang-tidy-19"):
+        pytest.skip("C++ LINTERS NOT TESTED: `make lint` installs them")
+    (root / name).write_text(text)
+    done = lint(root)
+    assert done.returncode == 1
+    assert finding in done.stdout, done.stdout + done.stderr
+    assert name in done.stdout
+
+
+def test_fixing_rewrites_only_new_files(root):
+    (root / "new.py").write_text("crowded=1\n")
+    assert lint(root, "--fix").returncode == 0
+    assert (root / "new.py").read_text() == "crowded = 1\n"
+    assert (root / "old.py").read_text() == FAULTY
+
+
+def test_a_clone_without_the_commit_is_refused(root):
+    git(root, "tag", "--delete", "start")
+    done = lint(root)
+    assert done.returncode == 1
+    assert "git fetch --unshallow" in done.stderr
