@@ -17,11 +17,9 @@ DATABASES = postgresql mariadb-server-core mariadb-client-core
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 
-# Checkouts in other folders find what ccache has kept of this one. In its depend mode, ccache does
-# not run the preprocessor for a file that it does not know.
+# Checkouts in other folders find what ccache has kept of this one.
 export CCACHE_BASEDIR := $(CURDIR)
 export CCACHE_NOHASHDIR := true
-export CCACHE_DEPEND := true
 
 CTEST = ctest --output-on-failure -j $(JOBS) --test-dir
 # Many tests wait, so there is one worker more than there are cores. Without cached bytecode, each
