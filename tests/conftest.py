@@ -65,7 +65,8 @@ def kafka() -> Iterator[KafkaReference]:
 @pytest.fixture(scope="session")
 def kafka_broker(kafka: KafkaReference) -> Iterator[KafkaBroker]:
     """A running Apache Kafka broker, shared by the whole session."""
-    with kafka.broker() as broker:
+    # As in pabal; Kafka would let each new group wait for three seconds.
+    with kafka.broker({"group.initial.rebalance.delay.ms": "0"}) as broker:
         yield broker
 
 

@@ -318,7 +318,6 @@ class KafkaBroker(KafkaNode):
             "transaction.state.log.min.isr": "1",
             "share.coordinator.state.topic.replication.factor": "1",
             "share.coordinator.state.topic.min.isr": "1",
-            "group.initial.rebalance.delay.ms": "0",  # As in pabal; Kafka waits three seconds.
             **with_listeners(config, self.port, controller_port),
         }
         super().__init__(kafka, properties, "--standalone", heap=heap)

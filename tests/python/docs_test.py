@@ -115,13 +115,9 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.RecordMetadata\\..*\n"
     )
-    # The modules that the stub imports are checked by the next test; stubtest would not cache them.
-    config = tmp_path / "mypy.ini"
-    config.write_text("[mypy]\nfollow_imports = skip\n")
     done = subprocess.run(
         [
             *(sys.executable, "-m", "mypy.stubtest", "pabal._core"),
-            *("--mypy-config-file", str(config)),
             *("--allowlist", str(allowed), "--ignore-unused-allowlist"),
         ],
         capture_output=True,
