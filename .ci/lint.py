@@ -16,6 +16,7 @@ import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple
 
 from changes import added_after, has_commit
 
@@ -23,6 +24,11 @@ LAST_UNLINTED = "140ec31"
 CLANG = "19"
 
 Command = list[str]
+
+
+class Target(NamedTuple):
+    name: str
+    flags: tuple[str, ...]
 
 
 def main() -> int:
@@ -65,22 +71,22 @@ def tidy_commands(root: Path, files: list[str]) -> Iterator[Command]:
     if not files:
         return
     build = root / "build" / "lint"
-    flags = compiler_flags(root, build)
-    batches: dict[tuple[str, ...], list[Path]] = {}
+    targets = targets_of_sources(root, build)
+    batches: dict[Target, list[Path]] = {}
     for path in (root / name for name in files):
-        batches.setdefault(flags[nearest(path, list(flags))], []).append(path)
-    for number, (arguments, paths) in enumerate(batches.items()):
+        batches.setdefault(targets[nearest(path, list(targets))], []).append(path)
+    for number, (target, paths) in enumerate(batches.items()):
         batch = build / f"batch_{number}.cc"
         batch.write_text("".join(f'#include "{path}"\n' for path in paths), encoding="utf-8")
         names = "|".join(re.escape(str(path)) for path in paths)
         yield [
             *(f"clang-tidy-{CLANG}", "--quiet", f"--config-file={root / '.clang-tidy'}"),
-            *(f"--header-filter=^({names})$", str(batch), "--", *arguments),
+            *(f"--header-filter=^({names})$", str(batch), "--", *target.flags),
         ]
 
 
-def compiler_flags(root: Path, build: Path) -> dict[Path, tuple[str, ...]]:
-    """Returns the flags of each source, from a build that is configured but not compiled."""
+def targets_of_sources(root: Path, build: Path) -> dict[Path, Target]:
+    """Returns the target of each source, from a build that is configured but not compiled."""
     configure = [
         *("cmake", "-S", str(root), "-B", str(build), "-G", "Ninja", "-DCMAKE_UNITY_BUILD=OFF"),
         *(f"-DCMAKE_CXX_COMPILER=clang++-{CLANG}", f"-DPython3_EXECUTABLE={sys.executable}"),
@@ -88,11 +94,13 @@ def compiler_flags(root: Path, build: Path) -> dict[Path, tuple[str, ...]]:
     ]
     for command in (configure, ["cmake", "--build", str(build), "--target", "pabal_schema"]):
         subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
-    flags = {}
+    targets = {}
     for entry in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
         words = shlex.split(entry["command"])
-        flags[Path(entry["file"])] = tuple(words[1 : words.index("-o")])
-    return flags
+        output = words.index("-o")
+        name = words[output + 1].partition(".dir/")[0]
+        targets[Path(entry["file"])] = Target(name, tuple(words[1:output]))
+    return targets
 
 
 def pybind11_folder() -> str:

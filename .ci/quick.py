@@ -87,7 +87,11 @@ def run_cpp_tests(selection: Selection) -> None:
     programs = sorted(selection.programs)
     # The Python tests of the schema and of Kafka's files run these programs.
     needed = {"tests/unit/schema": "wire_bridge", "tests/conformance": "tests/conformance/all"}
-    targets = programs + [target for path, target in needed.items() if path in selection.paths]
+    targets = programs + [
+        target
+        for folder, target in needed.items()
+        if any(path.startswith(folder) or folder.startswith(path) for path in selection.paths)
+    ]
     names = programs + ["sim_.*_short"] * selection.simulations
     if targets or names:
         configure = ["cmake", "-S", ".", "-B", BUILD, "-DPABAL_TESTS=ON"]

@@ -101,6 +101,17 @@ def test_a_fault_in_a_new_file_fails(root, name, text, finding):
     assert name in done.stdout
 
 
+def test_two_new_programs_are_not_linted_as_one(root):
+    if not shutil.which("clang-tidy-19"):
+        pytest.skip("C++ LINTERS NOT TESTED: `make lint` installs them")
+    for name in ("first", "second"):
+        (root / f"{name}.cc").write_text("int main() {}\n")
+    programs = "add_executable(first first.cc)\nadd_executable(second second.cc)\n"
+    (root / "CMakeLists.txt").write_text(PROJECT + programs)
+    done = lint(root)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def test_fixing_rewrites_only_new_files(root):
     (root / "new.py").write_text("crowded=1\n")
     assert lint(root, "--fix").returncode == 0
