@@ -6,6 +6,7 @@ import json
 import shutil
 import subprocess
 import sys
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -32,7 +33,8 @@ def other_pythons(downloads: Path) -> list[Python]:
             continue
         python = describe(f"python{version}")
         if python is None and shutil.which("micromamba"):
-            python = describe(from_conda_forge(version, downloads / version))
+            with suppress(subprocess.CalledProcessError):  # micromamba has printed the reason.
+                python = describe(from_conda_forge(version, downloads / version))
         if python is None:
             print(
                 f"NO WHEEL FOR PYTHON {version}: put python{version} with its headers on the PATH, "
