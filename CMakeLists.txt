@@ -21,7 +21,7 @@ option(PABAL_SANITIZE "Build with AddressSanitizer and UndefinedBehaviorSanitize
 option(PABAL_THREAD_SANITIZE "Build with ThreadSanitizer" OFF)
 # See docs/decisions/0017-files-are-compiled-in-batches.md.
 option(CMAKE_UNITY_BUILD "Compile several files as one, which halves the time" ON)
-set(PABAL_BATCH_BYTES 400000 CACHE STRING "Largest size of a batch of sources")
+set(PABAL_BATCH_BYTES 400000)
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
@@ -38,7 +38,16 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 # The compiler needs up to 1.5 GB for a batch, so a machine with little memory runs fewer at once.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
-math(EXPR compilers "1 + ${megabytes} / 2048")
+if(EXISTS /sys/fs/cgroup/memory.max)  # The limit of a container, or "max".
+    file(STRINGS /sys/fs/cgroup/memory.max limit REGEX "^[0-9]+$")
+    if(limit)
+        math(EXPR megabytes "${limit} >> 20")
+    endif()
+endif()
+math(EXPR compilers "${megabytes} / 1800")
+if(compilers EQUAL 0)
+    set(compilers 1)
+endif()
 set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
 set(CMAKE_JOB_POOL_COMPILE compilers)
 

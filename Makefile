@@ -74,7 +74,7 @@ sanitize-build: build/.system-clang
 	    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O0 -g1"
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
-check-all: lint test sanitize check-wheels check-aarch64 check-compilers
+check-all: demo lint wheel test sanitize check-wheels check-aarch64 check-compilers
 
 # All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
@@ -106,7 +106,7 @@ bench-short: $(VENV)/.test $(VENV)/.installed
 clean:
 	rm -rf build dist $(VENV)
 
-build/.system:
+build/.system: cmake/system_packages.sh
 	sh cmake/system_packages.sh
 	@sh cmake/system_packages.sh ccache || echo "pabal: going on without a compiler cache" >&2
 	mkdir -p build && touch $@
@@ -117,7 +117,7 @@ build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
 
-build/.system-aarch64: build/.system cmake/system_packages.sh
+build/.system-aarch64: build/.system
 	sh cmake/system_packages.sh g++-aarch64-linux-gnu qemu-user
 	sh cmake/aarch64_libraries.sh build/aarch64-root
 	touch $@

@@ -90,7 +90,9 @@ function(pabal_cold name list)
     add_library(${name}_cold OBJECT ${files})
     pabal_batches(${name}_cold ${files})
     if(PABAL_SHARED)
-        target_compile_options(${name}_cold PRIVATE $<$<CONFIG:Release>:-O1>)
+        # Without tail calls, a loop over tasks that never wait would fill the stack.
+        target_compile_options(${name}_cold PRIVATE
+            "$<$<CONFIG:Release>:-O1;-foptimize-sibling-calls>")
     endif()
 endfunction()
 
@@ -103,7 +105,7 @@ function(pabal_link_map target)
 endfunction()
 
 # pabal_folder(NAME [NO_EXCEPTIONS] [LINKS other folders] [USES external targets] [COLD files]): the
-# sources of cpp/NAME. NO_EXCEPTIONS is for code that runs on pabal's own threads, where an exception
+# sources of cpp/NAME. NO_EXCEPTIONS is for the code of a broker's threads, where an exception
 # ends the process: it leaves out the code that would clean up after one.
 function(pabal_folder name)
     cmake_parse_arguments(arg "NO_EXCEPTIONS" "" "LINKS;USES;COLD" ${ARGN})

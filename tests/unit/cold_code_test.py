@@ -22,7 +22,8 @@ EXTENSION = BUILD / "cpp" / "bindings" / "_core.map"
 HOT = re.compile(
     r"pabal::(columns::|log::|record::|replication::|streams::\w*(Task|Stage|State)::"
     r"|broker::(Access|Connection|Dispatch::run_row|Usage)\b|runtime::(Fetcher|Partition)::"
-    r"|client::(Consumer|FetchedRecords|Producer|RecordAccumulator)::|application::Worker::)"
+    r"|client::(Consumer|FetchedRecords|Producer|RecordAccumulator)::|application::Worker::"
+    r"|broker::shard_of_|wire::(de|en)code\(.*(Produce|Fetch)Re)"
 )
 # The cold functions that these may call, each for something else than a record.
 ALLOWED = re.compile(
