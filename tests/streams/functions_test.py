@@ -341,11 +341,12 @@ def test_a_slow_function_is_reported_with_its_line(
     step: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     reported = threading.Event()
+    emit = caplog.handler.emit
 
-    def note(record: logging.LogRecord) -> bool:
+    def note(record: logging.LogRecord) -> None:
+        emit(record)  # First, so that the text is there when the function returns.
         if re.search(r"it is in \w*stuck, at line \d+ of .*functions_test.py", record.getMessage()):
             reported.set()
-        return True
 
     def stuck(order: Order) -> bool:
         return reported.wait(60)
@@ -354,7 +355,7 @@ def test_a_slow_function_is_reported_with_its_line(
         return await asyncio.to_thread(reported.wait, 60)
 
     monkeypatch.setattr(slow, "_FIRST_REPORT", 0)
-    monkeypatch.setattr(logging.getLogger("pabal.streams"), "filters", [note])
+    monkeypatch.setattr(caplog.handler, "emit", note)
     run = Run(lambda rows: getattr(rows, step)(stuck if step == "map" else async_stuck))
     assert run.results(*orders(1)) == [True]
     assert re.search(rf"{step}\(\w*stuck\) has been running for \d+ s on one batch", caplog.text)
