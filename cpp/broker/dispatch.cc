@@ -128,7 +128,8 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
         answer.close_because =
             fmt::format("malformed {} request, version {}: {}", call->row->api->name,
                         call->request.version, decoded.error().message);
-        co_return accounted(*call, std::move(answer));
+        account(*call, answer);
+        co_return answer;
     }
     Usage usage = exchange->usage(context_);
     if (usage.has_quota() && call->row->api->key == wire::ApiKey::fetch) {
@@ -148,7 +149,8 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
         answer.close_because =
             fmt::format("{} failed with {}, but the client expects no response",
                         call->row->api->name, error_name(call->request.first_error));
-        co_return accounted(*call, std::move(answer));
+        account(*call, answer);
+        co_return answer;
     }
     call->request.failed(exchange->error_code());
     answer.reply = encoded(*call, *exchange);
@@ -156,7 +158,8 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
         co_await usage.charge(answer.reply.size());
         if (exchange->add_throttle_time()) answer.reply = encoded(*call, *exchange);
     }
-    co_return accounted(*call, std::move(answer));
+    account(*call, answer);
+    co_return answer;
 }
 
 Dispatch::Dispatch(Context* context) : context_(context) {
@@ -256,7 +259,7 @@ io::Task<Dispatch::Answer> Dispatch::unknown_api_versions(const Call* call) cons
     co_return answer;
 }
 
-Dispatch::Answer Dispatch::accounted(const Call& call, Answer answer) {
+void Dispatch::account(const Call& call, const Answer& answer) {
     Row& row = *call.row;
     const RequestContext& request = call.request;
     Duration taken = context_->clock.now() - request.received;
@@ -285,7 +288,6 @@ Dispatch::Answer Dispatch::accounted(const Call& call, Answer answer) {
                                         {"microseconds", taken.to_nanoseconds() / 1000},
                                         {"error", error_name(request.first_error)}});
     }
-    return answer;
 }
 
 }  // namespace pabal::broker

@@ -1,6 +1,6 @@
 // Reads and writes arrays of structs, for generated code only. Each generated file has static
 // functions `read` and `write` for its structs; the templates find them by argument type. They
-// use indexes and `swap`, because iterators and assignments for hundreds of types compile slowly.
+// use pointers and `swap`, because iterators and assignments for hundreds of types compile slowly.
 #pragma once
 
 #include <optional>
@@ -17,8 +17,8 @@ void read_elements(Reader& reader, std::vector<T>& out, std::int64_t count, int 
     if (count == 0) return;
     std::vector<T>(static_cast<std::size_t>(count)).swap(out);
     reader.enter(field, true);
-    for (std::size_t index = 0; index < out.size(); ++index) {
-        read(reader, out[index], version);
+    for (T *element = out.data(), *end = element + count; element != end; ++element) {
+        read(reader, *element, version);
         if (!reader.next_element()) break;
     }
     reader.leave();
@@ -71,7 +71,8 @@ void read_tagged_struct(Reader& reader, std::optional<T>& out, int version, cons
 template <class T>
 void write_array(Writer& writer, const std::vector<T>& values, int version) {
     writer.array_count(values.size());
-    for (std::size_t at = 0; at < values.size(); ++at) write(writer, values[at], version);
+    for (const T *value = values.data(), *end = value + values.size(); value != end; ++value)
+        write(writer, *value, version);
 }
 
 template <class T>
