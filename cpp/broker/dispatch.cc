@@ -118,18 +118,17 @@ Rope encoded(const Dispatch::Call& call, const Exchange& exchange) {
 }  // namespace
 
 io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
-    Answer answer;
     const std::unique_ptr<Exchange> exchange = call->row->make_exchange(&call->request);
     wire::Reader reader(call->frame.slice(call->body_position));
     Status decoded = exchange->decode_request(reader);
     // From here on, only the message's slices keep the frame's memory.
     call->frame = Bytes();
     if (!decoded.ok()) {
-        answer.close_because =
+        std::string reason =
             fmt::format("malformed {} request, version {}: {}", call->row->api->name,
                         call->request.version, decoded.error().message);
-        account(*call, answer);
-        co_return answer;
+        account(*call, 0);
+        co_return Answer{Rope(), std::move(reason)};
     }
     Usage usage = exchange->usage(context_);
     if (usage.has_quota() && call->row->api->key == wire::ApiKey::fetch) {
@@ -146,20 +145,20 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
     if (allowed) co_await exchange->handle(visit.context());
     co_await visit.end();
     if (call->request.close_connection) {
-        answer.close_because =
+        std::string reason =
             fmt::format("{} failed with {}, but the client expects no response",
                         call->row->api->name, error_name(call->request.first_error));
-        account(*call, answer);
-        co_return answer;
+        account(*call, 0);
+        co_return Answer{Rope(), std::move(reason)};
     }
     call->request.failed(exchange->error_code());
-    answer.reply = encoded(*call, *exchange);
+    Rope reply = encoded(*call, *exchange);
     if (usage.has_quota()) {
-        co_await usage.charge(answer.reply.size());
-        if (exchange->add_throttle_time()) answer.reply = encoded(*call, *exchange);
+        co_await usage.charge(reply.size());
+        if (exchange->add_throttle_time()) reply = encoded(*call, *exchange);
     }
-    account(*call, answer);
-    co_return answer;
+    account(*call, reply.size());
+    co_return Answer{std::move(reply), std::string()};
 }
 
 Dispatch::Dispatch(Context* context) : context_(context) {
@@ -259,13 +258,13 @@ io::Task<Dispatch::Answer> Dispatch::unknown_api_versions(const Call* call) cons
     co_return answer;
 }
 
-void Dispatch::account(const Call& call, const Answer& answer) {
+void Dispatch::account(const Call& call, std::size_t reply_bytes) {
     Row& row = *call.row;
     const RequestContext& request = call.request;
     Duration taken = context_->clock.now() - request.received;
     row.requests->add();
     row.bytes_in->add(request.size_bytes);
-    row.bytes_out->add(answer.reply.size());
+    row.bytes_out->add(reply_bytes);
     row.latency->record(taken);
     if (request.first_error != ErrorCode::none) {
         Counter*& counter = row.errors[request.first_error];
@@ -284,7 +283,7 @@ void Dispatch::account(const Call& call, const Answer& answer) {
                                         {"peer", request.peer->address},
                                         {"correlation", request.correlation_id},
                                         {"bytes_in", request.size_bytes},
-                                        {"bytes_out", answer.reply.size()},
+                                        {"bytes_out", reply_bytes},
                                         {"microseconds", taken.to_nanoseconds() / 1000},
                                         {"error", error_name(request.first_error)}});
     }

@@ -64,7 +64,7 @@ private:
     io::Task<Answer> run_row(Call* call);
     io::Task<Answer> unknown_api_versions(const Call* call) const;
     // Counts the request in the metrics.
-    void account(const Call& call, const Answer& answer);
+    void account(const Call& call, std::size_t reply_bytes);
 
     Context* context_;
     std::vector<std::unique_ptr<Row>> rows_;  // By API key; null for APIs that are not served.
