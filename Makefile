@@ -27,7 +27,8 @@ CTEST = ctest --output-on-failure -j $(JOBS) --test-dir
 PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) + 1)) \
     --dist loadgroup --no-loadscope-reorder
 CONFIGURE = cmake -S . -G Ninja -DPython3_EXECUTABLE=$(shell $(PYTHON) -c 'import sys; print(sys.executable)')
-CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo
+CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
+    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1"
 # Without this, the sanitizers' reports show addresses instead of functions.
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
@@ -64,14 +65,13 @@ docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/pages.py
 
 # The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer, on the unit tests and
-# short simulations. It does not optimize, because compiling takes longer than these tests.
+# short simulations. Without -O1, the tests with random histories would take twenty times as long.
 sanitize check-compilers: export ASAN_OPTIONS = $(SYMBOLIZER)
 sanitize: sanitize-build
 	$(CTEST) build/sanitize -L short
 
 sanitize-build: build/.system-clang
-	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON \
-	    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O0 -g1"
+	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test sanitize check-wheels check-aarch64 check-compilers
@@ -81,8 +81,7 @@ check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanit
 check-compilers: build/.system-clang
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
-	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON \
-	            -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1" && \
+	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON && \
 	        cmake --build build/$$compiler-$$option -j $(JOBS) && \
 	        $(CTEST) build/$$compiler-$$option || exit 1; \
 	    done; \
