@@ -90,6 +90,8 @@ check-compilers: build/.system-clang
 check-wheels: wheels
 	$(BIN)/python cmake/check_wheels.py
 
+# One test starts its own program again, which a process under qemu cannot do.
+check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
 check-aarch64: build/.system-aarch64
 	$(CONFIGURE) -B build/aarch64 --toolchain cmake/aarch64.cmake
 	cmake --build build/aarch64 -j $(JOBS)
