@@ -1,4 +1,8 @@
-"""PostgreSQL and MariaDB servers for tests and benchmarks, each on a free port of 127.0.0.1."""
+"""Database servers for tests and benchmarks, each on a free port of 127.0.0.1.
+
+PABAL_POSTGRES_BIN, PABAL_MARIADB_BIN and PABAL_MYSQL_BIN name folders with their programs. Without
+the first two, the installed programs are used. With the last, MySQL takes the place of MariaDB.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,12 @@ class DatabaseMissing(Exception):
     """The server's programs are not installed."""
 
 
-def program(name: str, package: str) -> str:
+def program(name: str, package: str, variable: str) -> str:
+    """Returns a program from the folder that an environment variable names, or an installed one."""
+    if folder := os.environ.get(variable):
+        found = shutil.which(name, path=folder)
+        assert found, f"{name} is not in {folder}, which {variable} names"
+        return found
     folders = [*sorted(Path("/usr/lib/postgresql").glob("*/bin"), reverse=True), "/usr/sbin"]
     path = os.pathsep.join([os.environ.get("PATH", ""), *map(str, folders)])
     if found := shutil.which(name, path=path):
@@ -41,6 +50,8 @@ class Server(ABC):
     """A database server with a temporary directory. It runs within a ``with`` block."""
 
     stop_signal: signal.Signals
+    package: str
+    variable: str  # Of the environment. It names the folder of the programs.
 
     def __init__(self, **settings: object) -> None:
         self.settings = settings
@@ -89,6 +100,10 @@ class Server(ABC):
     @abstractmethod
     def connect(self, database: str = ...) -> Any:
         """Returns a connection that commits each statement."""
+
+    def program(self, name: str) -> str:
+        """Returns the path of one of the server's programs."""
+        return program(name, self.package, self.variable)
 
     def create_database(self) -> str:
         """Creates an empty database, and returns its name."""
@@ -165,6 +180,7 @@ class Postgres(Server):
     """PostgreSQL with logical replication. Keyword arguments are settings of the server."""
 
     stop_signal = signal.SIGQUIT
+    package, variable = "postgresql", "PABAL_POSTGRES_BIN"
 
     def initialize(self) -> None:
         password = self.directory / "password"
@@ -177,7 +193,7 @@ class Postgres(Server):
             "--locale=C",
             "--no-sync",
         ]
-        self.run(program("initdb", "postgresql"), *options, f"--pwfile={password}", self.data)
+        self.run(self.program("initdb"), *options, f"--pwfile={password}", self.data)
 
     def command(self) -> list[str]:
         settings = {
@@ -191,7 +207,7 @@ class Postgres(Server):
             **self.settings,
         }
         options = [f"--{name}={value}" for name, value in settings.items()]
-        return [program("postgres", "postgresql"), "-D", str(self.data), *options]
+        return [self.program("postgres"), "-D", str(self.data), *options]
 
     def dsn(self, database: str) -> str:
         return f"postgresql://postgres:{PASSWORD}@127.0.0.1:{self.port}/{database}"
@@ -203,7 +219,7 @@ class Postgres(Server):
         """Returns another server that replicates this one."""
         other = Postgres(**self.settings)
         options = ["--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest"]
-        backup = program("pg_basebackup", "postgresql")
+        backup = self.program("pg_basebackup")
         self.run(backup, *options, "--dbname", self.dsn("postgres"), "--pgdata", other.data)
         return other
 
@@ -212,6 +228,8 @@ class Mariadb(Server):
     """MariaDB with a binary log of rows. Keyword arguments are settings of the server."""
 
     stop_signal = signal.SIGKILL
+    package, variable = "mariadb-server", "PABAL_MARIADB_BIN"
+    daemon = "mariadbd"
 
     def _storage_options(self) -> list[str]:
         return [
@@ -223,14 +241,18 @@ class Mariadb(Server):
             "--debug-no-sync",
         ]
 
-    def initialize(self) -> None:
+    def _write_users(self) -> None:
         script = self.directory / "users.sql"
         script.write_text(
             "set sql_log_bin = 0;\n"
-            f"grant all on *.* to admin@'127.0.0.1' identified by '{PASSWORD}' with grant option;\n"
+            f"create user if not exists admin@'127.0.0.1' identified by '{PASSWORD}';\n"
+            "grant all on *.* to admin@'127.0.0.1' with grant option;\n"
         )
         script.chmod(0o644)
-        install = program("mariadb-install-db", "mariadb-server")
+
+    def initialize(self) -> None:
+        self._write_users()
+        install = self.program("mariadb-install-db")
         self.run(install, *self._storage_options(), "--skip-test-db", "--skip-name-resolve")
 
     def command(self) -> list[str]:
@@ -249,7 +271,7 @@ class Mariadb(Server):
             **self.settings,
         }
         options = [f"--{name}={value}" for name, value in settings.items()]
-        return [program("mariadbd", "mariadb-server"), *self._storage_options(), *options]
+        return [self.program(self.daemon), *self._storage_options(), *options]
 
     def dsn(self, database: str) -> str:
         return f"mysql://admin:{PASSWORD}@127.0.0.1:{self.port}/{database}"
@@ -263,3 +285,40 @@ class Mariadb(Server):
             database=database,
             autocommit=True,
         )
+
+
+class Mysql(Mariadb):
+    """Oracle's MySQL with a binary log of rows. Keyword arguments are settings of the server."""
+
+    package, variable = "mysql-server", "PABAL_MYSQL_BIN"
+    daemon = "mysqld"
+
+    def __init__(self, **settings: object) -> None:
+        super().__init__(**{"gtid_mode": "on", "enforce_gtid_consistency": "on", **settings})
+
+    def _storage_options(self) -> list[str]:
+        return [
+            "--no-defaults",
+            f"--datadir={self.data}",
+            f"--tmpdir={self.directory}",
+            "--innodb-redo-log-capacity=64M",
+            "--innodb-flush-log-at-trx-commit=2",
+            "--innodb-flush-method=nosync",
+            "--innodb-doublewrite=off",
+            "--sync-binlog=0",
+            "--loose-mysqlx=off",
+        ]
+
+    def initialize(self) -> None:
+        self._write_users()
+        self.run(self.program(self.daemon), *self._storage_options(), "--initialize-insecure")
+
+    def copy(self, **settings: object) -> Self:
+        other = super().copy(**settings)
+        (other.data / "auto.cnf").unlink()  # It holds the server's UUID.
+        return other
+
+
+def mariadb_or_mysql() -> type[Mariadb]:
+    """Returns the kind of server that the tests of MariaDB run on."""
+    return Mysql if os.environ.get(Mysql.variable) else Mariadb
