@@ -9,7 +9,7 @@ from typing import TypeVar
 import pytest
 
 import pabal
-from connect.databases import DatabaseMissing, Mariadb, Postgres, Server
+from connect.databases import DatabaseMissing, Mariadb, Postgres, Server, mariadb_or_mysql
 from connect.samples import QUICK_BROKERS
 
 S = TypeVar("S", bound=Server)
@@ -31,7 +31,7 @@ def postgres() -> Iterator[Postgres]:
 
 @pytest.fixture(scope="session")
 def mariadb() -> Iterator[Mariadb]:
-    yield from running(Mariadb)
+    yield from running(mariadb_or_mysql())
 
 
 @pytest.fixture
