@@ -1,6 +1,6 @@
 """The error for wrong settings, which `api` offers to connectors."""
 
-__all__ = ["ConfigError"]
+__all__ = ["ConfigError", "TopicRefused"]
 
 
 class ConfigError(ValueError):
@@ -8,3 +8,7 @@ class ConfigError(ValueError):
 
     It is the only error that ends a task. The worker retries after all others.
     """
+
+
+class TopicRefused(ConfigError):
+    """The records of one topic cannot be written. A database source goes on with its others."""
