@@ -1,0 +1,65 @@
+"""Runs random statements under a source and a sink, and compares each table with its copy.
+
+    PYTHONPATH=tests python -m connect.seeded postgres --seeds 1 --minutes 60
+
+PABAL_POSTGRES_BIN, PABAL_MARIADB_BIN or PABAL_MYSQL_BIN may name the folder of the server.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import math
+import sys
+from pathlib import Path
+
+from connect import databases
+from connect.seeded.script import Script
+from connect.seeded.trial import LENGTH, reduced, rehearsed, run, script_of
+from pabal import real_time
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("server", choices=["postgres", "mariadb", "mysql"])
+    add("--seeds", type=int, nargs="+", default=[1], metavar="N", help="the first, and the last")
+    add("--minutes", type=float, default=math.inf, help="start no seed after this time")
+    add("--length", type=int, default=LENGTH, help="the steps of a script")
+    add("--reduce", type=float, default=120, metavar="SECONDS", help="to shorten a failed script")
+    add("--script", type=Path, help="run this printed script instead of seeds")
+    add("--verbose", action="store_true", help="print the worker's log after a fault")
+    return parser.parse_args()
+
+
+def passes(server: databases.Server, name: str, script: Script, args: argparse.Namespace) -> bool:
+    if (fault := run(server, script)) is None:
+        print(f"{name}: passed", flush=True)
+        return True
+    script, fault = reduced(server, script, fault, args.reduce)
+    print(f"{name}: {fault}\n{script}\n{fault.log if args.verbose else ''}", flush=True)
+    return False
+
+
+def main() -> int:
+    args = parse_arguments()
+    with getattr(databases, args.server.title())() as server:
+        if args.script:
+            script = rehearsed(server, Script.parse(args.script.read_text(encoding="utf-8")))
+            return 0 if passes(server, str(args.script), script, args) else 1
+        first, *last = args.seeds
+        deadline = real_time.monotonic() + args.minutes * 60
+        results = []
+        for seed in range(first, last[0] + 1) if last else itertools.count(first):
+            if real_time.monotonic() > deadline:
+                break
+            script = script_of(server, seed, args.length)
+            results.append(passes(server, f"seed {seed}", script, args))
+    print(f"{len(results)} seeds, of which {results.count(False)} failed")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,103 @@
+"""The application: sessions that run statements in a database of their own."""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import psycopg
+import pymysql
+from typing_extensions import Self
+
+from connect.databases import Server
+from connect.seeded.script import CATCH_UP, OPERATOR, Step
+
+REFUSALS = (psycopg.Error, pymysql.Error)
+OBSERVER = "observer"  # The session that only reads.
+_PATIENCE = 60  # Seconds that a statement waits for a lock of the source.
+
+
+class Column(NamedTuple):
+    name: str
+    type: str
+    is_key: bool
+    is_generated: bool
+
+
+@dataclass
+class Table:
+    name: str
+    columns: list[Column] = field(default_factory=list)
+
+
+class Application(ABC):
+    """Creates its database, and drops it at the end of a ``with`` block.
+
+    In a rehearsal there is no source, so a statement could only wait for another session. All
+    sessions share a thread, so it fails at once instead.
+    """
+
+    source: str  # The class of the connectors for this kind of server.
+    columns_query: str  # Returns a table's name, followed by the fields of `Column`.
+    sends_generated_columns: bool
+
+    def __init__(self, server: Server, *, is_rehearsal: bool) -> None:
+        self.server = server
+        self.database = server.create_database()
+        self.in_transaction: set[str] = set()
+        self._lock_timeout = 0 if is_rehearsal else _PATIENCE
+        self._sessions: dict[str, Any] = {}
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for connection in self._sessions.values():
+            connection.close()
+        self.drop_database(self.database)
+
+    @abstractmethod
+    def session_settings(self, lock_timeout: int) -> str:
+        """Returns the first statement of each session."""
+
+    @abstractmethod
+    def drop_database(self, name: str) -> None:
+        """Drops a database, whatever its last users have left behind."""
+
+    @abstractmethod
+    def excuses(self) -> dict[str, str]:
+        """Returns the tables that no source could follow now, with the reasons."""
+
+    def query(self, statement: str, session: str = OBSERVER) -> list[Any]:
+        if session not in self._sessions:
+            self._sessions[session] = self.server.connect(self.database)
+            self.query(self.session_settings(self._lock_timeout), session)
+        with self._sessions[session].cursor() as cursor:
+            cursor.execute(statement)
+            return list(cursor.fetchall()) if cursor.description else []
+
+    def execute(self, step: Step) -> None:
+        self.query(step.text, step.actor)
+        if re.fullmatch("begin|xa start .*", step.text):
+            self.in_transaction.add(step.actor)
+        elif re.fullmatch("commit|rollback|xa (commit|rollback) .*", step.text):
+            self.in_transaction.discard(step.actor)
+
+    def rehearse(self, step: Step) -> bool:
+        """Returns whether a step is possible now, and if so executes the application's part."""
+        if step.actor == OPERATOR:  # A snapshot may have to wait for open transactions.
+            return step != CATCH_UP or not self.in_transaction
+        try:
+            self.execute(step)
+        except REFUSALS:
+            return False
+        return True
+
+    def tables(self, session: str = OBSERVER) -> list[Table]:
+        """Returns the tables as a session sees them, without partitions and temporary tables."""
+        tables: dict[str, Table] = {}
+        for name, *column in self.query(self.columns_query, session):
+            tables.setdefault(name, Table(name)).columns.append(Column(*column))
+        return list(tables.values())

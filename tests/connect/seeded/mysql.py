@@ -1,0 +1,157 @@
+"""What is special about MySQL and MariaDB: their catalog, and their statements."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import pymysql
+
+from connect.seeded.application import Application, Table
+from connect.seeded.author import INTEGERS, Author, Statements, action
+
+_LABELS = ["'calm'", "'glad'", "'sad'"]
+_PARTITIONS = (
+    "partition by range ({}) (partition p0 values less than (20), "
+    "partition p1 values less than (40), partition p2 values less than maxvalue)"
+)
+
+
+class MysqlApplication(Application):
+    source = "mysql"
+    sends_generated_columns = True
+    columns_query = """
+        select table_name, column_name, cast(data_type as char), column_key = 'PRI',
+            extra like '% GENERATED%'
+        from information_schema.columns where table_schema = database()
+        order by table_name, ordinal_position
+    """
+
+    def session_settings(self, lock_timeout: int) -> str:
+        return f"set lock_wait_timeout = {lock_timeout}, innodb_lock_wait_timeout = {lock_timeout}"
+
+    def drop_database(self, name: str) -> None:
+        with self.server.connect() as connection, connection.cursor() as cursor:
+            cursor.execute("xa recover")
+            for *_, transaction in cursor.fetchall():
+                with suppress(pymysql.Error):  # The server reports an empty one as an error.
+                    cursor.execute("xa rollback %s", [transaction])
+            cursor.execute(f"drop database {name}")
+
+    def excuses(self) -> dict[str, str]:
+        children = self.query("""
+            select table_name from information_schema.referential_constraints
+            where constraint_schema = database()
+        """)
+        return {name: "the log lacks the rows that its foreign key changes" for (name,) in children}
+
+
+class MysqlAuthor(Author):
+    types = (*Author.types, f"enum({', '.join(_LABELS)})")
+    insert_form = "insert ignore into {} {}"
+
+    def large_text(self) -> str:
+        return f"repeat('large', {self.random.randint(2000, 4000)})"
+
+    def label(self) -> str:
+        return self.either(*_LABELS)
+
+    def create(self, name: str) -> Statements:
+        key = self.either("id", "id", "id", "id, a", "")
+        kind = self.either("", "", "", " engine = MyISAM", " " + _PARTITIONS.format("id"))
+        yield f"create table {name} ({self.definition()}{key and f', primary key ({key})'}){kind}"
+
+    @action(5)
+    def transaction(self, _: Table) -> Statements:
+        yield "begin"
+        yield from self.transaction_body(self.temporary_table)
+        yield self.either("commit", "commit", "rollback")
+
+    @action(2)
+    def xa_transaction(self, _: Table) -> Statements:
+        name = f"'x{self.random.randrange(10**6)}'"
+        yield f"xa start {name}"
+        yield from self.transaction_body()
+        yield f"xa end {name}"
+        if self.random.random() < 0.2:
+            yield f"xa commit {name} one phase"
+        else:
+            yield f"xa prepare {name}"
+            yield f"xa {self.either('commit', 'rollback')} {name}"
+
+    @action(2)
+    def temporary_table(self, table: Table) -> Statements:
+        """A temporary table may hide a table of the same name."""
+        name = self.either("scratch", table.name)
+        yield f"create temporary table {name} (id integer)"
+        yield f"insert into {name} values (1)"
+        yield f"drop temporary table {name}"
+
+    @action(1)
+    def replace_rows(self, table: Table) -> Statements:
+        for insert in self.insert(table):
+            yield insert.replace("insert ignore", "replace", 1)
+
+    @action(2)
+    def cast(self, table: Table) -> Statements:
+        """``ignore`` and an empty ``sql_mode`` let the server cut values that do not fit."""
+        type_ = self.either("bigint", "integer", "decimal(14, 1)", "varchar(2)", "varchar(50)")
+        place = self.either("", "", " first")
+        yield "set sql_mode = ''"
+        yield f"alter table {table.name} modify {self.column(table).name} {type_}{place}"
+        yield "set sql_mode = default"
+
+    @action(0.7)
+    def change_labels(self, table: Table) -> Statements:
+        column = self.column(table, "enum")
+        if column.type == "enum":
+            labels = self.either("'sad', 'glad', 'calm'", "'CALM', 'GLAD', 'SAD', 'mad'")
+            yield f"alter table {table.name} modify {column.name} enum({labels})"
+
+    @action(2)
+    def change_key(self, table: Table) -> Statements:
+        drop = "drop primary key, " if any(column.is_key for column in table.columns) else ""
+        yield f"alter table {table.name} {drop}add primary key ({self.new_key(table)})"
+
+    @action(0.7)
+    def drop_key(self, table: Table) -> Statements:
+        change = self.either("primary key", f"column {table.columns[0].name}")
+        yield f"alter table {table.name} drop {change}"
+
+    @action(0.7)
+    def add_generated_column(self, table: Table) -> Statements:
+        base, kind = self.column(table, *INTEGERS).name, self.either("stored", "virtual")
+        name = self.new_column_name(table)
+        yield f"alter table {table.name} add {name} bigint as ({base} * 2) {kind}"
+
+    @action(0.5)
+    def add_numbered_column(self, table: Table) -> Statements:
+        name = self.new_column_name(table)
+        yield f"alter table {table.name} add {name} integer not null auto_increment unique"
+
+    @action(0.7)
+    def rewrite(self, table: Table) -> Statements:
+        partitions = _PARTITIONS.format(self.column(table, *INTEGERS).name)
+        change = self.either("engine = InnoDB", "engine = MyISAM", partitions, "force")
+        yield self.either(f"alter table {table.name} {change}", f"optimize table {table.name}")
+
+    @action(1)
+    def replace_by_copy(self, table: Table) -> Statements:
+        rows = f"select * from {table.name} where {self.condition(table)}"
+        if self.random.random() < 0.5:
+            yield f"create table spare as {rows}"
+        else:
+            yield f"create table spare like {table.name}"
+            yield f"insert into spare {rows}"
+        yield f"rename table {table.name} to old, spare to {table.name}"
+        yield "drop table old"
+
+    @action(3)
+    def change_partition(self, table: Table) -> Statements:
+        alter, partition = f"alter table {table.name}", self.either("p0", "p1", "p2")
+        if self.random.random() < 0.6:
+            yield f"{alter} {self.either('truncate', 'drop')} partition {partition}"
+        else:
+            other = self.new_table_name()
+            yield f"create table {other} like {table.name}"
+            yield f"alter table {other} remove partitioning"
+            yield f"{alter} exchange partition {partition} with table {other}"

@@ -1,0 +1,153 @@
+"""A broker, and a worker process with a source of all tables and a sink for all of its topics."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import duckdb
+
+import pabal
+from connect.samples import QUICK_BROKERS
+from connect.seeded.application import Application
+from connect.seeded.script import Fault, Setup
+from pabal import watchdog
+from pabal.connect import ConnectorFailed, Connectors
+from pabal.registry_client import RegistryClient
+
+_NAMES = ("source", "sink")
+_TIMEOUT = 120  # Seconds.
+
+
+class Pipeline:
+    """Its public methods without a result are what the operator of a script can do.
+
+    The worker starts at the first `catch_up`, and ``stack`` ends everything.
+    """
+
+    def __init__(self, application: Application, setup: Setup, stack: ExitStack) -> None:
+        self._application, self._setup = application, setup
+        self._folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        self._cluster = stack.enter_context(pabal.Cluster(config=QUICK_BROKERS))
+        servers = self._cluster.bootstrap_servers
+        self._connectors = stack.enter_context(Connectors(servers, timeout=_TIMEOUT))
+        self._worker: subprocess.Popen[bytes] | None = None
+        self._log = self._folder / "log"
+        self._log.touch()
+
+        both: dict[str, object] = {"key_converter": setup.converter}
+        both["value_converter"] = setup.converter
+        if setup.converter == "avro":
+            both["registry"] = url = stack.enter_context(self._cluster.registry()).url
+            # Casts change types in any way.
+            RegistryClient(url).request("PUT", "/config", {"compatibility": "NONE"})
+        source = {"class": application.source, "dsn": application.server.dsn(application.database)}
+        source |= {"format": setup.format, "topic_partitions": setup.partitions}
+        sink = {"class": setup.target, "path": str(self._folder / "copy")}
+        if setup.target == "server":
+            self._copy = application.server.create_database()
+            stack.callback(application.drop_database, self._copy)
+            sink = {"class": application.source, "dsn": application.server.dsn(self._copy)}
+        sink |= {"topics_pattern": r"source\..*", "table": "{table}"}
+        with (self._folder / "worker.toml").open("w") as file:
+            for name, settings in zip(_NAMES, (source, sink), strict=True):
+                print(f"[connectors.{name}]", file=file)
+                for setting, value in (settings | both).items():
+                    print(f"{setting} = {json.dumps(value)}", file=file)
+        stack.callback(self._end_worker)
+
+    def _start_worker(self) -> None:
+        command = [sys.executable, "-m", "pabal", "connect", "run", "worker.toml", "--verbose"]
+        command += ["--bootstrap-server", self._cluster.bootstrap_servers]
+        earlier = self._worker_ids()
+        with self._log.open("ab") as log:
+            worker = self._worker = subprocess.Popen(command, cwd=self._folder, stderr=log)
+        watchdog.watch_process(worker.pid)
+
+        def has_started() -> bool:
+            if worker.poll() is not None:
+                raise Fault("the worker has ended", self.log()[-1000:])
+            return len(self._worker_ids() - earlier) == len(_NAMES)
+
+        self._cluster.wait_until(has_started, timeout=_TIMEOUT)
+
+    def _worker_ids(self) -> set[tuple[str, str]]:
+        statuses = self._connectors.statuses().values()
+        return {(s.name, task.worker_id) for s in statuses for task in s.tasks if task.worker_id}
+
+    def _end_worker(self) -> None:
+        if self._worker:
+            self._worker.kill()
+            self._worker.wait()
+
+    def kill(self) -> None:
+        if self._worker:
+            self._end_worker()
+            self._start_worker()
+
+    def idle(self, seconds: str) -> None:
+        """Lets the worker get ahead, so that the next step meets it in another state."""
+        threading.Event().wait(float(seconds))
+
+    def pause(self, name: str) -> None:
+        if self._worker:
+            self._connectors.pause(name)
+
+    def resume(self, name: str) -> None:
+        if self._worker:
+            self._connectors.resume(name)
+
+    def restart(self, name: str) -> None:
+        if self._worker:
+            self._connectors.restart(name)
+
+    def catch_up(self) -> None:
+        if not self._worker:
+            self._start_worker()
+        for name in _NAMES:
+            self.resume(name)
+            try:
+                self._connectors.wait_until_caught_up(name, timeout=_TIMEOUT, retries=5)
+            except ConnectorFailed as error:
+                status = self._connectors.status(name)
+                if status.error or not self.problems():
+                    raise Fault(f"the {name} has failed", error) from None
+            except TimeoutError as error:
+                raise Fault(f"the {name} is stuck", error) from None
+            if any(task.rejected for task in self._connectors.status(name).tasks):
+                lines = [line for line in self.log().splitlines() if "reject" in line]
+                raise Fault(f"the {name} has rejected records", lines[:3])
+
+    def problems(self) -> dict[str, str]:
+        """Returns the tables of which a connector says that it does not copy them, and why."""
+        return {
+            subject.rpartition(".")[2]: problem
+            for status in self._connectors.statuses().values()
+            for task in status.tasks
+            for subject, problem in task.details.get("problems", {}).items()
+        }
+
+    def log(self) -> str:
+        return self._log.read_text()
+
+    @contextmanager
+    def target(self) -> Iterator[Any]:
+        """Connects to the copies."""
+        with ExitStack() as stack:
+            if self._setup.target == "server":
+                connection = self._application.server.connect(self._copy)
+            elif self._setup.target == "sqlite":
+                connection = sqlite3.connect(self._folder / "copy")
+            else:  # Only one process can open DuckDB's file.
+                self._connectors.stop("sink")
+                stack.callback(self.resume, "sink")
+                connection = duckdb.connect(self._folder / "copy")
+            yield stack.enter_context(closing(connection))

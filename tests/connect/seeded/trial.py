@@ -1,0 +1,110 @@
+"""Makes the script of a seed, runs scripts, and shortens those that fail."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import replace
+from random import Random
+
+from connect.databases import Postgres, Server
+from connect.seeded.application import REFUSALS, Application
+from connect.seeded.comparison import compare
+from connect.seeded.mysql import MysqlApplication, MysqlAuthor
+from connect.seeded.pipeline import Pipeline
+from connect.seeded.postgres import PostgresApplication, PostgresAuthor
+from connect.seeded.script import CATCH_UP, OPERATOR, Fault, Script, Setup, Step
+from pabal import real_time
+
+LENGTH = 100  # Steps of a script.
+
+
+def _application(server: Server, *, is_rehearsal: bool) -> Application:
+    kind = PostgresApplication if isinstance(server, Postgres) else MysqlApplication
+    return kind(server, is_rehearsal=is_rehearsal)
+
+
+def script_of(server: Server, seed: int, length: int = LENGTH) -> Script:
+    """Returns a script that depends only on the arguments and the server's version."""
+    random = Random(seed)
+    setup = Setup.choose(random)
+    author = PostgresAuthor if isinstance(server, Postgres) else MysqlAuthor
+    with _application(server, is_rehearsal=True) as application:
+        steps = author(application, random).write(length)
+    return rehearsed(server, Script(setup, [*steps, CATCH_UP]))
+
+
+def rehearsed(server: Server, script: Script) -> Script:
+    """Returns those steps of a script that all succeed where there is no source."""
+    with _application(server, is_rehearsal=True) as application:
+        steps = list(filter(application.rehearse, script.steps))
+    # A statement that fails can have had effects, as on a MyISAM table.
+    return script if steps == script.steps else rehearsed(server, replace(script, steps=steps))
+
+
+def run(server: Server, script: Script) -> Fault | None:
+    """Runs a rehearsed script under a source, and compares the copies after each catching up."""
+    with ExitStack() as stack:
+        application = stack.enter_context(_application(server, is_rehearsal=False))
+        pipeline = Pipeline(application, script.setup, stack)
+        for count, step in enumerate(script.steps, 1):
+            try:
+                _take(step, application, pipeline)
+            except Fault as fault:
+                fault.step_count, fault.log = count, pipeline.log()
+                return fault
+    return None
+
+
+def _take(step: Step, application: Application, pipeline: Pipeline) -> None:
+    try:
+        if step.actor == OPERATOR:
+            operation, *arguments = step.text.split()
+            getattr(pipeline, operation)(*arguments)
+        else:
+            application.execute(step)
+    except REFUSALS as error:
+        raise Fault("a statement fails only under a source", error) from None
+    except TimeoutError as error:
+        raise Fault("the worker does not obey", error) from None
+    if step == CATCH_UP:
+        problems = pipeline.problems()
+        with pipeline.target() as target:
+            compare(application, target, problems)
+
+
+def reduced(server: Server, script: Script, fault: Fault, seconds: float) -> tuple[Script, Fault]:
+    """Returns the simplest script with the same kind of fault that is found in the given time."""
+    deadline = real_time.monotonic() + seconds
+    script = replace(script, steps=script.steps[: fault.step_count])
+
+    def adopt(candidate: Script) -> bool:
+        nonlocal script, fault
+        if real_time.monotonic() > deadline:
+            return False
+        candidate = rehearsed(server, candidate)
+        found = run(server, candidate) if candidate.steps[-1:] == script.steps[-1:] else None
+        if found is None or found.kind != fault.kind:
+            return False
+        script, fault = replace(candidate, steps=candidate.steps[: found.step_count]), found
+        return True
+
+    for plainer in (
+        {"partitions": 1},
+        {"format": "row", "converter": "json"},
+        {"target": "sqlite"},
+    ):
+        if (setup := replace(script.setup, **plainer)) != script.setup:
+            adopt(replace(script, setup=setup))
+    for size in _halves(len(script.steps)):
+        end = len(script.steps) - 1  # The last step shows the fault.
+        while end > 0:
+            start = max(0, end - size)
+            adopt(replace(script, steps=script.steps[:start] + script.steps[end:]))
+            end = min(start, len(script.steps) - 1)
+    return script, fault
+
+
+def _halves(size: int) -> Iterator[int]:
+    while size := size // 2:
+        yield size
