@@ -301,7 +301,7 @@ class Mysql(Mariadb):
             "--no-defaults",
             f"--datadir={self.data}",
             f"--tmpdir={self.directory}",
-            "--innodb-redo-log-capacity=64M",
+            "--loose-innodb-redo-log-capacity=64M",
             "--innodb-flush-log-at-trx-commit=2",
             "--innodb-flush-method=nosync",
             "--innodb-doublewrite=off",

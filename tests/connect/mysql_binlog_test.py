@@ -10,12 +10,9 @@ import struct
 from pathlib import Path
 from uuid import UUID
 
-import pytest
-
-from pabal.connect import ConfigError
-from pabal.connect.sources.mysql import binlog
+from pabal.connect.sources.mysql import binlog, transactions
 from pabal.connect.sources.mysql.gtids import MysqlPosition
-from pabal.connect.sources.mysql.table_map import TableMap, table_name
+from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
 from pabal.connect.sources.mysql.values import Reader
 from pabal.connect.sources.rows import Table, Transaction
 
@@ -34,10 +31,11 @@ def test_transactions_and_rows() -> None:
                 seen.append(int(gtid.removeprefix(f"{SERVER}:")))
             case binlog.Rows(data):
                 reader = Reader(data)
-                table_map = TableMap(reader, Table(*table_name(reader), (), ()), {}, False)
+                current = Table(*table_name(reader), (), ())
+                table_map = TableMap(reader, current, Dialect({}, False, (9, 6, 0)), print)
                 assert (str(table_map.table), table_map.table.key) == ("shop.t", ("id",))
                 seen += event.changes(table_map)
-            case binlog.Commit():
+            case binlog.End():
                 seen.append("commit")
     assert seen == [
         *(1, "commit", 2, "commit"),
@@ -47,20 +45,14 @@ def test_transactions_and_rows() -> None:
     ]
 
 
-def test_a_transaction_without_its_commit_is_dropped_or_reported(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    crashed = EVENTS[:-1] + EVENTS
-    assert sum(isinstance(event, binlog.Rows) for event in binlog.parse(crashed)) == 2 + 3
-    monkeypatch.setattr(binlog, "HELD_BYTES", 1)
-    with pytest.raises(ConfigError, match="was sent in part"):
-        list(binlog.parse(crashed))
+def test_a_transaction_without_its_commit_is_dropped() -> None:
+    events = transactions.committed(binlog.parse(EVENTS[:-1] + EVENTS))
+    assert sum(isinstance(event, binlog.Rows) for event in events) == 2 + 3
 
 
-def test_an_unreadable_event_is_not_skipped() -> None:
-    compressed = EVENTS[-1][:4] + bytes([40]) + EVENTS[-1][5:]
-    with pytest.raises(ConfigError, match="binlog_transaction_compression=OFF"):
-        list(binlog.parse([compressed]))
+def test_an_incident_is_a_gap() -> None:
+    incident = EVENTS[-1][:4] + bytes([26]) + EVENTS[-1][5:]
+    assert [type(event) for event in binlog.parse([incident])] == [binlog.Gap]
 
 
 def test_a_set_of_gtids_keeps_its_gaps_and_its_servers() -> None:
@@ -70,3 +62,10 @@ def test_a_set_of_gtids_keeps_its_gaps_and_its_servers() -> None:
     position.add(f"{OTHER}:1")
     assert position.includes(f"{OTHER}:1,\n{SERVER}:2-5")
     assert not position.includes(f"{SERVER}:6")
+
+
+def test_gtids_may_have_tags() -> None:
+    position = MysqlPosition(f"{SERVER}:1-2:a:1:b_1:4-5,{OTHER}:a:1")
+    assert str(position) == f"{SERVER}:1-2,{SERVER}:a:1-1,{SERVER}:b_1:4-5,{OTHER}:a:1-1"
+    assert position.includes(f"{SERVER}:b_1:5")
+    assert not position.includes(f"{SERVER}:a:2")

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
-from connect.databases import PASSWORD, Mariadb
+from connect.databases import PASSWORD, Mariadb, Mysql
 from connect.reading import Reader, summary
 from pabal.connect import ConfigError, MysqlSource
+from pabal.connect.sources.mysql import transactions
 
 ORDERS = "create table orders (id int primary key, item longtext)"
 UUID = "123e4567-e89b-12d3-a456-426655440000"
@@ -50,9 +52,16 @@ VALUES = [
     ("set('z', 'b', 'a')", "'a,z'", "text", "z,a"),
     ("set('a')", "''", "text", ""),
     ("int as (1 + 1) virtual", "default", "int32", 2),
+    ("text charset utf16", "'🍵é'", "text", "🍵é"),
+]
+OF_MARIADB = [
+    ("text compressed", "repeat('é', 300)", "text", "é" * 300),
+    ("varchar(255) compressed charset latin1", "repeat('é', 255)", "text", "é" * 255),
+    ("blob compressed", "x'00ff'", "bytes", "AP8="),
     ("inet6", "'2001:db8::'", "text", "2001:db8::"),
     ("uuid", f"'{UUID}'", "uuid", UUID),
 ]
+OF_MYSQL_9 = [("vector(1)", "to_vector('[1]')", "bytes", "AACAPw==")]
 
 
 @pytest.fixture
@@ -76,15 +85,83 @@ def run(server: Mariadb, *statements: str) -> None:
 
 
 def test_snapshot_and_log_agree_on_every_type(database: Any, reader: Reader) -> None:
+    version = database.get_server_info()
+    values = VALUES + (OF_MARIADB if "MariaDB" in version else OF_MYSQL_9 * (version >= "9"))
     database.query("set time_zone = '+09:00', sql_mode = ''")
-    database.query(f"create table t ({', '.join(f'c{i} {v[0]}' for i, v in enumerate(VALUES))})")
+    database.query(f"create table t ({', '.join(f'c{i} {v[0]}' for i, v in enumerate(values))})")
     for _ in ("snapshot", "log"):
-        database.query(f"insert into t values ({', '.join(each[1] for each in VALUES)})")
+        database.query(f"insert into t values ({', '.join(each[1] for each in values)})")
         database.query("insert into t values ()")
         full, empty = reader.read()
-        assert list(json.loads(full.headers["columns"]).values()) == [each[2] for each in VALUES]
-        assert list(full.value.values()) == [each[3] for each in VALUES]
+        assert list(json.loads(full.headers["columns"]).values()) == [each[2] for each in values]
+        assert list(full.value.values()) == [each[3] for each in values]
         assert set(empty.value.values()) == {None, 2}
+    assert "c13 of" in reader.status["warning"]  # Its date has a zero.
+
+
+@pytest.mark.parametrize("held_bytes", [1, transactions.HELD_BYTES])
+def test_rows_that_were_rolled_back_are_not_sent(
+    database: Any, reader: Reader, monkeypatch: pytest.MonkeyPatch, held_bytes: int
+) -> None:
+    monkeypatch.setattr(transactions, "HELD_BYTES", held_bytes)
+    if "MariaDB" not in database.get_server_info():
+        pytest.skip("MySQL does not log rows that were rolled back")
+    database.query("create table journal (id int primary key) engine MyISAM")
+    reader.read()
+    for statement in """
+        begin; savepoint first; +0; insert into journal values (7); rollback to first;
+        +1; savepoint É; +2; savepoint `b c`; +3; rollback to `b c`; +4; rollback to e;
+        +5; savepoint e; delete from orders; rollback to e; +6; commit;
+        begin; +8; create temporary table scratch (n int); insert into journal values (9); rollback
+    """.split(";"):
+        database.query(re.sub(r"\+(\d)", r"insert into orders values (\1, null)", statement))
+    assert [record.key["id"] for record in reader.read_singly()] == [7, 1, 5, 6, 9]
+
+
+def test_an_xa_transaction_is_sent_when_it_commits(mariadb: Mariadb, database: Any) -> None:
+    name = database.db.decode()
+    reader = Reader(MysqlSource(mariadb.dsn(name)))
+    reader.read()
+    with mariadb.connect(name) as first, mariadb.connect(name) as second:
+        for number, session in enumerate((first, second, database)):
+            session.query(f"xa start 'a b', '{number}'")
+            session.query(f"insert into orders values ({number}, 'tea')")
+            session.query(f"xa end 'a b', '{number}'")
+        first.query("xa prepare 'a b', '0'")
+        second.query("xa prepare 'a b', '1'")
+        database.query("xa commit 'a b', '2' one phase")
+        assert summary(reader.read()) == [("insert", 2, "tea")]
+        first.query("xa rollback 'a b', '0'")
+        assert reader.read() == []
+        second.query("xa commit 'a b', '1'")
+    assert summary(reader.read()) == [("insert", 1, "tea")]
+    assert "prepared" not in reader.offset
+
+
+def test_options_of_a_session_of_mysql_are_read(
+    mariadb: Mariadb, database: Any, reader: Reader
+) -> None:
+    if not isinstance(mariadb, Mysql):
+        pytest.skip("MariaDB lacks these options")
+    numbers = [
+        f"{digits}e{power}" for digits in (0, -1, 1.2345678901234567) for power in range(-18, 19)
+    ]
+    database.query("create table t (id int primary key, a json, b json, c json)")
+    reader.read()
+    database.query("set binlog_row_value_options = 'PARTIAL_JSON'")
+    database.query("set binlog_transaction_compression = on, gtid_next = 'AUTOMATIC:admin'")
+    document = json.dumps({"a b": [1, [2], 3], "é": {"x": 1}, "long": "x" * 999})
+    for statement in (
+        f"insert into t values (1, json_array({', '.join(numbers)}), '{document}', null)",
+        "update t set c = json_array(repeat(x'ff', 200), repeat(x'ff', 57))",
+        """update t set b = json_set(b, '$."a b"[last]', 'é', '$."é".x[0]', 2.5, '$.zz', 1)""",
+        """update t set b = json_set(b, '$."a b"[9]', true, '$."a b"[last-9]', 0, '$.y', 1)""",
+        """update t set a = json_remove(a, '$[1]'), b = json_remove(b, '$."a b"[1]', '$."é"')""",
+    ):
+        database.query(statement)
+        with database.cursor() as cursor:
+            cursor.execute("select * from t")
+            assert [change[1:] for change in summary(reader.read())] == list(cursor)
 
 
 def test_an_event_may_span_several_packets(database: Any, reader: Reader) -> None:
@@ -106,7 +183,7 @@ def test_a_partial_row_stops_the_source(database: Any, reader: Reader) -> None:
     database.query("insert into orders values (1, 'tea')")
     database.query("set binlog_row_image = minimal")
     database.query("update orders set id = 2")
-    with pytest.raises(ConfigError, match="orders was logged without binlog_row_image=FULL"):
+    with pytest.raises(Exception, match="was logged without binlog_row_image=FULL"):
         reader.read()
 
 

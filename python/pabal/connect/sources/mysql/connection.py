@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import ssl
 import struct
 from collections.abc import Iterator
@@ -36,7 +37,9 @@ class Connection:
         self._driver = connect(
             **settings, conv={}, read_timeout=_SILENCE_LIMIT, init_command=_SESSION
         )
-        self.is_mariadb = "MariaDB" in self._driver.get_server_info()
+        server = self._driver.get_server_info().removeprefix("5.5.5-")  # A disguise of MariaDB.
+        self.is_mariadb = "MariaDB" in server
+        self.version = tuple(map(int, re.findall(r"\d+", server)[:3]))
 
     def close(self) -> None:
         """Close the connection, also in the middle of a result."""

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import struct
 from uuid import UUID
+
+_TAG = re.compile(r":(?=[a-z_])")
+_TAGGED_FORMAT = 1 << 56 | 1  # Around the count of an encoded set, since MySQL 8.3.
 
 
 class MariadbPosition:
@@ -37,7 +41,7 @@ class MariadbPosition:
 
 
 class MysqlPosition:
-    """A set of transactions: for each server's UUID, ranges of numbers.
+    """A set of transactions: for each server's UUID, with or without a tag, ranges of numbers.
 
     Examples
     --------
@@ -63,15 +67,24 @@ class MysqlPosition:
     def add(self, text: str) -> None:
         """Add the given transactions."""
         for entry in text.replace(",", " ").lower().split():
-            server, *spans = entry.split(":")
-            added = [(int(span.split("-")[0]), int(span.split("-")[-1])) for span in spans]
-            merged: list[tuple[int, int]] = []
-            for first, last in sorted(self._ranges.get(server, []) + added):
-                if merged and first <= merged[-1][1] + 1:
-                    merged[-1] = merged[-1][0], max(last, merged[-1][1])
-                else:
-                    merged.append((first, last))
-            self._ranges[server] = merged
+            untagged, *tagged = _TAG.split(entry)
+            server, *spans = untagged.split(":")
+            if not spans and not tagged:
+                raise ValueError(f"{entry} is no GTID of MySQL")
+            self._add(server, spans)
+            for tag, *spans in (part.split(":") for part in tagged):
+                self._add(f"{server}:{tag}", spans)
+
+    def _add(self, origin: str, spans: list[str]) -> None:
+        added = [(int(span.split("-")[0]), int(span.split("-")[-1])) for span in spans]
+        merged: list[tuple[int, int]] = []
+        for first, last in sorted(self._ranges.get(origin, []) + added):
+            if merged and first <= merged[-1][1] + 1:
+                merged[-1] = merged[-1][0], max(last, merged[-1][1])
+            else:
+                merged.append((first, last))
+        if merged:
+            self._ranges[origin] = merged
 
     def includes(self, text: str) -> bool:
         """Return whether another set is part of this one."""
@@ -79,9 +92,14 @@ class MysqlPosition:
 
     def encoded(self) -> bytes:
         """Return the set as the command COM_BINLOG_DUMP_GTID takes it."""
-        parts = [struct.pack("<Q", len(self._ranges))]
-        for server, ranges in self._ranges.items():
-            parts.append(struct.pack("<16sQ", UUID(server).bytes, len(ranges)))
+        count, has_tags = len(self._ranges), any(":" in origin for origin in self._ranges)
+        parts = [struct.pack("<Q", count << 8 | _TAGGED_FORMAT if has_tags else count)]
+        for origin, ranges in self._ranges.items():
+            server, _, tag = origin.partition(":")
+            parts.append(UUID(server).bytes)
+            if has_tags:
+                parts.append(bytes([len(tag) << 1]) + tag.encode())
+            parts.append(struct.pack("<Q", len(ranges)))
             parts += [struct.pack("<QQ", first, last + 1) for first, last in ranges]
         return b"".join(parts)
 

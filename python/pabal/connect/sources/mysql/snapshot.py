@@ -87,6 +87,8 @@ def _expression(column: Column) -> str:
     name = quoted(column.name)
     if column.type.startswith("float"):
         return f"cast({name} as double)"  # A FLOAT itself is printed with six digits.
+    if column.declared == "vector":
+        return f"cast({name} as binary)"  # PyMySQL would decode it as text.
     return f"{name} + 0" if column.type.startswith(("int", "decimal")) else name  # No ZEROFILL.
 
 

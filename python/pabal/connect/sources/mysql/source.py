@@ -3,15 +3,16 @@
 Besides the fields of `LogSource`, an offset has ``gtids``, the transactions that are sent in full,
 and ``transaction``, the one that ``row`` counts in. Reading always starts at the beginning of a
 transaction, because its rows cannot be read without the table maps before them.
+``prepared`` has the id of each undecided XA transaction, and the ``gtids`` before it: its rows are
+sent when it commits, so they are read again from there.
 """
 
 from __future__ import annotations
 
 import functools
-import re
 import secrets
-from collections.abc import Generator, Mapping, Sequence
-from contextlib import ExitStack, closing
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 
 from pabal.connect.api import ConfigError, require
@@ -25,27 +26,23 @@ from pabal.connect.sources.log_source import (
     Snapshot,
     TableId,
 )
-from pabal.connect.sources.mysql import binlog, catalog, charsets
+from pabal.connect.sources.mysql import binlog, catalog, charsets, transactions
 from pabal.connect.sources.mysql.connection import Connection
 from pabal.connect.sources.mysql.gtids import MariadbPosition, MysqlPosition, Position
 from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
-from pabal.connect.sources.mysql.table_map import TableMap, table_name
+from pabal.connect.sources.mysql.statements import Effect
+from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
 from pabal.connect.sources.mysql.values import Reader
 from pabal.connect.sources.rows import Encoder, Table, Transaction
 
-# MariaDB lacks the last three, and always has GTIDs.
+# MariaDB lacks the last one, and always has GTIDs.
 _REQUIRED = {
     "log_bin": "ON",
     "binlog_format": "ROW",
     "binlog_row_image": "FULL",
     "binlog_row_metadata": "FULL",
     "gtid_mode": "ON",
-    "binlog_row_value_options": "",
-    "binlog_transaction_compression": "OFF",
 }
-_WITHOUT_ROWS = re.compile(
-    r"\s*(?:/\*.*?\*/\s*)?(truncate|insert|update|delete|replace)\b", re.IGNORECASE
-)
 _CACHED_TABLE_MAPS = 4096
 
 
@@ -95,7 +92,9 @@ class MysqlSource(LogSource):
         wrong = [f"{k}='{_REQUIRED[k]}' (is {v})" for k, v in actual.items() if v != _REQUIRED[k]]
         if wrong:
             raise ConfigError(f"the server needs the settings {', '.join(wrong)}")
-        self._charsets = charsets.by_collation(self._connection)
+        connection = self._connection
+        sets = charsets.by_collation(connection)
+        self._dialect = Dialect(sets, connection.is_mariadb, connection.version)
 
     def close(self) -> None:
         self._resources.close()
@@ -114,9 +113,7 @@ class MysqlSource(LogSource):
         try:
             return (MariadbPosition if self._connection.is_mariadb else MysqlPosition)(text)
         except ValueError:
-            raise ConfigError(
-                f"GTIDs {text} have tags, or do not fit this kind of server"
-            ) from None
+            raise ConfigError(f"GTIDs {text} do not fit this kind of server") from None
 
     def _log_end(self) -> str:
         return self._connection.log_end()
@@ -174,8 +171,8 @@ class MysqlSource(LogSource):
         # After a fail-over, other transactions may come before the one that is sent in part.
         started = {offset["transaction"]: (offset["row"], offset["record"])}
         transaction, row = Transaction("", 0, {}), 0
-        with closing(Connection(self.dsn)) as stream:
-            for event in binlog.parse(stream.events(position, self.server_id or _random_id())):
+        with closing(self._events()) as events:
+            for event in events:
                 match event:
                     case Transaction(gtid):
                         transaction, row, offset["transaction"] = event, 0, gtid
@@ -186,9 +183,13 @@ class MysqlSource(LogSource):
                             messages = encoder.change(before, after, transaction)
                             yield from self._records(row, encoder.topic, messages)
                             row += 1  # noqa: SIM113 - it counts across events
-                    case binlog.Statement(text):
-                        self._notice(text)
-                    case binlog.Commit():
+                    case binlog.Statement():
+                        self._notice(event)
+                    case binlog.Gap(reason):
+                        raise ConfigError(f"{reason}; {RESNAPSHOT}")
+                    case binlog.End():
+                        if event.prepares or event.decides:
+                            self._note_prepared(event)
                         position.add(transaction.position)
                         offset.update(gtids=str(position), transaction="", row=0, record=0)
                         if until is not None and position.includes(until):
@@ -198,6 +199,28 @@ class MysqlSource(LogSource):
                 if event is None:
                     yield None
 
+    def _events(self) -> Generator[binlog.Event | None, None, None]:
+        """Yield what was committed after the offset."""
+        if prepared := self._offset.get("prepared"):
+            _, start = prepared[0]
+            read, sent = self._position(start), self._position(self._offset["gtids"])
+            with suppress(ConfigError):  # If that part is purged, the commit counts as a gap.
+                yield from transactions.unsent(self._events_after(start), read, sent)
+            self._offset.pop("prepared", None)
+        yield from self._events_after(self._offset["gtids"])
+
+    def _events_after(self, gtids: str) -> Iterator[binlog.Event | None]:
+        with closing(Connection(self.dsn)) as stream:
+            events = stream.events(self._position(gtids), self.server_id or _random_id())
+            yield from transactions.committed(binlog.parse(events))
+
+    def _note_prepared(self, end: binlog.End) -> None:
+        prepared = [each for each in self._offset.pop("prepared", ()) if each[0] != end.decides]
+        if end.prepares:
+            prepared.append([end.prepares, self._offset["gtids"]])
+        if prepared:
+            self._offset["prepared"] = prepared
+
     def _table_of(self, data: bytes) -> tuple[TableMap, Encoder] | None:
         reader = Reader(data)
         schema, name = table_name(reader)
@@ -205,19 +228,15 @@ class MysqlSource(LogSource):
         if table_id not in (*self._offset["tables"], self._offset.get("copying")):
             return None
         current = catalog.describe(self._connection, schema, name)
-        table_map = TableMap(reader, current, self._charsets, self._connection.is_mariadb)
+        table_map = TableMap(reader, current, self._dialect, self._warn)
         encoder = self._log_encoder(table_id, table_map.table)
         return (table_map, encoder) if encoder else None
 
-    def _notice(self, statement: str) -> None:
+    def _notice(self, statement: binlog.Statement) -> None:
         """Warn of a statement that changes a table in a way that the topic cannot follow."""
-        if statement.startswith("XA ROLLBACK"):
-            self._warn("a prepared XA transaction was rolled back: its rows remain in the topics")
-        elif match := _WITHOUT_ROWS.match(statement):
-            for table in self._tables.values():
-                if re.search(rf"(?<!\w){re.escape(table.name)}(?!\w)", statement):
-                    verb = match[1].upper()
-                    self._warn(f"{verb} on {table} was logged without its rows, and is not sent")
+        effect = Effect(statement)
+        for table in filter(effect.changes, self._tables.values()):
+            self._warn(f"{effect.verb} on {table} was logged without its rows, and is not sent")
 
 
 def _random_id() -> int:

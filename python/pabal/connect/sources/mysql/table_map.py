@@ -11,11 +11,9 @@ from enum import IntEnum
 from typing import TypeVar
 from uuid import UUID
 
-from pabal.connect.api import ConfigError
-from pabal.connect.sources.log_source import RESNAPSHOT
-from pabal.connect.sources.mysql import catalog, values
+from pabal.connect.sources.mysql import catalog, documents, values
 from pabal.connect.sources.mysql.charsets import BINARY, Charset
-from pabal.connect.sources.mysql.values import Reader
+from pabal.connect.sources.mysql.values import Reader, Unreadable
 from pabal.connect.sources.rows import Column, Row, Table
 
 T = TypeVar("T")
@@ -37,6 +35,8 @@ _TYPES = {
     17: ("timestamp", 1),
     18: ("datetime", 1),
     19: ("time", 1),
+    140: ("text", 1),
+    141: ("varchar", 2),
     242: ("vector", 1),
     245: ("json", 1),
     246: ("decimal", 2),
@@ -46,8 +46,10 @@ _TYPES = {
     254: ("char", 2),
     255: ("geometry", 1),
 }
+_COMPRESSED = {140, 141}
 _INTEGER_SIZES = {"tinyint": 1, "smallint": 2, "mediumint": 3, "int": 4, "bigint": 8}
-_NUMERIC = {*_INTEGER_SIZES, "float", "double", "decimal", "year"}
+_NUMERIC = {*_INTEGER_SIZES, "float", "double", "decimal"}
+_DATES = {"date", "datetime", "timestamp"}
 _STRINGS = {"char", "varchar", "text", "vector"}
 # Types of MariaDB that the log shows as BINARY, by name and size.
 _DISGUISED: dict[tuple[str, int], Callable[[bytes], str]] = {
@@ -72,10 +74,20 @@ class _Metadata(IntEnum):
 
 
 @dataclasses.dataclass
+class Dialect:
+    """What table maps mean on one server."""
+
+    charsets: Mapping[int, Charset]
+    is_mariadb: bool
+    version: tuple[int, ...]
+
+
+@dataclasses.dataclass
 class _Field:
     name: str
     declared: str
     parameters: bytes
+    is_compressed: bool
     unsigned: bool = False
     charset: Charset = BINARY
     labels: list[bytes] = dataclasses.field(default_factory=list)
@@ -88,28 +100,34 @@ def table_name(reader: Reader) -> tuple[str, str]:
 
 
 class TableMap:
-    """A table as it was when rows were logged. ``reader`` stands after the table's name."""
+    """A table as it was when rows were logged. ``reader`` stands after the table's name.
+
+    ``warn`` is told of each value that has to be sent as null.
+    """
 
     def __init__(
-        self, reader: Reader, current: Table, charsets: Mapping[int, Charset], is_mariadb: bool
+        self, reader: Reader, current: Table, dialect: Dialect, warn: Callable[[str], None]
     ) -> None:
         codes, parameters = reader.counted(), Reader(reader.counted())
         self._bitmap_size = (len(codes) + 7) // 8
         nullable = reader.integer(self._bitmap_size)
         sections = dict(_each(reader.read(), lambda part: (part.integer(1), part.counted())))
         if _Metadata.NAMES not in sections:
-            raise ConfigError(
-                f"a change of {current} was logged without binlog_row_metadata=FULL; {RESNAPSHOT}"
-            )
+            raise Unreadable("a change was logged without binlog_row_metadata=FULL")
         names = [name.decode() for name in _each(sections[_Metadata.NAMES], Reader.counted)]
-        fields = [_field(current, *pair, parameters) for pair in zip(names, codes, strict=True)]
-        _apply(sections, fields, charsets, is_mariadb)
+        fields = [_field(*pair, parameters) for pair in zip(names, codes, strict=True)]
+        _apply(sections, fields, dialect)
         declared = {column.name: column.declared for column in current.columns}
         for field in fields:
             is_binary = field.declared == "char" and field.charset is BINARY
             if is_binary and (declared.get(field.name), field.parameters[1]) in _DISGUISED:
                 field.declared = declared[field.name]
         self._readers = [_value_reader(field) for field in fields]
+        for index, field in enumerate(fields):
+            if field.declared in _DATES:
+                warning = values.zero_date_warning(current, field.name)
+                self._readers[index] = values.or_warn(self._readers[index], warning, warn)
+        self._documents = [index for index, field in enumerate(fields) if field.declared == "json"]
         columns = tuple(
             _column(field, bool(nullable >> index & 1))
             for index, field in enumerate(fields)
@@ -127,6 +145,29 @@ class TableMap:
         nulls = reader.integer(self._bitmap_size)
         return [None if nulls >> i & 1 else read(reader) for i, read in enumerate(self._readers)]
 
+    def read_partial_update(self, reader: Reader) -> tuple[Row, Row]:
+        """Read a row before and after an update that may have only the changes of its JSON."""
+        old: dict[int, bytes] = {}
+
+        def read_old(index: int, reader: Reader) -> str:
+            old[index] = reader.read(reader.integer(4))
+            return documents.text(old[index])
+
+        def read_new(index: int, reader: Reader) -> str:
+            return documents.changed_text(old[index], reader.read(reader.integer(4)))
+
+        def read_with(read: Callable[[int, Reader], str], indexes: list[int]) -> Row:
+            nulls = reader.integer(self._bitmap_size)
+            return [
+                None if nulls >> i & 1 else read(i, reader) if i in indexes else usual(reader)
+                for i, usual in enumerate(self._readers)
+            ]
+
+        before = read_with(read_old, self._documents)
+        partial = reader.integer((len(self._documents) + 7) // 8) if reader.packed() else 0
+        indexes = [index for bit, index in enumerate(self._documents) if partial >> bit & 1]
+        return before, read_with(read_new, indexes)
+
 
 def _each(data: bytes, read: Callable[[Reader], T]) -> list[T]:
     reader, items = Reader(data), []
@@ -135,25 +176,17 @@ def _each(data: bytes, read: Callable[[Reader], T]) -> list[T]:
     return items
 
 
-def _field(table: Table, name: str, code: int, parameters: Reader) -> _Field:
+def _field(name: str, code: int, parameters: Reader) -> _Field:
     if code not in _TYPES:
-        raise ConfigError(
-            f"column {name} of {table} is compressed, or has a format from before MySQL 5.6: "
-            f"convert it with ALTER TABLE, and {RESNAPSHOT}"
-        )
+        raise Unreadable(f"column {name} was logged with the unknown type {code}")
     declared, size = _TYPES[code]
     own = parameters.read(size)
     if declared == "char":  # The real type shares a byte with two bits of the length.
         declared = _TYPES[own[0] | 0x30][0]
-    return _Field(name, declared, own)
+    return _Field(name, declared, own, code in _COMPRESSED)
 
 
-def _apply(
-    sections: Mapping[int, bytes],
-    fields: list[_Field],
-    charsets: Mapping[int, Charset],
-    is_mariadb: bool,
-) -> None:
+def _apply(sections: Mapping[int, bytes], fields: list[_Field], dialect: Dialect) -> None:
     """Complete the fields. Each section lists only the columns of certain types."""
 
     def of_types(names: set[str]) -> Iterator[tuple[int, _Field]]:
@@ -162,17 +195,18 @@ def _apply(
     def read_labels(reader: Reader) -> list[bytes]:
         return [reader.counted() for _ in range(reader.packed())]
 
-    for index, field in of_types(_NUMERIC):
+    year_has_sign = dialect.is_mariadb or dialect.version >= (8, 0, 22)
+    for index, field in of_types(_NUMERIC | {"year"} if year_has_sign else _NUMERIC):
         field.unsigned = bool(sections[_Metadata.SIGNEDNESS][index // 8] << index % 8 & 0x80)
     for section, types in (
-        (_Metadata.DEFAULT_CHARSET, _STRINGS | {"geometry"} if is_mariadb else _STRINGS),
+        (_Metadata.DEFAULT_CHARSET, _STRINGS | {"geometry"} if dialect.is_mariadb else _STRINGS),
         (_Metadata.LABEL_DEFAULT_CHARSET, {"enum", "set"}),
     ):
         default, *pairs = _each(sections.get(section, b"\0"), Reader.packed)
         collations = dict(zip(pairs[::2], pairs[1::2], strict=True))
         collations.update(enumerate(_each(sections.get(section + 1, b""), Reader.packed)))
         for index, field in of_types(types):
-            field.charset = charsets[collations.get(index, default)]
+            field.charset = dialect.charsets[collations.get(index, default)]
     for section, name in ((_Metadata.ENUM_LABELS, "enum"), (_Metadata.SET_LABELS, "set")):
         labels = _each(sections.get(section, b""), read_labels)
         for index, field in of_types({name}):
@@ -242,7 +276,7 @@ def _string_reader(field: _Field) -> ReadValue:
     first, second = field.parameters.ljust(2, b"\0")
     decode, width = field.charset.decode, 0
     if field.declared == "json":
-        length_size, decode = first, values.json_text
+        length_size, decode = first, documents.text
     elif len(field.parameters) == 1:
         length_size = first
     elif field.declared == "varchar":
@@ -251,4 +285,6 @@ def _string_reader(field: _Field) -> ReadValue:
         length_size = 2 if ~first & 0x30 else 1
         if field.charset is BINARY:  # The log omits the zeros at the end.
             decode, width = _DISGUISED.get((field.declared, second), decode), second
+    if field.is_compressed:
+        return lambda reader: decode(values.decompressed(reader.read(reader.integer(length_size))))
     return lambda reader: decode(reader.read(reader.integer(length_size)).ljust(width, b"\0"))
