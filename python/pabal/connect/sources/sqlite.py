@@ -20,11 +20,12 @@ from typing import Any
 from pabal import real_time
 from pabal.connect.api import ConfigError, Offset, SourceItem, SourceRecord
 from pabal.connect.drivers import quoted
-from pabal.connect.drivers.sqlite import affinity
 from pabal.connect.kafka_config import suggestion
 from pabal.connect.sources.log_source import RESNAPSHOT
 from pabal.connect.sources.polling import PollingSource
 from pabal.connect.sources.rows import HeaderList, topic_name
+from pabal.connect.sources.sqlite_tables import SqliteTable, describe, table_names
+from pabal.connect.sources.sqlite_triggers import CONFLICT_INDEX, NOW, Triggers
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 from pabal.rows.json_values import to_json
@@ -33,16 +34,17 @@ ChangeOffset = dict[str, int]
 
 _PAGE_ROWS = 500
 _BUSY_MILLISECONDS = 5000
-_OPERATIONS = ("insert", "update", "delete")
+_OPERATIONS = ("snapshot", "insert", "update", "delete")  # The others only provide an offset.
 _SCHEMA = (
     """create table if not exists _pabal_layouts (
         id integer primary key autoincrement, connector text not null, layout text not null)""",
-    """create table if not exists _pabal_changes (
+    f"""create table if not exists _pabal_changes (
         id integer primary key autoincrement, layout integer not null, operation text not null,
-        time integer default (cast((julianday('now') - 2440587.5) * 86400000 as integer)))""",
+        time integer default ({NOW}))""",
+    CONFLICT_INDEX,
 )
 _OWN = "layout in (select id from _pabal_layouts where connector = ?)"
-_START = "start"  # The operation of a connector's first change, which only provides an offset.
+_START = "start"  # The operation of a connector's first change.
 
 
 @dataclass
@@ -52,6 +54,7 @@ class _Layout:
     table: str
     types: dict[str, str]
     key: list[str]
+    definition: str = ""
 
     @cached_property
     def _columns(self) -> bytes:
@@ -102,6 +105,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._resources = ExitStack()
         self._layouts: dict[int, _Layout] = {}
         self._topics: dict[int, str] = {}  # By layout.
+        self._problems: dict[str, str] = {}  # By table.
+        self._with_null_keys: set[int] = set()  # The layouts whose keys have to be checked.
         self._schema_version: int | None = None  # For which the triggers are right.
         self._position = 0  # The id up to which changes are read.
 
@@ -135,14 +140,15 @@ class SqliteSource(PollingSource[ChangeOffset]):
         with closing(self):
             self.open()
             return [
-                f"adds triggers to {layout.table}, and reads it into topic {self._topic(layout)}"
-                for layout in self._find_tables(is_first=True)
+                f"adds triggers to {table.name}, and reads it into topic {self._topic(table.name)}"
+                for table in self._find_tables(is_first=True)
             ]
 
     def status(self) -> Mapping[str, object]:
         if self._schema_version is None:
             return {}
-        return {"pending_changes": max(0, self._last_id() - self._position)}
+        problems = {"problems": dict(self._problems)} if self._problems else {}
+        return {"pending_changes": max(0, self._last_id() - self._position), **problems}
 
     def release(self) -> None:
         """Drop this connector's triggers and changes."""
@@ -173,11 +179,13 @@ class SqliteSource(PollingSource[ChangeOffset]):
             )
             for number, layout, operation, time, *values in rows:
                 self._position, offset = number, {"id": number, "time": time}
-                if operation == _START:
-                    yield Offset(offset)
-                else:
+                if operation in _OPERATIONS:
                     yield self._record(layout, operation.encode(), values, offset)
+                else:
+                    yield Offset(offset)
             if len(rows) < _PAGE_ROWS:
+                while self._with_null_keys:
+                    self._check_keys(self._with_null_keys.pop())
                 self._position, self._complete_at = max(self._position, last), now
                 return
 
@@ -198,8 +206,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
     def _last_id(self) -> int:
         return int(self._query("select coalesce(max(id), 0) from _pabal_changes")[0][0])
 
-    def _topic(self, layout: _Layout) -> str:
-        return self.topic or topic_name(self.topic_prefix or self.context.name, layout.table)
+    def _topic(self, table: str) -> str:
+        return self.topic or topic_name(self.topic_prefix or self.context.name, table)
 
     def _record(
         self, number: int, operation: bytes, values: list[object], offset: ChangeOffset
@@ -207,6 +215,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
         layout = self._layouts[number]
         row = dict(zip(layout.types, values))
         key = to_json({name: row[name] for name in layout.key}) if layout.key else None
+        if layout.table in self._problems or any(row[name] is None for name in layout.key):
+            self._with_null_keys.add(number)
         headers: HeaderList = [
             (changes.OPERATION, operation),
             (changes.TABLE, layout.table),
@@ -219,25 +229,46 @@ class SqliteSource(PollingSource[ChangeOffset]):
             headers.append((changes.BEFORE, to_json(row)))
         return SourceRecord(self._topics[number], value, key, offset=offset, headers=headers)
 
-    def _find_tables(self, *, is_first: bool) -> list[_Layout]:
-        listed = self._query("select name, rootpage from sqlite_master where type = 'table'")
-        # A virtual table has no page, and keeps its data in tables that start with its name.
-        internal = ("sqlite_", "_pabal_", *(f"{name}_" for name, page in listed if not page))
-        names = {name.lower(): name for name, page in listed if page}
-        wanted = self.tables or [name for name in names.values() if not name.startswith(internal)]
-        for name in wanted:
-            if name.lower() not in names:
-                problem = f"{self.path} has no table {name}{suggestion(name, names.values())}"
-                if is_first:
-                    raise ConfigError(problem)
-                self.context.log.warning("%s", problem)
-        lowered = dict.fromkeys(name.lower() for name in wanted)
-        return [self._describe(names[name]) for name in lowered if name in names]
+    def _check_keys(self, number: int) -> None:
+        """SQLite allows null in most primary keys, and then several rows with the same key."""
+        layout = self._layouts[number]
+        if not layout.key or not self._triggers(number):
+            return
+        key = [quoted(name) for name in layout.key]
+        if self._query(
+            f"select 1 from {quoted(layout.table)} where {' is null or '.join(key)} is null "
+            f"group by {', '.join(key)} having count(*) > 1 limit 1"
+        ):
+            self._problems[layout.table] = (
+                "several rows have the same primary key with null in it, and overwrite each "
+                f"other in a copy: give them values for {', '.join(layout.key)}"
+            )
+        else:
+            self._problems.pop(layout.table, None)
 
-    def _describe(self, table: str) -> _Layout:
-        columns = self._query("select name, type, pk from pragma_table_xinfo(?)", table)
-        types = {name: affinity(declared) for name, declared, _ in columns}
-        return _Layout(table, types, [name for name, _, is_key in columns if is_key])
+    def _find_tables(self, *, is_first: bool) -> list[SqliteTable]:
+        plain, virtual = table_names(self._database)
+        if virtual and not self.tables:
+            self.context.log.warning("virtual tables are not copied: %s", ", ".join(virtual))
+        names = {name.lower(): name for name in plain}
+        tables, self._problems = {}, {}
+        for name in self.tables or plain:
+            if name.lower() in names:
+                tables[name.lower()] = describe(self._database, names[name.lower()])
+                continue
+            problem = f"{self.path} has no table {name}{suggestion(name, plain)}"
+            if name in virtual:
+                problem = f"{name} belongs to a virtual table, which cannot have triggers"
+            if is_first:
+                raise ConfigError(problem)
+            self._problems[name] = f"{problem}: create it, or remove it from tables"
+        for table in tables.values():
+            if table.early_writers and not table.key:
+                self._problems[table.name] = (
+                    f"the BEFORE trigger {table.early_writers[0]} updates this table without a "
+                    "key, so old rows are not known: use AFTER, or add a primary key"
+                )
+        return [table for table in tables.values() if table.name not in self._problems]
 
     @contextmanager
     def _transaction(self) -> Iterator[None]:
@@ -256,22 +287,41 @@ class SqliteSource(PollingSource[ChangeOffset]):
         with self._transaction():
             wanted = self._find_tables(is_first=offset is None)
             self._verify(offset)
-            triggers = self._query(
-                "select name, tbl_name from sqlite_master where type = 'trigger'"
-            )
-            for number, layout in self._layouts.items():
-                own = {(_trigger(number, operation), layout.table) for operation in _OPERATIONS}
-                if layout in wanted and own.issubset(triggers):
-                    wanted.remove(layout)
-                else:
+            for number in list(self._layouts):
+                table = next((one for one in wanted if self._is_current(number, one)), None)
+                if table is None:
                     self._drop_triggers(number)
-            for layout in wanted:
-                self._capture(layout)
-            self._topics = {number: self._topic(layout) for number, layout in self._layouts.items()}
-            for layout in self._layouts.values():  # The newest of a table is the last.
-                announcement = Announcement(layout.types, layout.key)
-                self.context._announce({self._topic(layout): announcement})
+                else:
+                    wanted.remove(table)
+            for table in wanted:
+                self._capture(table)
+            self._topics = {number: self._topic(one.table) for number, one in self._layouts.items()}
+            self._with_null_keys = set(self._layouts)
+            announcements = {  # The newest layout of a table is the last.
+                self._topic(layout.table): Announcement(layout.types, layout.key)
+                for layout in self._layouts.values()
+                if layout.types
+            }
+            self.context._announce(announcements)
             self._schema_version = self._query("pragma schema_version")[0][0]
+
+    def _is_current(self, number: int, table: SqliteTable) -> bool:
+        """Return whether the triggers of a layout have seen all changes of this table."""
+        if self._layouts[number] != _Layout(table.name, table.types, table.key, table.definition):
+            return False
+        # The newest trigger fires first, and RAISE(IGNORE) in one skips all that follow.
+        newest = self._query(
+            "select name from sqlite_master where type = 'trigger' and tbl_name = ? collate nocase "
+            "and (name glob ? or name not glob '_pabal_*') order by rowid desc limit 1",
+            table.name,
+            _trigger_names(number),
+        )
+        triggers = self._triggers(number)
+        return triggers == Triggers(table, number).definitions() and newest[0][0] in triggers
+
+    def _triggers(self, number: int) -> dict[str, str]:
+        select = "select name, sql from sqlite_master where type = 'trigger' and name glob ?"
+        return dict(self._query(select, _trigger_names(number)))
 
     def _verify(self, offset: ChangeOffset | None) -> None:
         """Check that the changes go on from ``offset``. Without one, start anew if they do not."""
@@ -300,8 +350,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._query("delete from _pabal_layouts where connector = ?", self.context.name)
 
     def _drop_triggers(self, number: int) -> None:
-        for operation in _OPERATIONS:
-            self._query(f"drop trigger if exists {_trigger(number, operation)}")
+        for name in self._triggers(number):
+            self._query(f"drop trigger {quoted(name)}")
 
     def _add(self, layout: _Layout) -> int:
         insert = "insert into _pabal_layouts (connector, layout) values (?, ?)"
@@ -310,30 +360,15 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._layouts[number] = layout
         return number
 
-    def _capture(self, layout: _Layout) -> None:
-        number, table = self._add(layout), quoted(layout.table)
-        slots = [f"v{index}" for index in range(len(layout.types))]
+    def _capture(self, table: SqliteTable) -> None:
+        number = self._add(_Layout(table.name, table.types, table.key, table.definition))
+        triggers = Triggers(table, number)
         present = self._query("select name from pragma_table_info('_pabal_changes')")
-        for slot in slots:
+        for slot in triggers.slots:
             if (slot,) not in present:
                 self._query(f"alter table _pabal_changes add column {slot}")
-
-        def log(operation: str, row: str) -> str:
-            values = ", ".join(quoted(row, name) for name in layout.types)
-            return (
-                f"insert into _pabal_changes (layout, operation, {', '.join(slots)}) "
-                f"select {number}, {operation}, {values}"
-            )
-
-        differences = (f"old.{k} is not new.{k} collate binary" for k in map(quoted, layout.key))
-        has_new_key = " or ".join(differences) or "1"
-        insert, delete = log("'insert'", "new"), log("'delete'", "old")
-        update = log(f"case when {has_new_key} then 'insert' else 'update' end", "new")
-        bodies = (insert, f"{delete} where {has_new_key}; {update}", delete)
-        for operation, body in zip(_OPERATIONS, bodies, strict=True):
-            name = _trigger(number, operation)
-            self._query(f"create trigger {name} after {operation} on {table} begin {body}; end")
-        self._query(log("'snapshot'", "copied") + f" from {table} as copied")
+        for statement in (*triggers.definitions().values(), triggers.snapshot()):
+            self._query(statement)
 
 
 def _text_or_bytes(data: bytes) -> str | bytes:
@@ -343,5 +378,5 @@ def _text_or_bytes(data: bytes) -> str | bytes:
         return data
 
 
-def _trigger(layout: int, operation: str) -> str:
-    return f"_pabal_{layout}_{operation}"
+def _trigger_names(layout: int) -> str:
+    return f"_pabal_{layout}_*"
