@@ -12,11 +12,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any
 
-from pabal.connect.api import ConfigError, Rejected
+from pabal.connect.api import Rejected
+from pabal.connect.config_error import TopicRefused
 from pabal.connect.transforms import ConnectRecord
-from pabal.registry_client import RegistryClient
+from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
-from pabal.rows.avro import UnfitSchema, avro_value, to_avro
+from pabal.rows.avro import UnfitSchema, avro_value, reading_also, to_avro
 from pabal.rows.avro_reading import AvroReader, latest_schema
 from pabal.rows.decoding import types_in_header
 from pabal.rows.json_values import from_json, to_json
@@ -24,6 +25,7 @@ from pabal.rows.schema_making import GrowingSchema
 from pabal.schemas import AvroSerializer
 
 _ENVELOPE = {"schema", "payload"}
+_INCOMPATIBLE, _INVALID = 409, 422  # Statuses of the registry.
 
 
 @dataclass
@@ -59,7 +61,14 @@ class Encoder:
             elif self._is_avro:
                 data = self._with_given_schema(record.topic, **document)
         except UnfitSchema as error:
-            raise ConfigError(str(error)) from None
+            raise TopicRefused(str(error)) from None
+        except RegistryError as error:
+            if error.status not in (_INCOMPATIBLE, _INVALID):
+                raise
+            raise TopicRefused(
+                f"the registry refuses the new schema of {record.topic}-{self._side}: {error}; "
+                "set the subject's compatibility to BACKWARD or NONE"
+            ) from None
         except (ValueError, TypeError, OverflowError, RecursionError) as error:
             raise Rejected(None, f"the {self._side} does not fit a schema: {error}") from None
         return replace(record, **{self._side: data})
@@ -100,11 +109,12 @@ class Encoder:
         return False
 
     def _subject(self, topic: str, columns: dict[str, str]) -> _Subject:
-        latest = None
-        if self._is_avro and self._registry and columns:
-            found = latest_schema(self._registry, f"{topic}-{self._side}")
-            latest = found and json.loads(found.text)
+        latest = self._latest(topic) if self._is_avro and columns else None
         return _Subject(GrowingSchema(self._side, columns, is_avro=self._is_avro, latest=latest))
+
+    def _latest(self, topic: str) -> Any:
+        found = self._registry and latest_schema(self._registry, f"{topic}-{self._side}")
+        return json.loads(found.text) if found else None
 
     def _write(self, topic: str, subject: _Subject, document: object) -> bytes | None:
         datum = subject.schema.fit(document)
@@ -120,8 +130,19 @@ class Encoder:
     def _with_given_schema(self, topic: str, schema: Any, payload: object) -> bytes | None:
         if topic not in self._given or self._given[topic][0] != schema:
             avro = to_avro({**schema, "optional": False}, self._side, set())
-            self._given[topic] = schema, self._serializer(topic, avro)
+            self._given[topic] = schema, self._serializer(topic, self._accepted(topic, avro))
         return self._given[topic][1](avro_value(payload, schema))
+
+    def _accepted(self, topic: str, avro: object) -> object:
+        """Return the schema itself if the registry takes it, or else one that reads the latest."""
+        assert self._registry is not None
+        try:
+            self._registry.register(f"{topic}-{self._side}", json.dumps(avro))
+        except RegistryError as error:
+            if error.status != _INCOMPATIBLE or not (latest := self._latest(topic)):
+                raise
+            return reading_also(avro, latest)
+        return avro
 
     def _serializer(self, topic: str, avro: object) -> AvroSerializer:
         subject = f"{topic}-{self._side}"

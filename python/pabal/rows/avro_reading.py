@@ -14,7 +14,7 @@ from uuid import UUID
 
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
-from pabal.rows.avro import from_avro
+from pabal.rows.avro import from_avro, own_name
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import Field, Type, list_of, type_named
 from pabal.rows.counts import DAY, decimal_text, iso_time
@@ -105,9 +105,7 @@ class AvroReader(AvroDeserializer):
         if '"io.debezium.' not in schema:
             return Reading(bare, reading.type, reading.convert)
         # A payload holds the underlying values of logical types.
-        avro = json.loads(
-            schema, object_hook=lambda one: {key: one[key] for key in one if key != "logicalType"}
-        )
+        avro = json.loads(schema, object_hook=_as_in_payload)
         bare = super()._prepare(avro, imports)
         return Reading(bare, reading.type, connect_schema=from_avro(avro, {}))
 
@@ -124,6 +122,11 @@ def latest_schema(registry: RegistryClient, subject: str) -> Any:
             raise
         return None
     return schema if schema.schema_type == "AVRO" else None
+
+
+def _as_in_payload(node: dict[str, Any]) -> dict[str, Any]:
+    names = {"name": own_name(node)} if "name" in node else {}
+    return {key: node[key] for key in node if key != "logicalType"} | names
 
 
 def _reading(avro: Any, named: dict[str, Reading]) -> Reading:
@@ -159,7 +162,7 @@ def _reading(avro: Any, named: dict[str, Reading]) -> Reading:
 
 def _record(avro: Any, named: dict[str, Reading]) -> Reading:
     reading = named[avro["name"]] = Reading(None, _VARIANT)
-    fields = {field["name"]: _reading(field["type"], named) for field in avro["fields"]}
+    fields = {own_name(field): _reading(field["type"], named) for field in avro["fields"]}
     bare = [{"name": name, "type": field.bare} for name, field in fields.items()]
     reading.bare = {"type": "record", "name": avro["name"], "fields": bare}
     reading.type = Type("structure", tuple(Field(name, fields[name].type) for name in fields))

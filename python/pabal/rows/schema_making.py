@@ -14,7 +14,7 @@ import reprlib
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from pabal.rows.avro import Schema, UnfitSchema, field_name
+from pabal.rows.avro import Schema, UnfitSchema, base_type, named_field, own_name
 from pabal.rows.column_types import Type, type_named
 from pabal.rows.connect_json import DECIMAL
 from pabal.rows.counts import DAY, day_count, decimal_bytes, microsecond_count
@@ -154,7 +154,7 @@ class GrowingSchema:
         self._is_avro = is_avro
         self._root: Union = []
         is_own = isinstance(latest, dict) and _is_named(latest, f"{side}.Record")
-        self._latest = {one["name"]: one["type"] for one in latest["fields"]} if is_own else {}
+        self._latest = {own_name(one): one["type"] for one in latest["fields"]} if is_own else {}
         self._choices = {"": _UNDECLARED}
         for kind in columns.values():
             item = kind.replace("[]", "")
@@ -196,23 +196,24 @@ class GrowingSchema:
             datum = self._fit_record(value, branch["fields"], union is self._root, path)
         else:
             branch, datum = self._fit_scalar(value, union, self._choices[item], path)
-            name = _base(branch)
+            name = base_type(branch)
         return (name, datum) if self._is_avro else datum
 
     def _fit_record(self, row: Any, fields: list[Schema], is_root: bool, path: str) -> Any:
         kinds = self.columns if is_root else {}
-        datum = {
-            name: self._fit(row.get(name), field["type"], kinds.get(name, ""), f"{path}.{name}")
-            for field in fields
-            for name in [field["name"]]
-        }
-        for name in row if not row.keys() <= datum.keys() else ():
-            if name not in datum and (name in kinds or row[name] is not None):
+        datum, known = {}, set()
+        for field in fields:
+            name, label = own_name(field), field["name"]
+            place = f"{path}.{label}"
+            datum[label] = self._fit(row.get(name), field["type"], kinds.get(name, ""), place)
+            known.add(name)
+        for name in row if not row.keys() <= known else ():
+            if name not in known and (name in kinds or row[name] is not None):
+                names = named_field(name, fields) if self._is_avro else {"name": name}
                 union = self._declared(kinds[name], self._latest.get(name)) if name in kinds else []
                 union = ["null", *union]
-                self._fit(row[name], union, kinds.get(name, ""), f"{path}.{name}")
-                checked = field_name(name) if self._is_avro else name
-                fields.append({"name": checked, "type": union, "default": None})
+                self._fit(row[name], union, kinds.get(name, ""), f"{path}.{names['name']}")
+                fields.append({**names, "type": union, "default": None})
                 self.version += 1
         return datum
 
@@ -235,7 +236,7 @@ class GrowingSchema:
     def _branch(self, union: Union, wanted: Any) -> Any:
         """Return the branch of this Avro type, of which a union has at most one; add it if not."""
         for branch in union:
-            if _base(branch) == _base(wanted):
+            if base_type(branch) == base_type(wanted):
                 return branch
         union.append(wanted)
         self.version += 1
@@ -245,18 +246,18 @@ class GrowingSchema:
         """Return the branches with which a declared column starts."""
         old = [one for one in latest if one != "null"] if isinstance(latest, list) else []
         if kind.endswith("[]"):
-            items = next((one["items"] for one in old if _base(one) == "array"), None)
+            items = next((one["items"] for one in old if base_type(one) == "array"), None)
             array = {"type": "array", "items": ["null", *self._declared(kind[:-2], items)]}
-            return [*(one for one in old if _base(one) != "array"), array]
+            return [*(one for one in old if base_type(one) != "array"), array]
         usual = self._choices[kind][0][0]
         if old:
             followed = [_followed(branch, usual) for branch in old]
-            return list({_base(branch): branch for branch in followed}.values())
+            return list({base_type(branch): branch for branch in followed}.values())
         if kind == "any":
             return ["long", "double", "string"] if self._is_avro else ["string"]
         # The id of the schema is part of a key, so a key's schema must not grow later.
         is_open = self._is_avro and self._side == "key" and "logicalType" in usual
-        return [usual, "string"] if is_open and _base(usual) != "string" else [usual]
+        return [usual, "string"] if is_open and base_type(usual) != "string" else [usual]
 
     def _connect(self, union: Union, kind: str, name: str) -> Schema:
         branches = [one for one in union if one != "null"] or ["string"]
@@ -287,10 +288,6 @@ class GrowingSchema:
         return schema | ({"version": 1} if "name" in schema else {})
 
 
-def _base(branch: Any) -> Any:
-    return branch["type"] if isinstance(branch, dict) else branch
-
-
 def _is_named(record: Schema, name: str) -> bool:
     return name in (record.get("name"), f"{record.get('namespace')}.{record.get('name')}")
 
@@ -299,7 +296,7 @@ def _followed(old: Any, usual: Any) -> Any:
     """Return a branch of the latest schema, or the usual one if a column's type has changed."""
     if old == "string":
         return old
-    if isinstance(old, dict) and "scale" in old and _base(usual) == "bytes":
+    if isinstance(old, dict) and "scale" in old and base_type(usual) == "bytes":
         return usual if "scale" in usual and usual["scale"] == old["scale"] else old
-    is_promoted = (_base(old), usual) in (("int", "long"), ("float", "double"))
-    return usual if is_promoted or _base(old) == _base(usual) else copy.deepcopy(old)
+    is_promoted = (base_type(old), usual) in (("int", "long"), ("float", "double"))
+    return usual if is_promoted or base_type(old) == base_type(usual) else copy.deepcopy(old)
