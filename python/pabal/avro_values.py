@@ -45,6 +45,8 @@ def fitted(value: Any, schema: Any, named: Mapping[str, Any], path: str = "$") -
         for field in definition["fields"]:
             if (name := field["name"]) in record:
                 record[name] = fitted(record[name], field["type"], named, f"{path}.{name}")
+            elif "default" in field:
+                record[name] = _default(field["default"], field["type"], named)
         return record
     if kind == "array" and isinstance(listed := python_value(value), Collection):
         if isinstance(listed, str | Mapping):  # fastavro would write its characters or keys.
@@ -77,7 +79,36 @@ def _fitted_to_union(value: Any, branches: list[Any], named: Mapping[str, Any], 
     if isinstance(value, float) and value.is_integer():
         return int(value)  # pandas turns a column of integers into floats if one is missing.
     others = [branch for branch in branches if branch != "null"]
+    if len(others) > 1 and isinstance(value, Mapping):
+        others = [branch for branch in others if _has_fields(branch, value, named)]
     return fitted(value, others[0], named, path) if len(others) == 1 else value
+
+
+def _has_fields(schema: Any, value: Mapping[str, Any], named: Mapping[str, Any]) -> bool:
+    schema = named.get(schema, {}) if isinstance(schema, str) else schema
+    if "fields" not in schema:
+        return bool(schema.get("type") == "map")
+    required = {field["name"] for field in schema["fields"] if "default" not in field}
+    return required <= value.keys() <= {field["name"] for field in schema["fields"]}
+
+
+def _default(given: Any, schema: Any, named: Mapping[str, Any]) -> Any:
+    """Return a field's default as a value. A schema has bytes as text, one character for each."""
+    if isinstance(schema, list):
+        return None if given is None else _default(given, schema[schema[0] == "null"], named)
+    schema = named.get(schema, {"type": schema}) if isinstance(schema, str) else schema
+    match schema["type"]:
+        case "bytes" | "fixed":
+            return given.encode("latin-1")
+        case "array":
+            return [_default(item, schema["items"], named) for item in given]
+        case "map":
+            return {key: _default(item, schema["values"], named) for key, item in given.items()}
+        case "record":
+            values = {one["name"]: one.get("default") for one in schema["fields"]} | given
+            types = {one["name"]: one["type"] for one in schema["fields"]}
+            return {name: _default(values[name], kind, named) for name, kind in types.items()}
+    return given
 
 
 def _is_exact(value: Any, kind: str) -> bool:

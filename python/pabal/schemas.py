@@ -44,7 +44,8 @@ class AvroSerializer(SchemaSerializer):
     """Encodes objects by an Avro schema.
 
     A missing value of a data frame becomes null where the schema allows it, unless it is NaN and
-    the schema has a float. A number that does not fit its type is refused.
+    the schema has a float. A field that is left out gets its default. A number that does not fit
+    its type is refused.
 
     Parameters
     ----------

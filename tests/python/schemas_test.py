@@ -145,3 +145,16 @@ def test_a_missing_library_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(importlib, "import_module", without)
     with pytest.raises(ImportError, match="pip install fastavro"):
         schemas.AvroSerializer("long")
+
+
+def test_avro_writes_the_default_of_a_field_that_is_left_out() -> None:
+    fields = [{"name": "raw", "type": "bytes", "default": "\xff"}]
+    inner = {"type": "record", "name": "Inner", "fields": fields}
+    fields = [
+        {"name": "note", "type": ["null", "string"], "default": None},
+        {"name": "first", "type": inner, "default": {}},
+        {"name": "second", "type": ["null", "long", "Inner"]},
+    ]
+    schema = {"type": "record", "name": "Order", "fields": fields}
+    read = schemas.AvroDeserializer(schema)(schemas.AvroSerializer(schema)({"second": {}}))
+    assert read == {"note": None, "first": {"raw": b"\xff"}, "second": {"raw": b"\xff"}}
