@@ -89,3 +89,13 @@ def test_a_compatible_reader_accepts_the_documents_of_the_writer() -> None:
     for (reader, read), (writer, written) in itertools.product(cases, repeat=2):
         if verdict(reader, writer) == "compatible":
             assert written <= read, (reader.text, writer.text)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "is_compatible"),
+    [("^x_", True), ("^[a-z]+_[a-z]*$", True), ("^y_", False), ("^(x+)+_", False)],
+)
+def test_a_property_may_move_under_a_simple_pattern(pattern: str, is_compatible: bool) -> None:
+    reader = closed() | {"patternProperties": {pattern: INTEGER}}
+    assert (verdict(parsed(reader), parsed(closed(x_a=INTEGER))) == "compatible") == is_compatible
+    assert verdict(parsed(reader), parsed(closed(x_a=STRING))) != "compatible"

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import base64
+
 import pytest
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 from pabal.registry.protobuf import ProtobufSchema
 from registry.samples import verdict
@@ -53,6 +56,8 @@ def message(body: str, syntax: str = "proto3") -> ProtobufSchema:
         ("oneof o { int32 a = 1; string b = 2; }", "int32 a = 1;", "compatible"),
         ("oneof o { int32 a = 1; string b = 2; }", "int32 a = 1; string b = 2;", "M.b: the writer"),
         ("oneof o { int32 a = 1; }", "oneof o { int32 a = 1; string b = 2; }", "M.b: the reader's"),
+        ("oneof n { int32 a = 1; }", "oneof o { int32 a = 1; string b = 2; }", "M.b: the reader's"),
+        ("oneof n { int32 a = 1; }", "oneof o { int32 a = 1; }", "compatible"),
     ],
 )
 def test_changes_of_fields(reader: str, writer: str, expected: str) -> None:
@@ -88,3 +93,23 @@ def test_a_descriptor_that_printing_would_change_is_kept() -> None:
         message M { optional int32 a = 1 [(confluent.field_meta).doc = "cups"]; }"""
     descriptor = ProtobufSchema(source, {}).canonical
     assert ProtobufSchema(descriptor, {}).text == descriptor
+
+
+ENTRY = "message TagsEntry { option map_entry = true; string key = 1; string value = 2; }"
+
+
+@pytest.mark.parametrize(
+    ("body", "expected"),
+    [
+        ("map<string, string> tags = 1; message Paid {}", ["Paid", "TagsEntry"]),
+        (f"repeated .M.TagsEntry tags = 1; {ENTRY} message Paid {{}}", ["TagsEntry", "Paid"]),
+    ],
+)
+def test_nested_messages_are_numbered_as_java_does(body: str, expected: list[str]) -> None:
+    descriptor = message(body).canonical
+    file = FileDescriptorProto.FromString(base64.b64decode(descriptor))
+    nested = file.message_type[0].nested_type
+    assert [one.name for one in nested] == expected
+    assert nested[expected.index("TagsEntry")].options.map_entry
+    assert ProtobufSchema(descriptor, {}).text.startswith("syntax = ")
+    assert verdict(message(body), message("map<string, string> tags = 1;")) == "compatible"

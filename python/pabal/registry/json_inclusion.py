@@ -1,7 +1,7 @@
 """Decides whether one JSON Schema accepts every document that another accepts.
 
-What cannot be shown is refused: a changed ``pattern``, ``not`` or ``if``, for example. Patterns
-are never run, since one can take unbounded time. As in other registries, ``oneOf`` counts as
+What cannot be shown is refused: a changed ``pattern``, ``not`` or ``if``, for example. Only simple
+patterns are run, since others can take unbounded time. As in other registries, ``oneOf`` counts as
 ``anyOf``, and ``format`` as a comment.
 """
 
@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import json
 import math
+import re
+from contextlib import suppress
 from fractions import Fraction
 from typing import Any, Literal
 
@@ -37,6 +39,10 @@ _OPAQUE = (
 )
 # Keywords whose meaning depends on the rest of the schema, which therefore must not change.
 _CONTEXTUAL = {"unevaluatedItems", "unevaluatedProperties", "$dynamicRef", "$recursiveRef"}
+# Characters and classes with at most two repetitions, which mean the same in every language.
+_ATOM = r"(?:[\w .:/@#-]|\\[dw.$-]|\[\^?[\w .-]+\])"
+_SIMPLE_PATTERN = re.compile(rf"\^?{_ATOM}*(?:(?<=.)[*+?]{_ATOM}*){{0,2}}\$?", re.ASCII)
+_LONGEST_MATCHED = 64
 
 
 class Inclusion(Comparison[Any]):
@@ -135,11 +141,16 @@ class Inclusion(Comparison[Any]):
         if optional := set(reader.get("required", ())) - set(writer.get("required", ())):
             raise Incompatible(f"{path}.{min(optional)}", "only the reader requires this property")
         for name, schema in written.items():
-            self.check(read.get(name, read_rest), schema, f"{path}.{name}")
+            if name in read or not any(self._matches(one, name) for one in read_patterns):
+                self.check(read.get(name, read_rest), schema, f"{path}.{name}")
         unnamed = [written_rest, *written_patterns.values()]
         for name in sorted(read.keys() - written.keys()):
+            matches = [(self._matches(key, name), one) for key, one in written_patterns.items()]
+            possible = [one for is_match, one in matches if is_match is not False]
+            if not any(is_match for is_match, _ in matches):
+                possible.append(written_rest)
             try:
-                self.check(read[name], {"anyOf": unnamed}, f"{path}.{name}")
+                self.check(read[name], {"anyOf": possible}, f"{path}.{name}")
             except Incompatible:
                 raise Incompatible(
                     f"{path}.{name}",
@@ -148,10 +159,20 @@ class Inclusion(Comparison[Any]):
                 ) from None
         for pattern, schema in written_patterns.items():
             self.check(read_patterns.get(pattern, read_rest), schema, f"{path}./{pattern}/")
-        anything = {"anyOf": [*unnamed, *written.values()]}
         for pattern in sorted(read_patterns.keys() - written_patterns.keys()):
-            self.check(read_patterns[pattern], anything, f"{path}./{pattern}/")
+            named = [written[key] for key in written if self._matches(pattern, key) is not False]
+            self.check(read_patterns[pattern], {"anyOf": unnamed + named}, f"{path}./{pattern}/")
         self.check(read_rest, written_rest, f"{path}.additionalProperties")
+
+    def _matches(self, pattern: str, name: str) -> bool | None:
+        """Return whether a pattern covers a property; None if that is not known."""
+        is_short = max(len(pattern), len(name)) <= _LONGEST_MATCHED
+        is_plain = name.isascii() and name.isprintable()
+        if is_short and is_plain and _SIMPLE_PATTERN.fullmatch(pattern):
+            self.count_steps(len(name))
+            with suppress(re.error):
+                return bool(re.search(pattern, name, re.ASCII))
+        return None
 
     def _compare_dependencies(self, reader: Plain, writer: Plain, path: str) -> None:
         for keyword in ("dependencies", "dependentRequired", "dependentSchemas"):

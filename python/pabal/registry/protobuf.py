@@ -2,6 +2,9 @@
 
 Java clients send the text of a ``.proto`` file, others its descriptor in base64. Each of them gets
 its own form back, whichever was registered.
+
+Records name a nested message by its index, and Java counts only the messages that the text has.
+So the entry types that ``map<...>`` implies come last, as in Confluent's registry.
 """
 
 from __future__ import annotations
@@ -25,6 +28,9 @@ from pabal.schema_imports import add_protobuf_file, protobuf_pool, well_known_fi
 _FILE = "__schema__.proto"
 _COMPILE_SECONDS = 30
 _BASE64 = re.compile("[A-Za-z0-9+/]+=*")
+# Java prints entry types with this option, which protoc refuses; it gets a marker instead.
+_MAP_ENTRY = re.compile(r"\boption\s+map_entry\s*=\s*true\s*;")
+_MARKER = "__map_entry__"
 # Types that are encoded like another.
 _ENCODED_AS = {
     "bool": "int64",
@@ -101,7 +107,8 @@ class _Messages(Comparison[Any]):
             oneof, origin = oneof_of(reader, field), oneof_of(writer, other) or other.name
             if oneof and origins.setdefault(oneof, origin) != origin:
                 raise Incompatible(place, f"the writer may set several fields of oneof {oneof}")
-        oneofs = {oneof.name for oneof in reader.oneof_decl}
+        # A oneof that was renamed is known by the fields that it still has.
+        oneofs = {*(oneof.name for oneof in reader.oneof_decl), *origins.values()}
         for field in written.values():
             place = f"{path}.{field.name}"
             if field.label == field.LABEL_REQUIRED:
@@ -155,8 +162,14 @@ def _descriptor(source: str, imports: Mapping[str, Any]) -> Any:
             if name not in imports:
                 available |= well_known_files(name)
         given = descriptors.FileDescriptorSet(file={**available, **imports}.values())
-        compiled = _compile(source, given.SerializeToString())
+        marked = _MAP_ENTRY.sub(f'reserved "{_MARKER}";', source)
+        compiled = _compile(marked, given.SerializeToString())
         (file,) = descriptors.FileDescriptorSet.FromString(compiled).file
+        for _, message in _messages(file):  # A message comes before those within it.
+            message.nested_type.sort(key=lambda nested: nested.options.map_entry)
+            if _MARKER in message.reserved_name:
+                message.reserved_name.remove(_MARKER)
+                message.options.map_entry = True
     file.name = _FILE
     file.ClearField("source_code_info")
     fields = [field for _, one in _messages(file) for field in (*one.field, *one.extension)]

@@ -43,20 +43,20 @@ def oneof_of(message: Any, field: Any) -> str | None:
 def _message(message: Any, syntax: str) -> list[str]:
     lines = _reserved(message, end_is_excluded=True)
     nested = list(message.nested_type)
+    # Records name nested messages by index, so only the last ones can be implied by map<...>.
+    implied = []
+    while nested and nested[-1].options.map_entry:
+        implied.append(nested.pop())
     for oneof, fields in groupby(message.field, lambda field: oneof_of(message, field)):
         if oneof:
             lines += [f"oneof {oneof} {{", *(f"  {_field(f, type_of(f))}" for f in fields), "}"]
             continue
         for field in fields:
-            maps = (one for one in nested if one.options.map_entry)
-            entry = next((one for one in maps if field.type_name.endswith(f".{one.name}")), None)
+            entry = next((one for one in implied if field.type_name.endswith(f".{one.name}")), None)
             if entry is None:
                 lines.append(_field(field, _label(field, syntax) + type_of(field)))
-                continue
-            # Records name nested messages by index, and a map's entry type is one of them.
-            while (earlier := nested.pop(0)) is not entry:
-                lines += _message(earlier, syntax)
-            lines.append(_field(field, f"map<{', '.join(map(type_of, entry.field))}>"))
+            else:
+                lines.append(_field(field, f"map<{', '.join(map(type_of, entry.field))}>"))
     for inner in nested:
         lines += _message(inner, syntax)
     for enum in message.enum_type:
