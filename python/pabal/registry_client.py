@@ -62,7 +62,7 @@ class RegisteredSchema:
 
 
 class RegistryClient:
-    """Sends requests to a schema registry. It is thread-safe, and uses no proxy.
+    """Sends requests to a schema registry. It is thread-safe, and follows ``HTTPS_PROXY``.
 
     Methods raise `RegistryError` for a refusal, and `RegistryUnavailableError` without an answer.
 
@@ -106,7 +106,7 @@ class RegistryClient:
         self._timeout = seconds(timeout, "timeout")
         if settings.get("http_client_auth") is not None:
             raise TypeError("http_client_auth is a setting of servers")
-        self._http = HttpClient(checked(settings), ssl_context)
+        self._http = HttpClient(checked(settings), ssl_context, uses_proxy=True)
         for address in self._addresses:
             if self._http.has_login and "@" in address.netloc:
                 raise ValueError("give the registry's login either in its URL or as a setting")

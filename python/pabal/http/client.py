@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 import ssl
 from collections.abc import Mapping
 from contextlib import closing
@@ -24,7 +25,7 @@ class AccessError(ConnectionError):
 
 
 class HttpClient:
-    """A thread-safe client that keeps no connection, follows no redirect and uses no proxy.
+    """A thread-safe client that keeps no connection and follows no redirect.
 
     Parameters
     ----------
@@ -32,6 +33,8 @@ class HttpClient:
         Checked `HttpSettings`. With one of those for TLS, it refuses URLs without TLS.
     ssl_context : ssl.SSLContext, optional
         Takes the place of the settings for TLS.
+    uses_proxy : bool
+        Whether ``https`` to another machine follows ``HTTPS_PROXY`` and ``NO_PROXY``.
 
     Examples
     --------
@@ -43,8 +46,12 @@ class HttpClient:
     """
 
     def __init__(
-        self, settings: Mapping[str, Any], ssl_context: ssl.SSLContext | None = None
+        self,
+        settings: Mapping[str, Any],
+        ssl_context: ssl.SSLContext | None = None,
+        uses_proxy: bool = False,
     ) -> None:
+        self._uses_proxy = uses_proxy
         self._settings = settings
         self._ssl_context = ssl_context
         self._logins = Logins(settings)
@@ -56,7 +63,7 @@ class HttpClient:
 
     def __reduce__(self) -> tuple[object, ...]:
         """Serializers hold a client, and are copied to other processes."""
-        return HttpClient, (self._settings, self._ssl_context)
+        return HttpClient, (self._settings, self._ssl_context, self._uses_proxy)
 
     def request(
         self,
@@ -124,7 +131,11 @@ class HttpClient:
         connection: HTTPConnection
         if address.scheme == "https":
             context = self._tls.context() if self._tls else self._ssl_context
-            connection = HTTPSConnection(host, timeout=timeout, context=context)
+            proxy = _proxy_for(address.hostname or "", host) if self._uses_proxy else None
+            peer = proxy[0] if proxy else host
+            connection = HTTPSConnection(peer, timeout=timeout, context=context)
+            if proxy:
+                connection.set_tunnel(host, headers=proxy[1])
         elif self.needs_tls:
             raise AccessError("it has no TLS, which the settings of this client demand")
         else:
@@ -134,6 +145,21 @@ class HttpClient:
             connection.request(method, target, body, headers)
             with connection.getresponse() as response:
                 return response.status, _content(response, max_bytes)
+
+
+def _proxy_for(name: str, host: str) -> tuple[str, dict[str, str]] | None:
+    """Return the address of the proxy for a host, and the headers of its login."""
+    from urllib.request import getproxies_environment, proxy_bypass
+
+    url = getproxies_environment().get("https")
+    if not url or re.fullmatch(r"localhost|127(\.\d+){3}|::1", name) or proxy_bypass(host):
+        return None
+    proxy = urlsplit(url if "://" in url else f"http://{url}")
+    if proxy.scheme != "http":
+        raise AccessError("HTTPS_PROXY must start with http://; or list this host in NO_PROXY")
+    credentials, _, address = proxy.netloc.rpartition("@")
+    login = {"Proxy-Authorization": basic_header(unquote(credentials))} if credentials else {}
+    return address if re.search(r":\d+$", address) else f"{address}:80", login
 
 
 def _content(response: HTTPResponse, max_bytes: float) -> bytearray:
