@@ -60,7 +60,8 @@ def test_a_lower_id_that_commits_later_is_sent_and_no_row_twice(polled: Polled) 
     polled.add(2)
     assert polled.ids() == [2]
     assert polled.ids(delay=0) == []
-    assert polled.reader.offset == {"floor": [["id", "int", "3"]], "sent": []}
+    floor = [["id", "int", "3"]]
+    assert polled.reader.offset == {"floor": floor, "sent": [], "columns": ["id", "at"]}
 
 
 def test_pages_may_end_among_equal_times(polled: Polled, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -97,3 +98,21 @@ def test_columns_are_declared(postgres: Postgres) -> None:
 def test_a_wrong_driver_is_refused(driver: str, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         TableSource(driver, tables=["orders"]).check()
+
+
+def test_a_table_that_is_made_anew_or_altered_is_read_again(polled: Polled) -> None:
+    polled.add(5, 6)
+    assert polled.ids(delay=0) == [5, 6]
+    polled.cursor.execute(f"delete from {NAME}")
+    polled.add(1)
+    assert polled.ids() == [1]
+    polled.cursor.execute(f"alter table {NAME} add cups integer default 2")
+    assert [record.value["cups"] for record in polled.reader.read()] == [2]
+    assert polled.ids() == []
+
+
+def test_null_in_the_polled_column_is_a_problem(polled: Polled) -> None:
+    polled.cursor.execute(f"alter table {NAME} add version integer")
+    polled.cursor.execute(f"insert into {NAME} (id, version) values (1, null), (2, 1)")
+    assert polled.ids(column="version") == [2]
+    assert "null in version" in polled.reader.status["problems"][ODD_NAME]

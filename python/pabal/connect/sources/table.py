@@ -4,6 +4,7 @@ Rows do not appear in the order of their ids or times, because a transaction tha
 may commit later. So the offset has a ``floor`` that only passes values which were already in the
 table ``delay`` seconds ago. The rows above it are read again at each poll, and ``sent`` has a
 digest of those that are sent. If they are too many to list, they wait for the floor.
+A table is read from its start again when its ``columns`` change, or its numbers start anew.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from pabal.rows.type_names import inferred_type, is_type
 PollOffset = dict[str, list[Any]]
 
 PAGE_ROWS = 2000  # Also the most rows that an offset lists.
+_NULLS_SECONDS = 300  # Between two searches for nulls, which may read the whole table.
 _PLACEHOLDERS = {"qmark": "?", "format": "%s", "pyformat": "%s", "numeric": ":{}", "named": ":p{}"}
 # Drivers for databases that have the standard's FETCH, but no LIMIT.
 _WITHOUT_LIMIT = ("oracledb", "cx_Oracle", "pymssql", "mssql_python", "pyodbc", "firebird.driver")
@@ -73,7 +75,7 @@ class TableSource(PollingSource[PollOffset]):
         The columns that identify a row.
     column : str, optional
         An indexed column that grows with each change, such as ``updated_at``. By default it is the
-        key's first column, which finds only inserts. Rows where it is null are not sent.
+        key's first column, which finds only inserts. Rows where it is null are a problem.
     delay : float
         The most seconds between a transaction's taking a value for ``column`` and its commit.
     options : mapping
@@ -115,6 +117,8 @@ class TableSource(PollingSource[PollOffset]):
         self._resources = ExitStack()
         self._maxima: deque[tuple[float, object]] = deque()  # When the column had which maximum.
         self._types: dict[str, str] = {}  # Of the columns that have had a value.
+        self._problems: dict[str, str] = {}
+        self._nulls_due = 0.0  # When to look for rows that polling cannot find.
 
     def is_local(self) -> bool:
         return self.driver in ("sqlite3", "duckdb")
@@ -149,14 +153,28 @@ class TableSource(PollingSource[PollOffset]):
                 self._check_columns(table)
         return [f"polls {t} by {self._order[0]} into topic {self._topic(t)}" for t in self.tables]
 
+    def status(self) -> Mapping[str, object]:
+        return {"problems": dict(self._problems)} if self._problems else {}
+
+    def end(self) -> float:
+        self._nulls_due = 0.0
+        return super().end()
+
     def topic_config(self, topic: str) -> Mapping[str, object]:
         return changes.TOPIC_CONFIG
 
     def read(self, offset: PollOffset | None) -> Iterator[SourceItem[PollOffset]]:
         table = self.context.part["table"]
-        self._check_columns(table)
         current: PollOffset = {"floor": [], "sent": [], **(offset or {})}
         while True:
+            columns = self._check_columns(table)
+            if reason := self._why_to_start_over(table, current, columns):
+                self.context.log.warning("%s is read from its start again: %s", table, reason)
+                self._maxima.clear()
+                current = {"floor": [], "sent": [], "columns": columns}
+                yield Offset(current)
+            current = {**current, "columns": columns}
+            self._look_for_nulls(table)
             observed, settled = self._settled(table)
             while settled is not None and (rows := self._page(table, current, settled)):
                 floor = [_stored(name, rows[-1][name]) for name in self._order]
@@ -177,11 +195,36 @@ class TableSource(PollingSource[PollOffset]):
     def _topic(self, table: str) -> str:
         return topic_name(self.topic_prefix or self.context.name, table)
 
+    def _why_to_start_over(self, table: str, offset: PollOffset, columns: list[str]) -> str | None:
+        if offset.get("columns", columns) != columns:
+            return "its columns have changed"
+        if offset["floor"] and offset["floor"][0][:2] == [self._order[0], "int"]:
+            highest, floor = self._maximum(table), int(offset["floor"][0][2])
+            if highest is None or (isinstance(highest, int) and highest < floor):
+                return f"it has no {self._order[0]} of {floor} any more, and may use it again"
+        return None
+
+    def _look_for_nulls(self, table: str) -> None:
+        if (now := real_time.monotonic()) < self._nulls_due:
+            return
+        self._nulls_due = now + _NULLS_SECONDS
+        nulls = " or ".join(f"{self._quoted(name)} is null" for name in self._order)
+        query = f"select count(*) from {self._quoted(*table.split('.'))} where {nulls}"
+        self._problems = {}
+        if count := self._query(query)[1][0][0]:
+            self._problems[table] = (
+                f"polling misses rows with null in {' or '.join(self._order)}, of which there are "
+                f"{count}: give them a value, or poll a view that does"
+            )
+
+    def _maximum(self, table: str) -> object:
+        query = f"select max({self._quoted(self._order[0])}) from {self._quoted(*table.split('.'))}"
+        return self._query(query)[1][0][0]
+
     def _settled(self, table: str) -> tuple[float, object]:
         """Return the latest maximum of the column that is ``delay`` old, and when it was seen."""
-        query = f"select max({self._quoted(self._order[0])}) from {self._quoted(*table.split('.'))}"
         now = real_time.monotonic()
-        self._maxima.append((now, self._query(query)[1][0][0]))
+        self._maxima.append((now, self._maximum(table)))
         settled: tuple[float, object] = (0.0, None)
         while self._maxima and self._maxima[0][0] <= now - self.delay:
             settled = self._maxima.popleft()
@@ -200,6 +243,7 @@ class TableSource(PollingSource[PollOffset]):
                 keys.append(to_json({name: row[name] for name in self.key}, unknown=str))
                 values.append(value)
         offset = {
+            **old,
             "floor": floor or old["floor"],
             "sent": sorted(sent - digests if floor else digests),
         }
@@ -261,7 +305,7 @@ class TableSource(PollingSource[PollOffset]):
                 types[name] = "variant" if self._types.get(name) == "variant" else kind
         self._types = types
 
-    def _check_columns(self, table: str) -> None:
+    def _check_columns(self, table: str) -> list[str]:
         columns, _ = self._query(f"select * from {self._quoted(*table.split('.'))} where 1 = 0")
         names = [column[0] for column in columns]
         for name in self._order:
@@ -270,6 +314,7 @@ class TableSource(PollingSource[PollOffset]):
                     f"table {table} has no column {name}{suggestion(name, names)}: "
                     "correct the setting key or column"
                 )
+        return names
 
     def _quoted(self, *names: str) -> str:
         is_mysql = "mysql" in self.driver.lower() or self.driver == "mariadb"
