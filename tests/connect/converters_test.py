@@ -13,6 +13,7 @@ from connect.databases import Postgres
 from connect.samples import Collect, Values, send, values_of
 from pabal import Cluster
 from pabal.connect import ConnectorFailed, PostgresSink, Worker
+from pabal.connect.definition import configured
 from pabal.schemas import AvroDeserializer
 
 
@@ -57,6 +58,50 @@ def test_debeziums_types_survive(cluster: Cluster, worker: Worker, avro: dict) -
     assert copied(worker, Values([change]), avro) == [change]
     read = AvroDeserializer(registry=avro["registry"])
     assert read(values_of(cluster)[0])["after"]["price"] == Decimal("0.50")
+
+
+@pytest.mark.parametrize("is_given", [False, True])
+def test_any_name_arrives_in_a_sink(worker: Worker, avro: dict, is_given: bool) -> None:
+    row: dict = {"unit price": 1, "unit_price": 2, "1st": 3, "주문": 4, "a.b": 5, "🍵": 6}
+    if is_given:
+        fields = [{"type": "int32", "name": "io.debezium.time.Date", "field": one} for one in row]
+        row = {"schema": {"type": "struct", "fields": fields}, "payload": row}
+    else:
+        row["in side"] = {"out side": 7}
+    assert copied(worker, Values([row]), avro) == [row]
+
+
+def test_a_given_schema_may_change_its_types(worker: Worker, avro: dict) -> None:
+    def change(**values: object) -> dict:
+        kinds = {int: "int32", str: "string"}
+        fields = [{"type": kinds[type(one)], "field": name} for name, one in values.items()]
+        schema = {"type": "struct", "name": "io.debezium.Value", "fields": fields}
+        return {"schema": schema, "payload": values}
+
+    changes = [change(price=1), change(price="1.50"), change(price=2, cups=3), change(cups="4")]
+    read = copied(worker, Values(changes), avro)
+    assert [one["payload"] for one in read] == [one["payload"] for one in changes]
+    types = [one["schema"]["fields"][0]["type"] for one in read]
+    assert types == ["int32", "string", "int32", "string"]
+
+
+def test_a_column_may_take_each_type_in_turn(worker: Worker, avro: dict) -> None:
+    values = [
+        *[("int32", 1), ("decimal(8,2)", "2.50"), ("decimal(9,3)", "2.505"), ("int64", 2**40)],
+        *[("date", "2026-01-02"), ("timestamp", "2026-01-02T03:04:05"), ("int32", 7)],
+        *[("bytes", "AP8="), ("float32", 1.5), ("float64", 0.1), ("boolean", True)],
+        *[("text", "tea"), ("int32[]", [1]), ("text[]", ["a"]), ("decimal(8,2)", "1.00")],
+    ]
+
+    def declare(record):
+        kind = values[record.json()["id"]][0]
+        return record.replace(headers=[("columns", json.dumps({"id": "int32", "a b": kind}))])
+
+    rows = [{"id": number, "a b": value} for number, (_, value) in enumerate(values)]
+    worker.create("in", Values(rows), **avro, transforms=[declare])
+    worker.create("out", sink := Collect(), topics=["orders"], **avro)
+    worker.wait_until_caught_up(retries=0)
+    assert list(map(json.loads, sink.values)) == rows
 
 
 def test_an_incompatible_schema_names_its_field(worker: Worker, avro: dict) -> None:
@@ -122,3 +167,8 @@ def test_a_table_is_copied_through_avro(
 def test_a_source_writes_valid_json_for_numbers_that_json_lacks(worker: Worker) -> None:
     source = Values([{"heat": math.nan, "range": (0, math.inf)}])
     assert copied(worker, source, {}) == [{"heat": "NaN", "range": [0, "Infinity"]}]
+
+
+def test_debeziums_format_gives_its_types_to_a_converter(avro: dict) -> None:
+    source = {"class": "mysql", "dsn": "mysql://reader@db.invalid/shop", "format": "debezium"}
+    assert configured(source | avro).debezium == {"value.converter.schemas.enable": "true"}

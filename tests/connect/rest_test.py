@@ -6,6 +6,7 @@ import json
 from contextlib import closing
 from http.client import HTTPConnection
 from typing import Any
+from urllib.parse import quote
 
 import pytest
 
@@ -86,7 +87,7 @@ def test_a_patch_keeps_a_secret_that_is_not_shown(rest: Client) -> None:
 
 def test_wrong_requests_change_nothing(rest: Client) -> None:
     rest("POST /connectors", NEW, 403, Origin="http://shop.example")
-    for wrong in ({"name": "a/b"}, {"name": [1]}, {"config": []}, {"initial_state": "GONE"}):
+    for wrong in ({"name": " "}, {"name": [1]}, {"config": []}, {"initial_state": "GONE"}):
         assert rest("POST /connectors", {**NEW, **wrong}, 400)["error_code"] == 400
     rest("PUT /connectors/in/config", {**CONFIG, "name": "other"}, 400)
     rest("PUT /connectors/in/pause", status=404)
@@ -115,3 +116,16 @@ def test_the_level_of_a_logger(rest: Client, caplog: pytest.LogCaptureFixture) -
     assert rest("GET /admin/loggers")["pabal.connect"]["level"] == "DEBUG"
     rest("PUT /admin/loggers/pabal.connect", {"level": "loud"}, 400)
     rest("GET /admin/loggers/nothing", status=404)
+
+
+def test_names_may_have_any_characters(cluster: Cluster, worker: Worker, rest: Client) -> None:
+    names = ["café 1", "cafè 1", 'a/b?c%20#"\\', "주문"]
+    for name in names:
+        rest("POST /connectors", {"name": name, "config": CONFIG}, 201)
+        assert rest(f"GET /connectors/{quote(name, safe='')}/status")["name"] == name
+    worker.wait_until_caught_up(retries=0)
+    assert len(values_of(cluster, "numbers")) == 2 * len(names)
+    assert 'connector="a/b?c%20#\\"\\\\"' in rest("GET /metrics")
+    topics = {worker._definitions[name].dead_letter_topic for name in names}
+    assert len(topics) == len(names) and all(topic.isascii() for topic in topics)
+    rest("POST /connectors", {"name": "a\nb", "config": CONFIG}, 400)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import dataclasses
 import re
+import unicodedata
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.kafka_transforms import KafkaTransforms, from_table
 from pabal.connect.options import MAX_TASKS, Options, take_options
 from pabal.connect.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
+from pabal.connect.sources.rows import topic_name
 from pabal.properties import property_text
 
 _LONGEST_SETTING = 50_000
@@ -40,7 +42,7 @@ class Definition:
     def dead_letter_topic(self) -> str | None:
         """The topic of rejected records, if there is one."""
         topic = self.options.dead_letters
-        return f"connect-{self.name}-dead-letters" if topic is True else topic or None
+        return topic_name(f"connect-{self.name}-dead-letters") if topic is True else topic or None
 
     def defines(self, method: str) -> bool:
         """Return whether the connector's class overrides an optional method."""
@@ -85,12 +87,24 @@ class Definition:
 
 
 def checked_name(name: object, what: str) -> str:
-    """Return the name of a connector or group, which becomes part of topic names."""
+    """Return the name of a group, which becomes part of topic names as it is."""
     if not isinstance(name, str) or not _NAME.fullmatch(name):
         raise ConfigError(
             f"invalid {what} name {name!r}: use 1 to 200 letters, digits, '.', '_' and '-'"
         )
     return name
+
+
+def _check_connector_name(name: object) -> None:
+    if not (isinstance(name, str) and 0 < len(name) <= 200 and name == name.strip()) or any(
+        unicodedata.category(character) in ("Cc", "Cs") for character in name
+    ):
+        raise ConfigError(
+            f"invalid connector name {name!r}: use 1 to 200 characters, without control "
+            "characters, and without spaces at the ends"
+        )
+    if name.endswith("/claims"):
+        raise ConfigError(f"the connector name {name} is reserved: do not end it with /claims")
 
 
 def define(
@@ -100,7 +114,7 @@ def define(
     secrets: Secrets,
 ) -> Definition:
     """Check a connector or a configuration, and resolve its references. Nothing connects."""
-    checked_name(name, "connector")
+    _check_connector_name(name)
     if not hasattr(_core, "type_named"):  # Not at the import, which `pabal.aio` and commands need.
         raise ConfigError("make demo installs pabal without connectors: run make build to add them")
     with _explained(name, secrets):
@@ -142,7 +156,7 @@ def _from_object(
         if has_reference(value)
     }
     checked = _options(secrets.resolve(options))
-    connector = _copy(connector, **resolved)
+    connector = _with_schemas(_copy(connector, **resolved), checked)
     config["class"] = properties["class"]
     return Definition(name, connector, checked, properties, opaque, secrets, config)
 
@@ -181,7 +195,19 @@ def _from_config(name: str, config: Mapping[str, Any], secrets: Secrets) -> Defi
         limit = getattr(kind, "max_tasks", None) or MAX_TASKS
         options = dataclasses.replace(options, tasks=min(options.tasks, limit))
     connector = fields.build(kind, settings, names)
+    if not catalog.is_java(class_name):
+        connector = _with_schemas(connector, options)
     return Definition(name, connector, options, properties, opaque, secrets, config)
+
+
+def _with_schemas(connector: Connector, options: Options) -> Connector:
+    """A converter needs Debezium's schemas: without them, a decimal is only a text in base64."""
+    given = getattr(connector, "debezium", None)
+    if given is None or getattr(connector, "format", None) != "debezium":
+        return connector
+    sides = [side for side, converter in options.converters.items() if converter != "json"]
+    wanted = {f"{side}.converter.schemas.enable": "true" for side in sides}
+    return _copy(connector, debezium={**wanted, **given})
 
 
 def _properties(

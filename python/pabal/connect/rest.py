@@ -8,6 +8,7 @@ import logging
 import re
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
+from urllib.parse import quote
 
 from pabal import prometheus
 from pabal.connect import catalog, fields
@@ -151,7 +152,7 @@ class RestInterface:
         if target not in ("RUNNING", "PAUSED", "STOPPED"):
             raise HttpError(400, f"initial_state must be RUNNING, PAUSED or STOPPED, not {target}")
         info = self._store(name, body["config"], target=target, must_be_new=True)
-        return Response(info, 201, {"Location": f"/connectors/{name}"})
+        return Response(info, 201, {"Location": f"/connectors/{quote(name, safe='')}"})
 
     def _put_config(self, request: Request, name: str) -> Response:
         status = 200 if name in self._worker.statuses() else 201
