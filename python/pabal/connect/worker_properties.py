@@ -11,7 +11,7 @@ from typing import Any
 
 from pabal.client_config import ADMIN, CONSUMER, PRODUCER, SECURITY
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.kafka_config import KafkaConnectConfig, comma_separated
 from pabal.http.properties import PROTECTING, has_https_listener, server_settings
 from pabal.settings import ClientSettings, Setting, table_of
 
@@ -50,6 +50,12 @@ _CLIENT_TUNING = (
     *("sasl.login.*.ms", "sasl.login.refresh.*", "ssl.*manager.algorithm", "ssl.client.auth"),
     *("ssl.protocol", "ssl.provider", "ssl.secure.random.implementation"),
 )
+# The converters that leave a header's text as it is.
+_PLAIN_HEADERS = (
+    "org.apache.kafka.connect.storage.SimpleHeaderConverter",
+    "org.apache.kafka.connect.storage.StringConverter",
+    "org.apache.kafka.connect.converters.ByteArrayConverter",
+)
 _TOKEN_HANDLERS = (
     "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
     "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerLoginCallbackHandler",
@@ -61,6 +67,7 @@ def worker_settings(properties: Mapping[str, str]) -> dict[str, Any]:
     config = KafkaConnectConfig(properties)
     config.class_name = "a worker"
     config.ignore("*.converter*", *_WORKER_TUNING, *_REST)
+    config.take_choice("header.converter", *_PLAIN_HEADERS)
     for prefix in _CLIENTS:
         config.ignore(*(prefix + pattern for pattern in _CLIENT_TUNING))
         config.take_choice(f"{prefix}sasl.login.callback.handler.class", *_TOKEN_HANDLERS)
@@ -109,6 +116,10 @@ def _allowed_variables(properties: Mapping[str, str]) -> str:
     """The provider may have any name in Kafka Connect, while here it is always env."""
     key = "config.providers.*.param.allowlist.pattern"
     patterns = [text.strip() for name, text in properties.items() if fnmatchcase(name, key)]
+    providers = comma_separated(properties.get("config.providers", "env"))
+    classes = [properties.get(f"config.providers.{name}.class", "") for name in providers]
+    if not patterns and "env" not in providers and "EnvVar" not in "".join(classes):
+        patterns = [""]  # Kafka Connect would read no variable.
     return "|".join(pattern or "(?!)" for pattern in patterns)  # An empty one allows nothing.
 
 

@@ -73,6 +73,8 @@ def mysql_settings(config: KafkaConnectConfig) -> dict[str, object]:
     )
     mode = config.take_choice("database.ssl.mode", *modes, *mariadb_modes)
     config.take_choice("database.useSSL", "false")
+    if mode in ("preferred", "disabled", "disable"):  # Without TLS, the driver asks for the key.
+        config.take_choice("database.allowPublicKeyRetrieval", "true")
     config.ignore("database.dbname", "schema.include.list")  # Debezium ignores them, too.
     settings = _settings(config, "database", {"time.precision.mode": "adaptive_time_microseconds"})
     settings["dsn"] = _url(config, "mysql", "3306", "", {"ssl-mode": mariadb_modes.get(mode, mode)})

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import logging
 import re
 from dataclasses import replace
 from json.encoder import encode_basestring as json_string
@@ -32,6 +33,22 @@ _HSTORE_PAIR = re.compile(r'("(?:[^"\\]|\\.)*")=>(NULL|"(?:[^"\\]|\\.)*")', re.D
 _PLAIN = {"float32": "float", "float64": "double", "text": "string"}
 
 
+class _Loss:
+    """Warns of the first value of a column that Debezium's format cannot hold."""
+
+    def __init__(self, column: Column, remedy: str) -> None:
+        self._column = column.name
+        self._remedy = remedy
+        self._has_warned = False
+
+    def __call__(self, what: str, written: str) -> str:
+        if not self._has_warned:
+            self._has_warned = True
+            message = "column %s: Debezium's format changes %s; use %s"
+            logging.getLogger("pabal.connect").warning(message, self._column, what, self._remedy)
+        return written
+
+
 def representation(column: Column, options: Options) -> tuple[Schema, ToJson]:
     """Return a column's schema, and the function that writes its values."""
     kind = column.type
@@ -39,9 +56,9 @@ def representation(column: Column, options: Options) -> tuple[Schema, ToJson]:
         items, convert = representation(replace(column, type=kind[:-2]), options)
         return {"type": "array", "items": items | {"optional": True}}, array_of(convert)
     if column.declared == "bigint unsigned" and options.unsigned_bigints == "long":
-        return {"type": "int64"}, lambda text: str((int(text) + 2**63) % 2**64 - 2**63)
+        return {"type": "int64"}, _long(_Loss(column, "bigint.unsigned.handling.mode=precise"))
     if kind.startswith("decimal"):
-        return _decimal(kind, options.decimals)
+        return _decimal(kind, options.decimals, _Loss(column, "decimal.handling.mode=string"))
     if kind in ("date", "time", "timestamp", "timestamptz"):
         return _temporal(column, options.times)
     if kind == "bytes":
@@ -49,7 +66,7 @@ def representation(column: Column, options: Options) -> tuple[Schema, ToJson]:
     if kind in ("uuid", "json"):
         return _named("string", f"io.debezium.data.{kind.title()}"), json_string
     if column.declared == "interval":
-        return _interval(options.intervals)
+        return _interval(column, options.intervals)
     if column.declared == "hstore":
         return _named("string", "io.debezium.data.Json"), _hstore
     if column.declared == "year":
@@ -61,7 +78,20 @@ def _named(kind: str, name: str, **more: object) -> Schema:
     return {"type": kind, "name": name, "version": 1, **more}
 
 
-def _decimal(kind: str, mode: str) -> tuple[Schema, ToJson]:
+def _long(loss: _Loss) -> ToJson:
+    def convert(text: str) -> str:
+        number = int(text)
+        return str(number) if number < 2**63 else loss("large numbers", str(number - 2**64))
+
+    return convert
+
+
+def _decimal(kind: str, mode: str, loss: _Loss) -> tuple[Schema, ToJson]:
+    def finite(convert: ToJson) -> ToJson:
+        return lambda text: (
+            loss(f"{text} to null", "null") if text in _SPECIAL_DECIMALS else convert(text)
+        )
+
     if mode == "string":
         return {"type": "string"}, lambda text: f'"{_SPECIAL_DECIMALS.get(text, text)}"'
     if mode == "double":
@@ -71,22 +101,19 @@ def _decimal(kind: str, mode: str) -> tuple[Schema, ToJson]:
             {"type": "int32", "optional": False, "field": "scale"},
             {"type": "bytes", "optional": False, "field": "value"},
         ]
-        return _named("struct", "io.debezium.data.VariableScaleDecimal", fields=fields), _scaled
+        schema = _named("struct", "io.debezium.data.VariableScaleDecimal", fields=fields)
+        return schema, finite(_scaled)
     precision, scale = re.findall(r"\d+", kind)
     parameters = {"scale": scale, "connect.decimal.precision": precision}
-    return _named("bytes", f"{_CONNECT}Decimal", parameters=parameters), _unscaled
+    return _named("bytes", f"{_CONNECT}Decimal", parameters=parameters), finite(_unscaled)
 
 
 def _unscaled(text: str) -> str:
     """Return the digits of a decimal as the bytes of Java's BigInteger."""
-    if text in _SPECIAL_DECIMALS:
-        return "null"
     return base64_json(decimal_bytes(text))
 
 
 def _scaled(text: str) -> str:
-    if text in _SPECIAL_DECIMALS:
-        return "null"
     return f'{{"scale":{len(text.partition(".")[2])},"value":{_unscaled(text)}}}'
 
 
@@ -134,16 +161,19 @@ def _temporal(column: Column, mode: str) -> tuple[Schema, ToJson]:
             return _named("string", f"{_TIME}ZonedTimestamp"), zoned
 
 
-def _interval(mode: str) -> tuple[Schema, ToJson]:
+def _interval(column: Column, mode: str) -> tuple[Schema, ToJson]:
+    loss, endless = _Loss(column, "interval.handling.mode=string"), _Loss(column, "format=json")
+
     def convert(text: str) -> str:
         match = _INTERVAL.fullmatch(text)
-        if match is None:  # It is infinite.
-            return "null"
+        if match is None:
+            return endless(f"{text} to null", "null")
         parts = match.groups("0")
         if mode == "string":
             return '"P{}Y{}M{}DT{}H{}M{}S"'.format(*parts)
         units = zip(parts, _INTERVAL_SECONDS, strict=True)
-        return str(sum(round(float(part) * 1e6) * seconds for part, seconds in units))
+        count = str(sum(round(float(part) * 1e6) * seconds for part, seconds in units))
+        return loss("months to 30.4375 days", count) if match[1] or match[2] else count
 
     if mode == "string":
         return _named("string", f"{_TIME}Interval"), convert
