@@ -13,10 +13,12 @@ import math
 import sys
 from pathlib import Path
 
-from connect import databases
+from connect.databases import Server
 from connect.seeded.script import Script
-from connect.seeded.trial import LENGTH, reduced, rehearsed, run, script_of
+from connect.seeded.trial import DIALECTS, LENGTH, reduced, rehearsed, run, script_of
 from pabal import real_time
+
+SERVERS = {kind.__name__.lower(): kind for kind in DIALECTS}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -24,7 +26,7 @@ def parse_arguments() -> argparse.Namespace:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
-    add("server", choices=["postgres", "mariadb", "mysql"])
+    add("server", choices=SERVERS)
     add("--seeds", type=int, nargs="+", default=[1], metavar="N", help="the first, and the last")
     add("--minutes", type=float, default=math.inf, help="start no seed after this time")
     add("--length", type=int, default=LENGTH, help="the steps of a script")
@@ -34,7 +36,7 @@ def parse_arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def passes(server: databases.Server, name: str, script: Script, args: argparse.Namespace) -> bool:
+def passes(server: Server, name: str, script: Script, args: argparse.Namespace) -> bool:
     if (fault := run(server, script)) is None:
         print(f"{name}: passed", flush=True)
         return True
@@ -45,7 +47,7 @@ def passes(server: databases.Server, name: str, script: Script, args: argparse.N
 
 def main() -> int:
     args = parse_arguments()
-    with getattr(databases, args.server.title())() as server:
+    with SERVERS[args.server]() as server:
         if args.script:
             script = rehearsed(server, Script.parse(args.script.read_text(encoding="utf-8")))
             return 0 if passes(server, str(args.script), script, args) else 1

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import sqlite3
 from abc import ABC, abstractmethod
+from contextlib import closing
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -14,7 +16,7 @@ from typing_extensions import Self
 from connect.databases import Server
 from connect.seeded.script import CATCH_UP, OPERATOR, Step
 
-REFUSALS = (psycopg.Error, pymysql.Error)
+REFUSALS = (psycopg.Error, pymysql.Error, sqlite3.Error)
 OBSERVER = "observer"  # The session that only reads.
 _PATIENCE = 60  # Seconds that a statement waits for a lock of the source.
 
@@ -39,7 +41,6 @@ class Application(ABC):
     sessions share a thread, so it fails at once instead.
     """
 
-    source: str  # The class of the connectors for this kind of server.
     columns_query: str  # Returns a table's name, followed by the fields of `Column`.
     sends_generated_columns: bool
 
@@ -59,8 +60,12 @@ class Application(ABC):
         self.drop_database(self.database)
 
     @abstractmethod
-    def session_settings(self, lock_timeout: int) -> str:
-        """Returns the first statement of each session."""
+    def connector_settings(self, database: str) -> dict[str, object]:
+        """Returns the settings that lead a source or a sink to a database of this server."""
+
+    @abstractmethod
+    def session_settings(self, lock_timeout: int) -> list[str]:
+        """Returns the first statements of each session."""
 
     @abstractmethod
     def drop_database(self, name: str) -> None:
@@ -73,14 +78,15 @@ class Application(ABC):
     def query(self, statement: str, session: str = OBSERVER) -> list[Any]:
         if session not in self._sessions:
             self._sessions[session] = self.server.connect(self.database)
-            self.query(self.session_settings(self._lock_timeout), session)
-        with self._sessions[session].cursor() as cursor:
+            for setting in self.session_settings(self._lock_timeout):
+                self.query(setting, session)
+        with closing(self._sessions[session].cursor()) as cursor:
             cursor.execute(statement)
             return list(cursor.fetchall()) if cursor.description else []
 
     def execute(self, step: Step) -> None:
         self.query(step.text, step.actor)
-        if re.fullmatch("begin|xa start .*", step.text):
+        if re.fullmatch("begin( immediate)?|xa start .*", step.text):
             self.in_transaction.add(step.actor)
         elif re.fullmatch("commit|rollback|xa (commit|rollback) .*", step.text):
             self.in_transaction.discard(step.actor)

@@ -16,6 +16,7 @@ Action = Callable[[Table], Statements]
 TABLE_NAMES = ["ant", "bee", "cat", "dog", "eel"]
 COLUMN_NAMES = ["id", "a", "b", "c", "d", "e", "f"]
 INTEGERS = ("integer", "int", "bigint")
+LABELS = ["'calm'", "'glad'", "'sad'"]
 _WORDS = ["tea", "Tea", "tea ", "", "it''s", "é 주문 🍵", "null"]
 _OPERATIONS = {
     "catch_up": 8,
@@ -117,9 +118,9 @@ class Author(ABC):
     def large_text(self) -> str:
         """Returns an expression for a text that is stored apart from its row."""
 
-    @abstractmethod
     def label(self) -> str:
         """Returns an expression for a value of an enum."""
+        return self.either(*LABELS)
 
     def either(self, *choices: str) -> str:
         return self.random.choice(choices)
@@ -173,7 +174,7 @@ class Author(ABC):
         if column.type not in INTEGERS:
             return f"{column.name} = {self.constant(column.type)}"
         divisor = self.random.randint(2, 5)
-        return f"mod({column.name}, {divisor}) = {self.random.randrange(divisor)}"
+        return f"{column.name} % {divisor} = {self.random.randrange(divisor)}"
 
     def fill(self, name: str) -> Statements:
         for table in self.application.tables(self.session):

@@ -7,9 +7,8 @@ from contextlib import suppress
 import pymysql
 
 from connect.seeded.application import Application, Table
-from connect.seeded.author import INTEGERS, Author, Statements, action
+from connect.seeded.author import INTEGERS, LABELS, Author, Statements, action
 
-_LABELS = ["'calm'", "'glad'", "'sad'"]
 _PARTITIONS = (
     "partition by range ({}) (partition p0 values less than (20), "
     "partition p1 values less than (40), partition p2 values less than maxvalue)"
@@ -17,7 +16,6 @@ _PARTITIONS = (
 
 
 class MysqlApplication(Application):
-    source = "mysql"
     sends_generated_columns = True
     columns_query = """
         select table_name, column_name, cast(data_type as char), column_key = 'PRI',
@@ -26,8 +24,11 @@ class MysqlApplication(Application):
         order by table_name, ordinal_position
     """
 
-    def session_settings(self, lock_timeout: int) -> str:
-        return f"set lock_wait_timeout = {lock_timeout}, innodb_lock_wait_timeout = {lock_timeout}"
+    def connector_settings(self, database: str) -> dict[str, object]:
+        return {"class": "mysql", "dsn": self.server.dsn(database)}
+
+    def session_settings(self, lock_timeout: int) -> list[str]:
+        return [f"set {kind}lock_wait_timeout = {lock_timeout}" for kind in ("", "innodb_")]
 
     def drop_database(self, name: str) -> None:
         with self.server.connect() as connection, connection.cursor() as cursor:
@@ -46,14 +47,11 @@ class MysqlApplication(Application):
 
 
 class MysqlAuthor(Author):
-    types = (*Author.types, f"enum({', '.join(_LABELS)})")
+    types = (*Author.types, f"enum({', '.join(LABELS)})")
     insert_form = "insert ignore into {} {}"
 
     def large_text(self) -> str:
         return f"repeat('large', {self.random.randint(2000, 4000)})"
-
-    def label(self) -> str:
-        return self.either(*_LABELS)
 
     def create(self, name: str) -> Statements:
         key = self.either("id", "id", "id", "id, a", "")

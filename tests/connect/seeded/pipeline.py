@@ -49,13 +49,15 @@ class Pipeline:
             both["registry"] = url = stack.enter_context(self._cluster.registry()).url
             # Casts change types in any way.
             RegistryClient(url).request("PUT", "/config", {"compatibility": "NONE"})
-        source = {"class": application.source, "dsn": application.server.dsn(application.database)}
-        source |= {"format": setup.format, "topic_partitions": setup.partitions}
+        source = application.connector_settings(application.database)
+        source["topic_partitions"] = setup.partitions
+        if source["class"] != "sqlite":  # It has only one format.
+            source["format"] = setup.format
         sink = {"class": setup.target, "path": str(self._folder / "copy")}
         if setup.target == "server":
             self._copy = application.server.create_database()
             stack.callback(application.drop_database, self._copy)
-            sink = {"class": application.source, "dsn": application.server.dsn(self._copy)}
+            sink = application.connector_settings(self._copy)
         sink |= {"topics_pattern": r"source\..*", "table": "{table}"}
         with (self._folder / "worker.toml").open("w") as file:
             for name, settings in zip(_NAMES, (source, sink), strict=True):

@@ -12,7 +12,6 @@ _RANGES = ["from (minvalue) to (20)", "from (20) to (40)", "from (40) to (maxval
 
 
 class PostgresApplication(Application):
-    source = "postgres"
     sends_generated_columns = False
     columns_query = """
         select relname, attname, format_type(atttypid, null),
@@ -25,8 +24,11 @@ class PostgresApplication(Application):
         order by relname, attnum
     """
 
-    def session_settings(self, lock_timeout: int) -> str:
-        return f"set lock_timeout = {lock_timeout * 1000 + 1}"
+    def connector_settings(self, database: str) -> dict[str, object]:
+        return {"class": "postgres", "dsn": self.server.dsn(database)}
+
+    def session_settings(self, lock_timeout: int) -> list[str]:
+        return [f"set lock_timeout = {lock_timeout * 1000 + 1}"]
 
     def drop_database(self, name: str) -> None:
         in_use = "select from pg_replication_slots where active and database = %s"

@@ -7,20 +7,28 @@ from contextlib import ExitStack
 from dataclasses import replace
 from random import Random
 
-from connect.databases import Postgres, Server
+from connect.databases import Mariadb, Mysql, Postgres, Server
 from connect.seeded.application import REFUSALS, Application
 from connect.seeded.comparison import compare
 from connect.seeded.mysql import MysqlApplication, MysqlAuthor
 from connect.seeded.pipeline import Pipeline
 from connect.seeded.postgres import PostgresApplication, PostgresAuthor
 from connect.seeded.script import CATCH_UP, OPERATOR, Fault, Script, Setup, Step
+from connect.seeded.sqlite import Sqlite, SqliteApplication, SqliteAuthor
 from pabal import real_time
 
+DIALECTS = {
+    Postgres: (PostgresApplication, PostgresAuthor),
+    Mariadb: (MysqlApplication, MysqlAuthor),
+    Mysql: (MysqlApplication, MysqlAuthor),
+    Sqlite: (SqliteApplication, SqliteAuthor),
+}
 LENGTH = 100  # Steps of a script.
+_PLAIN_SETTINGS = [{"partitions": 1}, {"format": "row", "converter": "json"}, {"target": "sqlite"}]
 
 
 def _application(server: Server, *, is_rehearsal: bool) -> Application:
-    kind = PostgresApplication if isinstance(server, Postgres) else MysqlApplication
+    kind, _ = DIALECTS[type(server)]
     return kind(server, is_rehearsal=is_rehearsal)
 
 
@@ -28,7 +36,7 @@ def script_of(server: Server, seed: int, length: int = LENGTH) -> Script:
     """Returns a script that depends only on the arguments and the server's version."""
     random = Random(seed)
     setup = Setup.choose(random)
-    author = PostgresAuthor if isinstance(server, Postgres) else MysqlAuthor
+    _, author = DIALECTS[type(server)]
     with _application(server, is_rehearsal=True) as application:
         steps = author(application, random).write(length)
     return rehearsed(server, Script(setup, [*steps, CATCH_UP]))
@@ -89,11 +97,7 @@ def reduced(server: Server, script: Script, fault: Fault, seconds: float) -> tup
         script, fault = replace(candidate, steps=candidate.steps[: found.step_count]), found
         return True
 
-    for plainer in (
-        {"partitions": 1},
-        {"format": "row", "converter": "json"},
-        {"target": "sqlite"},
-    ):
+    for plainer in _PLAIN_SETTINGS:
         if (setup := replace(script.setup, **plainer)) != script.setup:
             adopt(replace(script, setup=setup))
     for size in _halves(len(script.steps)):
