@@ -26,6 +26,9 @@ CTEST = ctest --output-on-failure -j $(JOBS) --test-dir
 # process that a test starts would compile its imports again.
 PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) + 1)) \
     --dist loadgroup --no-loadscope-reorder
+SERVERS = $(CURDIR)/build/servers
+MINUTES ?= 10
+SEEDED = PYTHONPATH=tests $(BIN)/python -m connect.seeded --minutes $(MINUTES)
 CONFIGURE = cmake -S . -G Ninja -DPython3_EXECUTABLE=$(shell $(PYTHON) -c 'import sys; print(sys.executable)')
 CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1"
@@ -33,7 +36,7 @@ CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases sanitize sanitize-build \
-    check-all check-compilers check-wheels check-aarch64 bench bench-short clean
+    check-all check-compilers check-wheels check-aarch64 check-databases bench bench-short clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -74,7 +77,7 @@ sanitize-build: build/.system-clang
 	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
-check-all: demo lint wheel test sanitize check-wheels check-aarch64 check-compilers
+check-all: demo lint wheel test sanitize check-wheels check-databases check-aarch64 check-compilers
 
 # All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
@@ -89,6 +92,17 @@ check-compilers: build/.system-clang
 
 check-wheels: wheels
 	$(BIN)/python cmake/check_wheels.py
+
+# The connectors on newer servers than Debian's: their tests, and then random statements.
+check-databases: export PABAL_POSTGRES_BIN = $(SERVERS)/postgresql-18/bin
+check-databases: $(addprefix $(SERVERS)/,postgresql-18 mysql-server-8.4 mysql-server-9) \
+    $(VENV)/.test $(VENV)/.installed
+	$(PYTEST) tests/connect -k "postgres and not mariadb and not mysql"
+	$(SEEDED) postgres
+	for version in 8.4 9; do \
+	    export PABAL_MYSQL_BIN=$(SERVERS)/mysql-server-$$version/bin && \
+	    $(PYTEST) tests/connect -k "mariadb or mysql" && $(SEEDED) mysql || exit 1; \
+	done
 
 # One test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
@@ -128,6 +142,13 @@ build/.system-aarch64: build/.system
 databases: build/.system
 	@sh cmake/system_packages.sh $(DATABASES) || \
 	    echo "pabal: going on; the tests that need PostgreSQL or MariaDB will be SKIPPED" >&2
+
+# The folder's name is that of a package of conda-forge, followed by its version.
+$(SERVERS)/%:
+	@command -v micromamba >/dev/null || \
+	    { echo "pabal: micromamba is missing: it fetches $* from conda-forge" >&2; exit 1; }
+	micromamba create --yes --quiet --prefix $@ --override-channels --channel conda-forge \
+	    $$(echo $* | sed 's/-\([0-9.]*\)$$/=\1/') || { rm -rf $@; exit 1; }
 
 $(VENV)/.created: build/.system
 	@echo "Creating the Python environment $(VENV)"
