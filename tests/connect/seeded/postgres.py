@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
-from connect.seeded.application import Application, Table
+from connect.seeded.application import OBSERVER, Application, Table
 from connect.seeded.author import INTEGERS, Author, Statements, action
 from connect.seeded.script import CATCH_UP, Step
 from pabal import real_time
 
 _PUBLICATION = "pabal_source"
+# The tables, each with the index that is its replica identity.
+_IDENTITIES = """
+    from pg_class c left join pg_index i on i.indrelid = c.oid
+        and (relreplident = 'd' and indisprimary or relreplident = 'i' and indisreplident)
+    where relnamespace = 'public'::regnamespace and relkind in ('r', 'p')
+"""
 _RANGES = ["from (minvalue) to (20)", "from (20) to (40)", "from (40) to (maxvalue)"]
 
 
 class PostgresApplication(Application):
     sends_generated_columns = False
+    _noticed: frozenset[str] = frozenset()
     columns_query = """
         select relname, attname, format_type(atttypid, null),
             exists (select from pg_index
@@ -40,6 +47,14 @@ class PostgresApplication(Application):
             connection.execute(f"drop database {name} with (force)")
 
     def rehearse(self, step: Step) -> bool:
+        # PostgreSQL refuses to update a published table that has lost its replica identity. No
+        # source can prevent that until it has noticed the loss.
+        if step == CATCH_UP and not self.in_transaction:
+            self._noticed = self._without_identity(OBSERVER)
+        if step.text.startswith(("update", "delete")):
+            self._noticed &= (unfit := self._without_identity(step.actor))
+            if unfit != self._noticed:
+                return False
         if step.actor not in self.in_transaction:
             return super().rehearse(step)
         self.query("savepoint attempt", step.actor)  # An error would end the transaction.
@@ -47,8 +62,12 @@ class PostgresApplication(Application):
             self.query("rollback to attempt", step.actor)
         return is_possible
 
+    def _without_identity(self, session: str) -> frozenset[str]:
+        query = f"select relname {_IDENTITIES} and relreplident <> 'f' and i.indrelid is null"
+        return frozenset(name for (name,) in self.query(query, session))
+
     def excuses(self) -> dict[str, str]:
-        reasons = self.query("""
+        reasons = self.query(f"""
             select coalesce(pg_partition_root(c.oid), c.oid)::regclass::text, case
                 when relpersistence = 'u' then 'it is unlogged'
                 when relreplident <> 'f' and i.indrelid is null then 'it has no replica identity'
@@ -63,17 +82,13 @@ class PostgresApplication(Application):
                     where attrelid = c.oid and attgenerated = 'v')
                     then 'its replica identity has a virtual column'
                 end
-            from pg_class c left join pg_index i on i.indrelid = c.oid
-                and (relreplident = 'd' and indisprimary or relreplident = 'i' and indisreplident)
-            where relnamespace = 'public'::regnamespace and relkind in ('r', 'p')
+            {_IDENTITIES}
         """)
         return {table: reason for table, reason in reasons if reason}
 
 
 class PostgresAuthor(Author):
-    """PostgreSQL refuses to update a published table that has no replica identity, before any
-    source could react. So each table gets one in the transaction that creates it or drops its key.
-    """
+    """As the manual asks, a table without a key gets a full replica identity."""
 
     types = (*Author.types, "mood")
     preamble = ("create type mood as enum ('calm', 'glad', 'sad')",)
@@ -196,11 +211,20 @@ class PostgresAuthor(Author):
     @action(0.5)
     def lose_identity(self, table: Table) -> Statements:
         """Once the source has noticed the loss, the application can update the table again."""
-        if not self.application.in_transaction:
-            yield f"alter table {table.name} replica identity nothing"
-            yield CATCH_UP.text
-            yield from self.change_rows(table)
-            yield self._with_full_identity(table, "replica identity full")
+        yield f"alter table {table.name} replica identity nothing"
+        yield CATCH_UP.text
+        yield from self.change_rows(table)
+        yield self._with_full_identity(table, "replica identity full")
+
+    @action(0.7)
+    def create_table_without_identity(self, _: Table) -> Statements:
+        name = self.new_table_name()
+        yield f"create table {name} ({self.definition()})"
+        yield from self.fill(name)
+        yield CATCH_UP.text
+        yield f"delete from {name} where id < 20"
+        remedy = self.either("add primary key (id, a)", "replica identity full")
+        yield f"alter table {name} {remedy}"
 
     @action(0.7)
     def unlog(self, table: Table) -> Statements:
