@@ -19,6 +19,7 @@ NOW = "cast((julianday('now') - 2440587.5) * 86400000 as integer)"  # Constant w
 CONFLICT_INDEX = """create index if not exists _pabal_conflicts on _pabal_changes (id)
     where operation = 'conflict'"""
 
+_NOTES = "from _pabal_changes where operation = 'conflict' order by id desc"
 _NESTED_CONFLICTS = 16  # How many the application's triggers may add between BEFORE and AFTER.
 _JOINED_COLUMNS = 900  # A natural join of more exceeds SQLite's depth of expressions.
 
@@ -41,28 +42,30 @@ class Triggers:
     def definitions(self) -> dict[str, str]:
         """Return the statements that create the triggers, by name, as SQLite stores them."""
         bodies = self._with_key() if self._table.key else self._without_key()
-        if self._table.unique:
-            others = f"not ({self._is('new')})" if self._table.key else "1"
-            gone = f"not exists (select 1 from {self._stored} where {self._is_noted()})"
-            if not self._table.key:
-                gone = f"({gone} or {self._notes('new')})"
-            bodies = {
-                "before insert": self._note_conflicts(others),
-                "before update": self._note_conflicts(f"{others} and not ({self._is('old')})"),
-                "after insert": [*self._delete_noted(gone), *bodies["after insert"]],
-                "after update": [
-                    *self._delete_noted(f"{gone} and not ({self._notes('old')})"),
-                    self._follow_noted(),
-                    *bodies["after update"],
-                ],
-                "after delete": [self._forget_noted(self._notes("old")), *bodies["after delete"]],
-            }
+        triggers = [(event, "", body) for event, body in bodies.items()]
+        if self._table.unique:  # The newer triggers fire first.
+            triggers += self._for_conflicts()
         return {
-            name: f"CREATE TRIGGER {name} {event} on {quoted(self._table.name)} "
+            name: f"CREATE TRIGGER {name} {event} on {quoted(self._table.name)} {condition}"
             f"begin {'; '.join(body)}; end"
-            for event, body in bodies.items()
-            for name in [f"_pabal_{self._number}_{event.replace(' ', '_')}"]
+            for index, (event, condition, body) in enumerate(triggers)
+            for name in [f"_pabal_{self._number}_{index}"]
         }
+
+    def _for_conflicts(self) -> list[tuple[str, str, list[str]]]:
+        others = f"not ({self._is('new')})" if self._table.key else "1"
+        gone = f"not exists (select 1 from {self._stored} where {self._is_noted()})"
+        if not self._table.key:
+            gone = f"({gone} or {self._notes('new')})"
+        replaced = self._delete_noted(f"{gone} and not ({self._notes('old')})")
+        has_notes = f"when (select time {_NOTES} limit 1) = {NOW} "
+        return [
+            ("before insert", "", self._note_conflicts(others)),
+            ("before update", "", self._note_conflicts(f"{others} and not ({self._is('old')})")),
+            ("after insert", has_notes, self._delete_noted(gone)),
+            ("after update", has_notes, [*replaced, self._follow_noted()]),
+            ("after delete", has_notes, [self._forget_noted(self._notes("old"))]),
+        ]
 
     def _with_key(self) -> dict[str, list[str]]:
         """Log what the table has by now: another trigger may have changed the row again."""
@@ -94,7 +97,7 @@ class Triggers:
 
     def _note_conflicts(self, condition: str) -> list[str]:
         # The conditions of one OR could not each use a partial index.
-        found = " union ".join(
+        found = " union all ".join(
             self._select_stored("'conflict'", f"{self._collides(index)} and {condition}")
             for index in self._table.unique
         )
@@ -132,10 +135,7 @@ class Triggers:
 
     def _noted(self, condition: str) -> str:
         """Select among the notes of the running statement, without reading all older ones."""
-        first = (
-            "select id from _pabal_changes where operation = 'conflict' order by id desc "
-            f"limit 1 offset {len(self._table.unique) + _NESTED_CONFLICTS}"
-        )
+        first = f"select id {_NOTES} limit 1 offset {len(self._table.unique) + _NESTED_CONFLICTS}"
         return (
             f"where operation = 'conflict' and id > coalesce(({first}), 0) "
             f"and layout = {self._number} and time = {NOW} and {condition}"
