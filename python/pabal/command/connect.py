@@ -29,6 +29,7 @@ from pabal.connect.worker import Worker
 from pabal.connect.worker_properties import rest_properties, rest_settings
 from pabal.ending import interrupted_by_sigterm
 from pabal.errors import PabalError
+from pabal.plurals import counted
 
 __all__ = ["add_options"]
 
@@ -105,6 +106,11 @@ def add_options(parser: CommandParser) -> None:
         help="also remove its offsets, and a source's replication slot, publication or triggers; "
         "needs --file if the source's password is written there",
     )
+
+    snapshot = _add_control(parser, "snapshot", "have a source send a table again", _snapshot)
+    snapshot.add_argument("name", metavar="NAME")
+    snapshot.add_argument("table", metavar="TABLE")
+    snapshot.add_argument("--wait", action="store_true", help="end when the table is sent")
 
     offsets = _add_control(parser, "offsets", "print or change a connector's offsets", _offsets)
     offsets.add_argument("name", metavar="NAME")
@@ -233,13 +239,25 @@ def _run(options: Namespace, setup: Setup) -> int:
             if options.once and worker.group is not None:
                 worker.restart(definition.name)  # The stored parts are those of an earlier run.
         if options.once:
-            worker.wait_until_caught_up(*setup.connectors, timeout=None, retries=options.retries)
-            names = setup.connectors or worker.statuses()
-            return _print_statuses([worker.status(name) for name in names], options)
+            return _run_once(worker, options, setup)
         worker.run()
     if options.once:
         raise PabalError("interrupted before everything was copied")
     return 0
+
+
+def _run_once(worker: Worker, options: Namespace, setup: Setup) -> int:
+    try:
+        worker.wait_until_caught_up(*setup.connectors, timeout=None, retries=options.retries)
+    finally:
+        statuses = [worker.status(name) for name in setup.connectors or worker.statuses()]
+        _print_statuses(statuses, options)
+    for status in statuses:
+        if status.rejected:
+            topic = worker._define(status.name, worker._entry(status.name)).dead_letter_topic
+            rejected = counted(status.rejected, "record")
+            print_error(f"connector {status.name} has rejected {rejected}: see topic {topic}")
+    return int(any(status.rejected for status in statuses))
 
 
 def _start(worker: Worker, definition: Definition, *, from_beginning: bool) -> None:
@@ -288,11 +306,21 @@ def _print_statuses(statuses: list[ConnectorStatus], options: Namespace) -> int:
     if options.json:
         return print_json([_document(status) for status in statuses])
     rows = [
-        (one.name, one.type, one.state, len(one.tasks), one.records, one.lag, one.error)
+        (
+            *(one.name, one.type, one.state, len(one.tasks)),
+            *(one.records, one.rejected, one.lag, _trouble(one)),
+        )
         for one in statuses
     ]
-    _print_rows(("CONNECTOR", "TYPE", "STATE", "TASKS", "RECORDS", "LAG", "ERROR"), rows)
+    head = ("CONNECTOR", "TYPE", "STATE", "TASKS", "RECORDS", "REJECTED", "LAG", "ERROR")
+    _print_rows(head, rows)
     return 0
+
+
+def _trouble(status: ConnectorStatus) -> str | None:
+    if status.problems and not status.error:
+        return f"does not copy {', '.join(status.problems)}"
+    return status.error or (status.waiting_for and f"waits for {status.waiting_for}")
 
 
 def _print_rows(head: tuple[str, ...], rows: list[Any]) -> None:
@@ -326,7 +354,9 @@ def _print_connector(document: dict[str, Any]) -> None:
         [[task[column] for column in columns] for task in document["tasks"]],
     )
     for task in document["tasks"]:
-        for name, value in {**task["details"], "last error": task["error"]}.items():
+        problems = {f"does not copy {name}": why for name, why in task["problems"].items()}
+        troubles = {**problems, "waits for": task["waiting_for"], "last error": task["error"]}
+        for name, value in {**task["details"], **troubles}.items():
             if value is not None:
                 print(f"task {task['id']}, {name}: {value}")
 
@@ -356,6 +386,19 @@ def _delete(options: Namespace, setup: Setup) -> int:
     if options.json:
         return print_json({"deleted": options.name})
     print(f"deleted connector {options.name}")
+    return 0
+
+
+def _snapshot(options: Namespace, setup: Setup) -> int:
+    with _connect(Connectors, options, setup) as connectors:
+        connectors.snapshot(options.name, options.table)
+        if options.wait:
+            connectors.wait_until_caught_up(options.name, timeout=None)
+        is_running = connectors.status(options.name).state == "RUNNING"
+    if options.json:
+        return print_json({"connector": options.name, "table": options.table, "sent": options.wait})
+    verb = "has sent" if options.wait else "sends"
+    print(f"{options.name} {verb} {options.table} again{'' if is_running else ' when it runs'}")
     return 0
 
 

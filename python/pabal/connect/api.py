@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias, TypeVar
 
 from pabal.connect.config_error import ConfigError as ConfigError
 from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.table_topics import TableTopics
 
 if TYPE_CHECKING:
     from pabal.records import Record, TopicPartition
@@ -112,7 +113,7 @@ class Offset(Generic[OffsetT]):
 SourceItem: TypeAlias = SourceRecord[OffsetT] | SourceBatch[OffsetT] | Offset[OffsetT] | None
 
 
-def _raise_rejected(record: RecordOrPlace, reason: str) -> None:
+def _raise_rejected(record: Any, reason: str) -> None:
     raise Rejected(record, reason)
 
 
@@ -134,7 +135,8 @@ class Context:
         A logger that hides the connector's secrets.
     reject : callable
         ``reject(record, reason)`` sends a record to the dead letter topic and returns, so that
-        `Sink.write` can go on with its batch. It raises an error if there is no such topic.
+        `Sink.write` can go on with its batch. It raises an error if there is no such topic. A
+        source passes a `SourceRecord`, which is committed with the next item that it yields.
     claims : set of str
         Names for what a source has created in the other system, and may therefore remove. A change
         is durable at once, and survives a reset of the offsets. The set is empty in `check`.
@@ -145,9 +147,10 @@ class Context:
     topics: Sequence[str] = ()
     stopping: threading.Event = field(default_factory=threading.Event)
     log: logging.Logger = field(default_factory=lambda: logging.getLogger("pabal.connect"))
-    reject: Callable[[RecordOrPlace, str], None] = _raise_rejected
+    reject: Callable[[RecordOrPlace | SourceRecord[Any], str], None] = _raise_rejected
     claims: MutableSet[str] = field(default_factory=set)
     _announce: Callable[[Mapping[str, Any]], None] = lambda announcements: None
+    _topics: TableTopics = field(default_factory=TableTopics)
 
 
 class Connector:
@@ -178,7 +181,8 @@ class Connector:
         """Return facts for ``pabal connect describe``, e.g. ``{"held_log_bytes": 0}``.
 
         It is called every few seconds while the connector is open, also when it is paused. Numbers
-        become metrics, and a text under the key ``"warning"`` is logged.
+        become metrics, and a text under the key ``"warning"`` is logged. ``"waiting_for"`` explains
+        a stall. ``"problems"`` maps each table, topic or file that is left out to the reason.
         """
         return {}
 
@@ -220,6 +224,7 @@ class Source(Connector, ABC, Generic[OffsetT]):
 
     poll_interval: float = 0.05
     is_text: ClassVar[bool] = False
+    _takes_snapshot_requests: ClassVar[bool] = False
 
     @abstractmethod
     def read(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import math
 import os
 import re
@@ -29,13 +30,17 @@ from pabal.connect.status import (
     prometheus_text,
 )
 from pabal.connect.storage import STANDALONE, Storage
+from pabal.connect.table_topics import SnapshotRequest
 from pabal.duration import Duration, seconds
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import attempts, monotonic
+from pabal.real_time import attempts, monotonic, since_1970
 from pabal.records import OffsetAndMetadata, TopicPartition
+from pabal.rows.json_values import to_json
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+_LONGEST_KEYS = 200_000  # Bytes. All requests of a connector share one record.
 
 
 class Connectors(Connected):
@@ -157,6 +162,48 @@ class Connectors(Connected):
                 self._clients.admin.delete_group(sink_group(name))
         self._change(lambda entries: entries.pop(name, None))
 
+    def snapshot(
+        self, name: str, table: str, keys: Iterable[Mapping[str, Any]] | None = None
+    ) -> None:
+        """Have a database source send a table again, and delete the rows that it no longer has.
+
+        The other tables go on meanwhile. This returns when the source has accepted the request, or
+        at once if it does not run; `wait_until_caught_up` waits for the rows.
+
+        Parameters
+        ----------
+        table : str
+            Such as ``orders`` or ``sales.orders``.
+        keys : iterable of mapping, optional
+            Send only the rows with these keys, such as ``[{"id": 7}]``.
+        """
+        if self._entry(name).type != "source":
+            raise ConfigError(f"connector {name} is a sink: name the source of table {table}")
+        listed = None if keys is None else to_json([dict(key) for key in keys])
+        offsets = [offset for _, _, offset in self._storage.offsets(name) if isinstance(offset, dict)]
+        done = max((offset.get("request", 0) for offset in offsets), default=0)
+        number = 0
+
+        def request(entries: dict[str, Entry]) -> None:
+            nonlocal number
+            entry = self._entry(name, entries)
+            pending = [one for one in entry.snapshots if one.id > done]
+            number = max(int(since_1970() * 1000), done + 1, *(one.id + 1 for one in pending))
+            is_few = listed is not None and len(listed) + len(str(pending)) <= _LONGEST_KEYS
+            chosen = json.loads(listed) if listed and is_few else None
+            entry.snapshots = [*pending, SnapshotRequest(number, table, chosen)]
+
+        def is_answered(status: ConnectorStatus) -> bool:
+            for task in status.tasks:
+                if error := task.answers.get(str(number)):
+                    raise ConfigError(f"connector {name}: {error}")
+            is_known = all(str(number) in task.answers for task in status.tasks)
+            return is_known or status.state != "RUNNING"
+
+        self._change(request)
+        with contextlib.suppress(TimeoutError):  # The request stays for a source that is busy.
+            self._wait([name], is_answered, monotonic() + self._timeout, "answering")
+
     def reset_topics(self, name: str) -> None:
         """Empty the lists of topics that the tasks of a connector have used (KIP-558)."""
 
@@ -268,7 +315,8 @@ class Connectors(Connected):
         Raises
         ------
         ConnectorFailed
-            If a connector has failed, or is paused or stopped.
+            If a connector has failed, or is paused or stopped. Or, after all the rest is copied,
+            if one has `ConnectorStatus.problems`.
         TimeoutError
             If it takes too long. The message has the state and the last error.
         """
@@ -278,6 +326,13 @@ class Connectors(Connected):
         for kind in ("source", "sink"):
             if some := [name for name in chosen if self._entry(name, entries).type == kind]:
                 self._catch_up(some, deadline, math.inf if retries is None else retries)
+        problems = [
+            f"connector {status.name} does not copy {what}: {reason}"
+            for status in self._statuses({name: self._entry(name) for name in chosen}).values()
+            for what, reason in status.problems.items()
+        ]
+        if problems:
+            raise ConnectorFailed("\n".join(problems))
 
     def _catch_up(self, names: Sequence[str], deadline: float, retries: float) -> None:
         requests = {}
@@ -327,6 +382,7 @@ class Connectors(Connected):
                 return
         late = statuses[names[0]]
         state = late.state.lower() + (f" after {late.error}" if late.error else "")
+        state += f", and waits for {late.waiting_for}" if late.waiting_for else ""
         raise TimeoutError(f"connector {late.name} is not {goal} yet: it is {state}")
 
     def _entries(self) -> dict[str, Entry]:

@@ -17,6 +17,7 @@ from typing import Any
 from pabal.connect.api import Part
 from pabal.connect.offsets import compact_json
 from pabal.connect.status import State
+from pabal.connect.table_topics import SnapshotRequest
 
 _log = logging.getLogger("pabal.connect")
 
@@ -45,6 +46,7 @@ class Entry:
     # Requests to the tasks, which are made by counting up.
     catch_up: int = 0
     topics_reset: int = 0
+    snapshots: list[SnapshotRequest] = field(default_factory=list)
 
 
 def plan(entries: Mapping[str, Entry], name: str, parts: Sequence[Part | None]) -> None:
@@ -65,6 +67,8 @@ def entries_in(values: Mapping[bytes, bytes], topic: str) -> dict[str, Entry]:
             entry = Entry(stored["properties"], **stored["pabal"])
             entry.tasks = [PlannedTask(**task) for task in stored["pabal"]["tasks"]]
             entry.target = target if target in ("PAUSED", "STOPPED") else "RUNNING"
+            requests = json.loads(values.get(b"snapshots-" + name, "[]"))
+            entry.snapshots = [SnapshotRequest(**request) for request in requests]
             entries[name.decode()] = entry
         except (ValueError, KeyError, TypeError, AttributeError):
             _log.warning("%s: skipping %r, which pabal did not write", topic, key)
@@ -77,5 +81,7 @@ def records_of(entries: Mapping[str, Entry]) -> Iterator[tuple[bytes, bytes]]:
         own = dataclasses.asdict(entry)
         properties, target = own.pop("properties"), own.pop("target").replace("RUNNING", "STARTED")
         states = {"state": target.replace("STOPPED", "PAUSED"), "state.v2": target}
+        if requests := own.pop("snapshots"):  # A record of their own, which older workers skip.
+            yield f"snapshots-{name}".encode(), compact_json(requests)
         yield f"target-state-{name}".encode(), compact_json(states)
         yield f"connector-{name}".encode(), compact_json({"properties": properties, "pabal": own})

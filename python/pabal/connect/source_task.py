@@ -7,18 +7,21 @@ import json
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NoReturn
 
 from pabal import errors
 from pabal._core import total_bytes
-from pabal.connect.api import ConfigError, Offset, Rejected, Source, SourceBatch, SourceRecord
+from pabal.connect.api import ConfigError, Offset, Source, SourceBatch, SourceRecord
 from pabal.connect.calls import Caller
 from pabal.connect.claims import Claims
+from pabal.connect.config_error import TopicRefused
 from pabal.connect.entries import Entry, plan
+from pabal.connect.live_topics import LiveTopics
 from pabal.connect.offsets import OwnedPart
 from pabal.connect.options import MAX_TASKS
+from pabal.connect.pipeline import Converted, records_of
 from pabal.connect.task import Task
-from pabal.connect.transforms import ConnectRecord, Transform, encoded, header_list, transformed
+from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.duration import seconds
 from pabal.plurals import counted
 from pabal.real_time import monotonic, since_1970
@@ -49,25 +52,38 @@ class PlanningTask(Task):
         self.stopping.wait()
 
 
+class _Isolated(Exception):
+    """A watched topic has refused a record. The source starts again without its table."""
+
+    def __init__(self, topic: str, reason: str) -> None:
+        super().__init__(reason)
+        self.topic = topic
+
+
 class SourceTask(Task):
     """Runs one part of a source."""
+
+    _refused: Mapping[str, str] = {}
 
     def attempt(self, call: Caller) -> None:
         try:
             self._copy(call)
-        except errors.MessageTooLargeError as error:
-            raise ConfigError(
-                f"{error}; raise the topic's max.message.bytes or drop the record in a transform, "
-                "and restart the connector"
-            ) from None
+        except _Isolated as error:
+            self._refused = {**self._refused, error.topic: self._secrets.scrub(str(error))}
 
     def _copy(self, call: Caller) -> None:
         part, claims = self.planned.part or {}, Claims(self.storage, self.name)
         announced: dict[str, Announcement] = {}
+        topics = LiveTopics(self, claims, self._refused)
+
+        def reject(record: SourceRecord[Any], reason: str) -> None:
+            topics.pipeline.rejected += [(one, reason, "TASK_POLL") for one in records_of(record)]
+
+        context = {"part": part, "claims": claims, "reject": reject}
         with (
             self.storage.own(self.name, part) as owned,
-            self.opened(call, part=part, claims=claims, _announce=announced.update) as source,
-            _Sender(self, source, owned, announced).running() as sender,
+            self.opened(call, **context, _announce=announced.update, _topics=topics) as source,
+            _Sender(self, source, owned, announced, topics).running() as sender,
         ):
             reader = _Reader(self, call, source, sender)
             while not self.stopping.is_set():
@@ -120,6 +136,8 @@ class _Reader:
             if monotonic() >= self._stable_at:
                 task.mark_progress()
         task.measure(self._call, source)
+        for request in () if source._takes_snapshot_requests else task.entry.snapshots:
+            task.answer(request, f"{type(source).__name__} takes no snapshots of tables")
         # Only a whole round without a record shows that there is nothing new.
         is_empty = is_idle and self._was_idle and not has_moved
         self._was_idle = is_idle
@@ -146,7 +164,12 @@ class _Sender:
     """
 
     def __init__(
-        self, task: Task, source: Source[Any], owned: OwnedPart, announced: dict[str, Announcement]
+        self,
+        task: Task,
+        source: Source[Any],
+        owned: OwnedPart,
+        announced: dict[str, Announcement],
+        topics: LiveTopics,
     ) -> None:
         self._announced = announced  # What the source has said, and is not stored yet.
         self.offset: object = owned.offset  # After the last item that was sent.
@@ -157,8 +180,8 @@ class _Sender:
         self._producer = owned.producer
         self._send_natively = owned.producer._send  # Skips the check for an open transaction.
         self._options = task.definition.options
-        self._transforms = [*self._options.transforms, *self._encoders()]
-        self._existing_topics: set[str] = set()
+        self._live_topics = topics
+        self._pipeline = topics.pipeline
         self._lock = threading.Lock()  # Keeps an item and its offset in one transaction.
         self._failure: BaseException | None = None  # After it, nothing may be committed.
         # Of the open transaction:
@@ -166,14 +189,8 @@ class _Sender:
         self._records = self._bytes = 0
         self._topics: set[str] = set()
         self._timestamp: int | None = None
-
-    def _encoders(self) -> Iterator[Transform]:
-        for side, converter in self._options.converters.items():
-            if converter != "json":
-                from pabal.connect.converters import Encoder
-
-                registry = self._options.registry_client()
-                yield Encoder(side, converter, registry, is_text=self._source.is_text)
+        self._origin = ""  # The topic of the current item, before transforms.
+        self._largest = 0, ""  # The bytes of the largest record, and its origin.
 
     @contextlib.contextmanager
     def running(self) -> Iterator[_Sender]:
@@ -207,13 +224,27 @@ class _Sender:
             try:
                 self._owned.commit(self.offset)
             except BaseException as error:
-                self._failure = error
-                raise
+                self._fail(error)
             if self._records:
                 timestamp = self._timestamp or int(since_1970() * 1000)
                 self._task.count(self._records, self._bytes, timestamp, self._topics)
             self.commits += 1
             self._has_items, self._records, self._bytes, self._topics = False, 0, 0, set()
+            self._largest = 0, ""
+
+    def _fail(self, error: BaseException) -> NoReturn:
+        """End the attempt. If the error is that of one table's topic, the others go on."""
+        topic = self._origin
+        if isinstance(error, errors.MessageTooLargeError):
+            topic = self._largest[1]
+            error = TopicRefused(
+                f"{error}; raise the topic's max.message.bytes or drop the record in a transform, "
+                "and restart the connector"
+            )
+        if isinstance(error, TopicRefused) and topic in self._live_topics.watched:
+            error = _Isolated(topic, str(error))
+        self._failure = error
+        raise error
 
     def announce(self) -> None:
         """Create the topics that the source has announced, and store their columns."""
@@ -243,16 +274,21 @@ class _Sender:
                     self._add_record(item)
                 elif isinstance(item, SourceBatch):
                     self._add_batch(item)
+                elif isinstance(item, Converted):
+                    self._origin = item.topic
+                    self._send_all(item.records)
                 elif not isinstance(item, Offset):
                     raise ConfigError(
                         "read() must yield SourceRecord, SourceBatch, Offset or None, "
                         f"not {type(item).__name__}"
                     )
+                while self._pipeline.rejected:
+                    self._task.send_dead_letter(self._producer, *self._pipeline.rejected.pop(0))
+                    self._has_items = True
             except BaseException as error:
-                self._failure = error
-                raise
+                self._fail(error)
             if not self._has_items:
-                is_empty = isinstance(item, Offset) or (
+                is_empty = type(item) is Offset or (
                     isinstance(item, SourceBatch) and len(item.values) == 0
                 )
                 self._has_items = not is_empty or item.offset not in (None, self.offset)
@@ -260,35 +296,37 @@ class _Sender:
                 self.offset = item.offset
 
     def _add_record(self, item: SourceRecord[Any]) -> None:
-        value, key = encoded(item.value), encoded(item.key)
-        if not self._transforms:
-            self._send(item, value, key)
-            return
-        headers = header_list(item.headers)
-        record = ConnectRecord(item.topic, value, key, headers, item.timestamp, item.partition)
-        try:
-            results = transformed(record, self._transforms)
-        except Rejected as rejected:
-            self._task.send_dead_letter(self._producer, record, rejected.reason, "TRANSFORMATION")
-            return
-        for result in results:
-            self._send(result, result.value, result.key)
+        self._origin = item.topic
+        if self._pipeline.is_empty and not self._live_topics.live:
+            self._send(item, encoded(item.value), encoded(item.key))
+        else:
+            self._send_all([result for one in records_of(item) for result in self._pipeline(one)])
+
+    def _send_all(self, records: Sequence[ConnectRecord]) -> None:
+        self._live_topics.notice(self._origin, records)
+        for record in records:
+            self._send(record, record.value, record.key)
 
     def _send(
         self, record: SourceRecord[Any] | ConnectRecord, value: bytes | None, key: bytes | None
     ) -> None:
         if record.topic not in self._topics:
             self._use(record.topic)
+        size, partition = len(value or b"") + len(key or b""), record.partition
+        if size > self._largest[0]:
+            self._largest = size, self._origin
+        if key is None and partition is None:
+            partition = self._partition_without_key(record.topic)
         self._send_natively(
             record.topic,
             value,
             key=key,
             headers=record.headers,
             timestamp=record.timestamp,
-            partition=record.partition,
+            partition=partition,
         )
         self._records += 1
-        self._bytes += len(value or b"") + len(key or b"")
+        self._bytes += size
         self._timestamp = record.timestamp
 
     def _add_batch(self, batch: SourceBatch[Any]) -> None:
@@ -299,37 +337,32 @@ class _Sender:
                 f"a SourceBatch has {counted(len(values), 'value')}, "
                 f"but {counted(len(keys), 'key')}"
             )
-        if self._transforms:
-            for value, key in zip(values, keys, strict=True):
-                self._add_record(SourceRecord(topic, value, key, offset=None, headers=headers))
+        self._origin = topic
+        if not self._pipeline.is_empty:
+            self._send_all([result for one in records_of(batch) for result in self._pipeline(one)])
             return
         self._use(topic)
         if values:
-            self._producer.send_many(topic, values, keys=keys, headers=headers)
+            largest = max(map(len, filter(None, values)), default=0)
+            self._largest = max(self._largest, (largest, topic))
+            partition = self._partition_without_key(topic) if batch.keys is None else None
+            self._producer.send_many(topic, values, keys=keys, headers=headers, partition=partition)
         self._records += len(values)
         self._bytes += total_bytes(values) + total_bytes(keys)
+
+    def _partition_without_key(self, topic: str) -> int | None:
+        """Keep a table without a key in one partition, or a delete could overtake its row."""
+        if self._origin not in self._live_topics.watched:
+            return None
+        self._live_topics.allow_missing_keys(topic)
+        return 0
 
     def _use(self, topic: str) -> None:
         self._topics.add(topic)
         self._create(topic)
 
     def _create(self, topic: str) -> None:
-        if topic in self._existing_topics:
-            return
-        options, clients = self._options, self._task.storage.clients
-        config = {**self._source.topic_config(topic), **(options.topic_settings or {})}
-        try:
-            if not clients.has_topic(topic):
-                clients.create_topic(
-                    topic, options.topic_partitions, options.topic_replicas, config
-                )
-        except (
-            errors.InvalidTopicError,
-            errors.InvalidConfigError,
-            errors.InvalidPartitionsError,
-        ) as error:
-            raise ConfigError(f"cannot create topic {topic!r}: {error}") from None
-        self._existing_topics.add(topic)
+        self._live_topics.create(topic, self._source.topic_config(topic))
 
 
 def _all_encoded(items: Sequence[Any]) -> list[bytes | None]:

@@ -52,6 +52,10 @@ class TaskStatus:
         The topics that it has used.
     details : mapping
         What the connector's own ``status`` returned.
+    problems : mapping
+        The tables, topics or files that are not copied while the rest goes on, with the reasons.
+    waiting_for : str or None
+        What holds the task up, or a part of its work.
     caught_up : int
         The last request of `Connectors.wait_until_caught_up` that it has fulfilled.
     """
@@ -72,6 +76,10 @@ class TaskStatus:
     topics: Sequence[str] = ()
     details: Mapping[str, Any] = field(default_factory=dict)
     caught_up: int = field(default=0, repr=False)
+    problems: Mapping[str, str] = field(default_factory=dict)
+    waiting_for: str | None = None
+    # By the ids of requests for snapshots: why each was refused, or None.
+    answers: Mapping[str, str | None] = field(default_factory=dict, repr=False)
 
 
 @dataclass(frozen=True)
@@ -96,6 +104,21 @@ class ConnectorStatus:
         """The error of a task that has failed or is retrying."""
         tasks = sorted(self.tasks, key=lambda task: _BY_URGENCY.index(task.state))
         return next((task.error for task in tasks if task.state in ("FAILED", "RETRYING")), None)
+
+    @property
+    def problems(self) -> dict[str, str]:
+        """The tables, topics or files that are not copied while the rest goes on, and why."""
+        return {name: reason for task in self.tasks for name, reason in task.problems.items()}
+
+    @property
+    def waiting_for(self) -> str | None:
+        """What holds up a task."""
+        return next((task.waiting_for for task in self.tasks if task.waiting_for), None)
+
+    @property
+    def rejected(self) -> int:
+        """The number of dead letters of all tasks."""
+        return sum(task.rejected for task in self.tasks)
 
     @property
     def records(self) -> int:
@@ -129,6 +152,11 @@ def _samples(task: TaskStatus) -> Iterator[tuple[str, float, dict[str, str]]]:
         yield "newest_record_age_seconds", round(since_1970() - task.newest_timestamp / 1000, 3), {}
     if task.error is not None:
         yield "last_error", 1, {"error": task.error[:200]}
+    yield "problems", len(task.problems), {}
+    for name, reason in task.problems.items():
+        yield "problem", 1, {"name": name, "reason": reason[:200]}
+    if task.waiting_for is not None:
+        yield "waiting", 1, {"for": task.waiting_for[:200]}
     for name, value in task.details.items():
         if type(value) in (int, float):
             yield "detail_" + re.sub(r"[^A-Za-z0-9]", "_", name), value, {}

@@ -22,6 +22,8 @@ STANDALONE = "standalone"
 REPORT_SECONDS = 3.0
 
 _REPORT_EXPIRY_SECONDS = 5 * REPORT_SECONDS
+# What a broker takes by default, so that the topic's max.message.bytes decides.
+_LARGEST_REQUEST = 99 << 20
 # Small segments, because the active one is not compacted and every start reads it.
 _TOPIC_CONFIG = {"segment.bytes": 4 << 20}
 
@@ -108,7 +110,9 @@ class Storage:
         """Fence the last owner of a source's part, and only then read its offset."""
         identity = json.dumps(part, sort_keys=True, separators=(",", ":"))
         owner = f"{self._prefix}/{name}/{identity}"
-        with self.clients.producer(transactional_id=owner) as producer:
+        with self.clients.producer(
+            transactional_id=owner, max_request_size=_LARGEST_REQUEST, buffer_memory=100 << 20
+        ) as producer:
             producer.begin_transaction(self.timeout)
             # A key that Kafka Connect wrote is kept: its bytes choose the partition.
             stored = [(key, offset) for key, other, offset in self.offsets(name) if other == part]
@@ -132,5 +136,6 @@ class Storage:
             with contextlib.suppress(ValueError, KeyError, TypeError):  # Not written by pabal.
                 stored = json.loads(value)
                 if since_1970() - stored["time"] < _REPORT_EXPIRY_SECONDS:
-                    reports[stored["run"]] = TaskStatus(**{name: stored[name] for name in names})
+                    fields = {name: stored[name] for name in names if name in stored}
+                    reports[stored["run"]] = TaskStatus(**fields)
         return reports

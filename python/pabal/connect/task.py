@@ -7,7 +7,7 @@ import json
 import threading
 import traceback
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,6 +18,7 @@ from pabal.connect.entries import Entry
 from pabal.connect.secrets import ScrubbingLogger, Secrets
 from pabal.connect.status import State, TaskStatus
 from pabal.connect.storage import REPORT_SECONDS, Storage
+from pabal.connect.table_topics import SnapshotRequest
 from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import MAX_RECORD_BYTES
@@ -29,6 +30,7 @@ _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
 _WARNING_SECONDS = 60.0  # How often a lasting warning is logged.
 _LONGEST_MESSAGE = 8000
+_SHOWN_WARNINGS = 5
 
 
 @dataclass(frozen=True)
@@ -64,6 +66,7 @@ class Task(ABC):
         self._wake = threading.Event()
         self._measured = (monotonic(), 0)  # When the rate was taken, and the records by then.
         self._next_details = self._next_warning = 0.0
+        self._warnings: dict[str, None] = {}  # An ordered set.
         self._has_dead_letter_topic = False
         self._thread = threading.Thread(target=self._run, name=f"pabal-{name}/{index}", daemon=True)
 
@@ -169,6 +172,19 @@ class Task(ABC):
         self.status.caught_up, self.status.failures = request, 0
         self._host.changed.set()
 
+    def answer(self, request: SnapshotRequest, error: str | None) -> None:
+        """Accept a request of `Connectors.snapshot`, or say why it is refused."""
+        if str(request.id) not in self.status.answers:
+            if error:
+                self.log.warning("cannot take a snapshot: %s", error)
+            self.status.answers = {**self.status.answers, str(request.id): error}
+            self._host.changed.set()
+
+    def warn(self, warning: str) -> None:
+        """Log a warning, and keep it in the status."""
+        self._warnings[warning] = None
+        self.log.warning("%s", warning)
+
     def count(self, records: int, size_bytes: int, timestamp: int, topics: Iterable[str]) -> None:
         """Count records that are durable."""
         self.status.records += records
@@ -207,14 +223,29 @@ class Task(ABC):
         if (elapsed := at - self._measured[0]) >= REPORT_SECONDS:
             status.rate = round((status.records - self._measured[1]) / elapsed, 1)
             self._measured = at, status.records
-        facts = json.dumps({**self.facts(), **call(connector.status())}, default=str)
-        status.details = self._secrets.scrub_all(json.loads(facts))
+        self._show(self.facts(), call(connector.status()))
         if status.details.get("warning") and at >= self._next_warning:
             self._next_warning = at + _WARNING_SECONDS
             self.log.warning("%s", status.details["warning"])
         if now and self.entry.target == "PAUSED" and self.entry.type == "source" and status.details:
             held = ", ".join(f"{name}={value}" for name, value in status.details.items())
             self.log.warning("paused, so its source cannot release anything: %s", held)
+
+    def _show(self, *facts: Mapping[str, Any]) -> None:
+        """Merge the facts of the task and its connector into the status, and log what is new."""
+        parts = self._secrets.scrub_all(json.loads(json.dumps(facts, default=str)))
+        problems = {name: why for part in parts for name, why in part.pop("problems", {}).items()}
+        waiting_for = "; ".join(filter(None, [part.pop("waiting_for", "") for part in parts])) or None
+        warnings = [part.pop("warning", "") for part in parts]
+        details = {name: value for part in parts for name, value in part.items()}
+        if warning := "; ".join(filter(None, warnings + list(self._warnings)[-_SHOWN_WARNINGS:])):
+            details["warning"] = warning
+        for name, reason in problems.items() - self.status.problems.items():
+            self.log.warning("%s is not copied: %s", name, reason)
+        if waiting_for and waiting_for != self.status.waiting_for:
+            self.log.warning("waiting for %s", waiting_for)
+        status = self.status
+        status.details, status.problems, status.waiting_for = details, problems, waiting_for
 
     def facts(self) -> dict[str, object]:
         """Return what the task adds to the connector's own facts."""

@@ -256,6 +256,7 @@ class Worker(Connectors):
                 topics=definition.options.pattern,
                 target=target or (old.target if old else "RUNNING"),
                 catch_up=old.catch_up if old else 0,
+                snapshots=old.snapshots if old else [],
             )
             plan(entries, name, [None] if entry.has_parts else [{}] * definition.options.tasks)
 

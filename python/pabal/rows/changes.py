@@ -16,6 +16,7 @@ from pabal.rows.json_values import from_json, to_json, to_text
 # The names of the headers.
 OPERATION: Final = "op"
 TABLE: Final = "table"  # With its schema, e.g. public.orders.
+CONNECTOR: Final = "connector"  # Its name, unless the name of the topic starts with it.
 COLUMNS: Final = "columns"  # See `encode_columns`.
 POSITION: Final = "position"  # The transaction's place in the database's log: an LSN, a GTID.
 TIME: Final = "time"  # When the transaction was committed, in milliseconds since 1970.

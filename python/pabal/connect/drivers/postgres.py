@@ -26,8 +26,9 @@ _DEFAULTS = {
 # The text of a value must not depend on the settings of the database or the role.
 _SESSION = """
     set datestyle = iso; set intervalstyle = iso_8601; set timezone = utc; set bytea_output = hex;
-    set extra_float_digits = 3; set row_security = off; set statement_timeout = 0;
-    set idle_in_transaction_session_timeout = 0
+    set extra_float_digits = 3; set row_security = off;
+    select set_config(name, '0', false) from pg_settings where name in ('statement_timeout',
+        'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')
 """
 # libpq reports no error code for a failed connection.
 _REFUSALS = re.compile(

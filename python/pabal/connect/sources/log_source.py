@@ -1,8 +1,7 @@
 """What the sources share that copy tables once and then follow the database's log.
 
-One procedure serves the first start, a table that appears later and a snapshot that was cut short:
-open a snapshot, follow the log up to the snapshot's position, copy the tables that the offset does
-not list yet, and follow the log from there. So there is neither a gap nor an overlap.
+The first snapshot is taken at the position where the log is then followed, so there is neither a gap
+nor an overlap. `Copier` takes that one and all later ones.
 """
 
 from __future__ import annotations
@@ -15,16 +14,9 @@ from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Literal, Protocol
 
 from pabal import real_time
-from pabal.connect.api import (
-    ConfigError,
-    Offset,
-    Part,
-    Source,
-    SourceBatch,
-    SourceItem,
-    SourceRecord,
-)
+from pabal.connect.api import ConfigError, Offset, Part, Source, SourceItem, SourceRecord
 from pabal.connect.kafka_config import KafkaConnectConfig, suggestion
+from pabal.connect.sources.copier import Copier
 from pabal.connect.sources.debezium.encoder import DebeziumEncoder
 from pabal.connect.sources.debezium.options import Options
 from pabal.connect.sources.rows import (
@@ -37,17 +29,16 @@ from pabal.connect.sources.rows import (
     Transaction,
     topic_name,
 )
+from pabal.connect.sources.rows import TableId as TableId
 from pabal.rows import changes
 
 LogOffset = dict[str, Any]
 Items = Generator[SourceItem[LogOffset], None, None]
-TableId = int | str
 
 WAIT = 0.1  # Seconds that a source waits for the database before it yields to the worker.
 BATCH_BYTES = 128 << 10  # Of the rows in one batch of a snapshot.
 RESNAPSHOT = "copy the tables again with --resnapshot, or by resetting the connector's offsets"
 _LINGER = 0.02  # Seconds. Without it, each small transaction would get a commit of its own.
-_DISCOVERY_INTERVAL = 5.0  # Seconds between two searches for new tables.
 _IDLE_OFFSET_INTERVAL = 1.0  # Seconds between two offsets that have no records.
 
 
@@ -58,7 +49,10 @@ class Snapshot(Protocol):
     tables: Mapping[TableId, Table]
 
     def read(self, table: TableId) -> Iterator[Batch | None]:
-        """Yield batches of rows, or None while the database is silent."""
+        """Yield batches of rows, or None while the database is silent.
+
+        It raises `Postponed` if the table is locked or was altered since, or to give way to DDL.
+        """
         ...
 
 
@@ -66,9 +60,8 @@ class Snapshot(Protocol):
 class LogSource(Source[LogOffset]):
     """The base of `PostgresSource` and `MysqlSource`, which describe the settings.
 
-    Besides a position in the log, an offset has ``tables``, the ids of the tables that are copied;
-    ``copying``, the table whose snapshot is under way; ``row``, how many rows of the last
-    transaction are sent; and ``record``, how many records of the next row are.
+    Besides a position in the log and the fields of `Copier`, an offset has ``row``, how many rows of
+    the last transaction are sent, and ``record``, how many records of the next row are.
     """
 
     dsn: str = field(repr=False)
@@ -78,10 +71,12 @@ class LogSource(Source[LogOffset]):
     column_pattern: str | None = None
     topic_prefix: str | None = None
     snapshot: bool = True
+    repair: bool | None = None
     format: Literal["row", "debezium"] = "row"
     debezium: Mapping[str, str] = field(default_factory=dict)
 
     poll_interval = 0.0  # `read` waits for the database itself.
+    _takes_snapshot_requests = True
 
     def __post_init__(self) -> None:
         if isinstance(self.tables, str):
@@ -97,8 +92,11 @@ class LogSource(Source[LogOffset]):
         self._reported: LogOffset = {}  # The last offset that was yielded without a record.
         self._next_report = 0.0
         self._awaited: Any = None  # The latest mark of `end`, until it is reached.
-        self._has_all_tables = False
+        self._repairs = self.snapshot if self.repair is None else self.repair
+        self._copier: Copier  # While `read` runs, and after it.
+        self._problems: dict[str, str] = {}  # Why tables are left out, as of the last search.
         self._announced: Mapping[TableId, Table] = {}
+        self._topic_names: dict[Table, str] = {}
         self._warnings: dict[str, None] = {}  # An ordered set.
 
     @abstractmethod
@@ -107,7 +105,11 @@ class LogSource(Source[LogOffset]):
 
     @abstractmethod
     def _find_tables(self) -> Mapping[TableId, Table]:
-        """Return the tables that the settings select now."""
+        """Return the tables that the settings select now, and `_refuse_table` the unusable ones."""
+
+    def _prepare_tables(self) -> Mapping[TableId, Table]:
+        """Like `_find_tables`, after having the database log their changes."""
+        return self._find_tables()
 
     @abstractmethod
     def _open_snapshot(
@@ -116,8 +118,15 @@ class LogSource(Source[LogOffset]):
         """Open a snapshot that ``stack`` closes. If there is no offset yet, it starts there."""
 
     @abstractmethod
-    def _follow(self, until: str | None) -> Items:
-        """Yield the changes after the offset and advance it, for ever or up to a position."""
+    def _follow(self) -> Items:
+        """Yield the changes after the offset and advance it, for ever.
+
+        Between transactions, and while there are none, the copier gets its turns.
+        """
+
+    @abstractmethod
+    def _is_before(self, transaction: str, snapshot: str) -> bool:
+        """Return whether the snapshot at a position has the changes of a transaction."""
 
     @abstractmethod
     def _log_end(self) -> str:
@@ -139,85 +148,60 @@ class LogSource(Source[LogOffset]):
         return changes.TOPIC_CONFIG
 
     def read(self, offset: LogOffset | None) -> Items:
-        self._has_all_tables, self._reported = False, {}
+        self._reported = {}
         self._offset = self._resume(offset) if offset else {}
-        tables = self._find_tables()
-        if self._offset:
-            self._offset.setdefault("tables", list(tables))
-        if not self._offset or set(tables) != set(self._offset["tables"]):
-            yield from self._copy(tables)
-        self._has_all_tables = True
-        self._announce(tables)
-        next_discovery = real_time.monotonic() + _DISCOVERY_INTERVAL
-        with closing(self._follow(None)) as items:
-            previous = None
-            for item in items:
-                yield item
-                if item is None:
-                    if isinstance(previous, SourceRecord):
+        with closing(Copier(self)) as self._copier:
+            yield from self._copier.start()
+            with closing(self._follow()) as items:
+                previous = None
+                for item in items:
+                    yield item
+                    if item is None and isinstance(previous, SourceRecord):
                         self.context.stopping.wait(_LINGER)
-                    if real_time.monotonic() >= next_discovery:
-                        self._discover()
-                        next_discovery = real_time.monotonic() + _DISCOVERY_INTERVAL
-                previous = item
-                if not self._has_all_tables:
-                    return  # The worker calls `read` again.
+                    previous = item
 
     def end(self) -> str:
-        self._discover()
+        if hasattr(self, "_copier"):
+            self._copier.hurry()
         self._awaited = end = self._log_end()
         return end
 
     def has_reached(self, end: str) -> bool:
-        return self._has_all_tables and bool(self._reported) and self._includes(self._reported, end)
+        is_read = bool(self._reported) and self._includes(self._reported, end)
+        return is_read and self._copier.has_caught_up()
 
-    def _discover(self) -> None:
-        if self._has_all_tables:
-            tables = self._find_tables()
-            self._has_all_tables = set(tables) == set(self._offset["tables"])
-            self._announce(tables)
+    def _is_turn_due(self) -> bool:
+        return real_time.monotonic() >= self._copier.next_turn
+
+    def _mark_stale(self, table: TableId, reason: str) -> None:
+        """Have a table repaired. The reason follows its name, e.g. "was truncated"."""
+        self._copier.mark_stale(table, reason)
+
+    def _usable(self, tables: Mapping[TableId, Table]) -> dict[TableId, Table]:
+        """Return those tables that have a topic which takes their records."""
+        topics, usable, names = self.context._topics, {}, set()
+        for each, table in tables.items():
+            try:
+                topic = self._topic(table)
+            except ConfigError as error:
+                self._refuse_table(str(table), str(error))
+                continue
+            if str(table) in names:
+                self._refuse_table(str(table), f"two tables are named {table}: rename one")
+            elif topic in topics.refused:
+                self._problems[str(table)] = topics.refused[topic]
+            else:
+                usable[each] = table
+                names.add(str(table))
+                if self._repairs:
+                    topics.watch(topic, has_key=bool(table.key))
+        return usable
 
     def _announce(self, tables: Mapping[TableId, Table]) -> None:
         changed = [table for each, table in tables.items() if self._announced.get(each) != table]
         encoders = map(self._encoder, changed)
         self.context._announce({encoder.topic: encoder.announcement for encoder in encoders})
         self._announced = tables
-
-    def _copy(self, tables: Mapping[TableId, Table]) -> Items:
-        is_first = not self._offset
-        if not is_first:
-            yield Offset(self._offset.copy())
-            yield None  # A table that `_resume` has taken off the list stays off after a crash.
-        copied = [each for each in self._offset.get("tables", ()) if each in tables]
-        missing = {each: table for each, table in tables.items() if each not in copied}
-        interrupted = self._offset.get("copying", "")
-        if interrupted in tables:
-            self._warn(f"the snapshot of {tables[interrupted]} was interrupted: it is sent again")
-        with ExitStack() as stack:
-            snapshot = yield from self._open_snapshot(missing, stack)
-            if not is_first:
-                yield from self._follow(snapshot.transaction.position)
-            # The interrupted table comes first, because an offset can name only one.
-            for each in sorted(snapshot.tables, key=lambda each: each != interrupted):
-                table = snapshot.tables[each]
-                if self.snapshot or not is_first:
-                    offset = self._offset | {"tables": copied, "copying": each}
-                    yield from self._copy_table(snapshot, each, self._encoder(table), offset)
-                copied = [*copied, each]
-        self._offset["tables"] = copied
-        self._offset.pop("copying", None)
-        yield Offset(self._offset.copy())
-
-    @staticmethod
-    def _copy_table(
-        snapshot: Snapshot, table: TableId, encoder: Encoder, offset: LogOffset
-    ) -> Items:
-        for batch in snapshot.read(table):
-            if batch is None:
-                yield None
-            else:
-                keys, values, headers = encoder.snapshot(batch, snapshot.transaction)
-                yield SourceBatch(encoder.topic, values, keys, offset=offset, headers=headers)
 
     def _records(
         self, row: int, topic: str, messages: Sequence[Message]
@@ -261,20 +245,24 @@ class LogSource(Source[LogOffset]):
         ]
         if self.format == "debezium":
             return DebeziumEncoder(prefix, table, columns, self._origin(table), self._options)
-        return RowEncoder(topic_name(prefix, table.schema, table.name), table, columns)
+        topic = self.context._topics.free_name(topic_name(prefix, table.schema, table.name))
+        return RowEncoder(topic, table, columns, self.context.name)
 
-    def _log_encoder(self, table_id: TableId, table: Table) -> Encoder | None:
-        """Return the encoder for a table's changes, or None if they are not sent."""
-        if table_id in self._offset["tables"]:
-            return self._encoder(table)
-        if table_id == self._offset.get("copying") and table.key:
-            return _Deletes(self._encoder(table), table)
-        return None
+    def _topic(self, table: Table) -> str:
+        if table not in self._topic_names:
+            self._topic_names[table] = self._encoder(table).topic
+        return self._topic_names[table]
+
+    def _change_encoder(self, table: Table) -> Encoder:
+        """Return the encoder for the changes of a table whose rows the offset counts."""
+        encoder = self._encoder(table)
+        return _Dropping(encoder) if encoder.topic in self.context._topics.refused else encoder
 
     def _select(
         self, names: Iterable[tuple[str, str]], default_schema: str
     ) -> set[tuple[str, str]]:
-        """Return those pairs of schema and table that the settings select."""
+        """Return those pairs of schema and table that the settings select. A search begins."""
+        self._problems = {}
         full = {f"{schema}.{name}": (schema, name) for schema, name in names}
         selected = set()
         for wanted in self.tables:
@@ -284,7 +272,9 @@ class LogSource(Source[LogOffset]):
                 nearest = suggestion(
                     wanted if "." in wanted else f"{default_schema}.{wanted}", full
                 )
-                self._refuse_table(f"table {wanted} does not exist{nearest}")
+                if not self._offset:
+                    raise ConfigError(f"table {wanted} does not exist{nearest}")
+                self._warn(f"table {wanted} does not exist{nearest}")
         if self.table_pattern or not self.tables:
             pattern = re.compile(self.table_pattern or ".*", re.DOTALL)
             selected.update(
@@ -294,11 +284,11 @@ class LogSource(Source[LogOffset]):
             )
         return selected
 
-    def _refuse_table(self, reason: str) -> None:
-        """Refuse a first start. Later only warn, because the other tables have to go on."""
+    def _refuse_table(self, table: str, reason: str) -> None:
+        """Refuse a first start. Later only report it, because the other tables have to go on."""
         if not self._offset:
             raise ConfigError(reason)
-        self._warn(reason)
+        self._problems[table] = reason
 
     def _warn(self, warning: str) -> None:
         if warning not in self._warnings:
@@ -315,24 +305,22 @@ class LogSource(Source[LogOffset]):
 
     def _status(self, facts: dict[str, object], *warnings: str) -> dict[str, object]:
         facts["tables"] = len(self._offset.get("tables", ()))
-        facts["phase"] = "log" if self._has_all_tables else "snapshot"
+        own = self._copier.facts() if hasattr(self, "_copier") else {"phase": "snapshot"}
+        own["problems"] = own.get("problems", {}) | self._problems
+        facts = own | facts
         if warning := "; ".join([*warnings, *list(self._warnings)[-5:]]):
             facts["warning"] = warning
         return facts
 
 
-class _Deletes:
-    """The `Encoder` for a table whose snapshot was interrupted.
+class _Dropping:
+    """The `Encoder` for a table whose topic has refused a record. A snapshot will make up for it."""
 
-    The next snapshot replaces the rows that were sent, except for those that are deleted by then.
-    """
-
-    def __init__(self, encoder: Encoder, table: Table) -> None:
+    def __init__(self, encoder: Encoder) -> None:
         self.topic = encoder.topic
+        self.origin = encoder.origin
         self.announcement = encoder.announcement
         self.snapshot = encoder.snapshot
-        self._encoder = encoder
-        self._key = [i for i, column in enumerate(table.columns) if column.name in table.key]
 
     def change(
         self,
@@ -341,8 +329,6 @@ class _Deletes:
         transaction: Transaction,
         unchanged: Sequence[int] = (),
     ) -> list[Message]:
-        if before and (after is None or any(before[i] != after[i] for i in self._key)):
-            return self._encoder.change(before, None, transaction)
         return []
 
 

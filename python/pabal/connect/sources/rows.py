@@ -12,13 +12,15 @@ import re
 import zlib
 from binascii import b2a_base64
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from pabal._core import JsonForm, JsonWriter, copy_to_json
+from pabal.connect.table_topics import Origin
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 
+TableId = int | str
 Row = list[str | None]
 ToJson = Callable[[str], str]  # A `JsonForm` is applied without a call into Python.
 HeaderList = list[tuple[str, bytes | str | None]]
@@ -46,6 +48,8 @@ class Table:
     name: str
     columns: tuple[Column, ...]
     key: tuple[str, ...]
+    # Changes whenever the catalog shows that rows may have changed without the log.
+    version: str = field(default="", compare=False)
 
     def __str__(self) -> str:
         return f"{self.schema}.{self.name}"
@@ -74,6 +78,7 @@ class Encoder(Protocol):
     """The translation of one table's rows into records."""
 
     topic: str
+    origin: Origin
     announcement: Announcement
 
     def snapshot(self, batch: Batch, transaction: Transaction) -> Messages:
@@ -124,8 +129,12 @@ def keys_and_values(
 class RowEncoder:
     """The `Encoder` for pabal's own format, which `changes` describes."""
 
-    def __init__(self, topic: str, table: Table, selected: Iterable[Column]) -> None:
+    def __init__(
+        self, topic: str, table: Table, selected: Iterable[Column], connector: str = ""
+    ) -> None:
         self.topic = topic
+        self.origin = Origin(str(table), topic)
+        self._signature = signature(connector, topic) if connector else []
         fields = {c.name: (i, c.name, to_json(c.type)) for i, c in enumerate(table.columns)}
         wanted = {column.name for column in selected} | set(table.key)
         types = {column.name: column.type for column in table.columns if column.name in wanted}
@@ -173,7 +182,13 @@ class RowEncoder:
             self._columns_header,
             (changes.POSITION, transaction.position),
             (changes.TIME, b"%d" % (transaction.time // 1000)),
+            *self._signature,
         ]
+
+
+def signature(connector: str, topic: str) -> HeaderList:
+    """Return the header that tells a connector's records from those of another in its topic."""
+    return [] if topic.startswith(f"{connector}.") else [(changes.CONNECTOR, connector.encode())]
 
 
 def in_key_order(names: Mapping[int, str]) -> tuple[str, ...]:

@@ -112,7 +112,8 @@ def _format(config: KafkaConnectConfig, defaults: dict[str, str]) -> dict[str, o
     if prefix:
         if len(aliases) > 1:
             raise ConfigError("transforms: EventRouter cannot be combined with other transforms")
-        return {"debezium": settings, "transforms": [EventRouter(config, prefix, with_schema)]}
+        router = EventRouter(config, prefix, with_schema)
+        return {"debezium": settings, "transforms": [router], "repair": False}
     if config.take("value.converter", "").strip().endswith(("StringConverter", "ArrayConverter")):
         raise ConfigError("value.converter cannot write rows: use JsonConverter or AvroConverter")
     # The worker applies the first transform that is not built in, and all after it.

@@ -28,6 +28,7 @@ from pabal.connect.sources.rows import (
     keys_and_values,
     legal_topic,
 )
+from pabal.connect.table_topics import Origin
 from pabal.rows.announcements import Announcement
 from pabal.rows.connect_json import fields_of, type_of
 
@@ -73,6 +74,16 @@ class DebeziumEncoder:
                 if key_field:
                     self._key_additions[key_field] = self.topic
                 self.topic = match.expand(replacement)
+        unwrap = options.unwrap
+        self.origin = Origin(
+            str(table),
+            self.topic,
+            server,
+            is_alone=self.topic == self._name,
+            has_deletes="d" not in options.skipped
+            and (unwrap is None or unwrap.deletes != "drop" or unwrap.keeps_tombstones),
+            has_tombstones=options.tombstones and (unwrap is None or unwrap.keeps_tombstones),
+        )
         self._value, value_fields = self._object(selected)
         self._key, key_fields = self._object(self._key_columns())
         self._key_schema = self._value_schema = ""

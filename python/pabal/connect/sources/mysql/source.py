@@ -33,7 +33,7 @@ from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
 from pabal.connect.sources.mysql.statements import Effect
 from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
 from pabal.connect.sources.mysql.values import Reader
-from pabal.connect.sources.rows import Encoder, Table, Transaction
+from pabal.connect.sources.rows import Table, Transaction
 
 # MariaDB lacks the last one, and always has GTIDs.
 _REQUIRED = {
@@ -58,7 +58,7 @@ class MysqlSource(LogSource):
     tables : sequence of str
         Names such as ``orders`` or ``shop.orders``. By default, all tables of the dsn's database,
         or of the server if it names none.
-    table_pattern, column_pattern, topic_prefix, snapshot, format, debezium
+    table_pattern, column_pattern, topic_prefix, snapshot, repair, format, debezium
         As for `PostgresSource`, with the database in place of the schema.
     server_id : int, optional
         The id of this reader among the server's replicas. By default it is random.
@@ -121,6 +121,9 @@ class MysqlSource(LogSource):
     def _includes(self, offset: LogOffset, position: str) -> bool:
         return self._position(offset["gtids"]).includes(position)
 
+    def _is_before(self, transaction: str, snapshot: str) -> bool:
+        return self._position(snapshot).includes(transaction)
+
     def _origin(self, table: Table) -> dict[str, object]:
         connector = "mariadb" if self._connection.is_mariadb else "mysql"
         return {"connector": connector, "db": table.schema, "table": table.name}
@@ -163,10 +166,8 @@ class MysqlSource(LogSource):
         self._offset = self._offset or self._resume({"gtids": snapshot.transaction.position})
         return snapshot
 
-    def _follow(self, until: str | None) -> Items:
+    def _follow(self) -> Items:
         offset, position = self._offset, self._position(self._offset["gtids"])
-        if until is not None and position.includes(until):
-            return
         table_of = functools.lru_cache(_CACHED_TABLE_MAPS)(self._table_of)
         # After a fail-over, other transactions may come before the one that is sent in part.
         started = {offset["transaction"]: (offset["row"], offset["record"])}
@@ -177,12 +178,17 @@ class MysqlSource(LogSource):
                     case Transaction(gtid):
                         transaction, row, offset["transaction"] = event, 0, gtid
                         offset["row"], offset["record"] = started.get(gtid, (0, 0))
-                    case binlog.Rows() if found := table_of(event.table_map):
-                        table_map, encoder = found
-                        for before, after in event.changes(table_map):
+                    case binlog.Rows() if self._copier.follows(each := _id_of(event.table_map)):
+                        table_map = table_of(event.table_map)
+                        _, encoder, held, _ = self._copier.route(each, table_map.table)
+                        for before, after in event.changes(table_map) if encoder else ():
+                            assert encoder
                             messages = encoder.change(before, after, transaction)
-                            yield from self._records(row, encoder.topic, messages)
-                            row += 1  # noqa: SIM113 - it counts across events
+                            if held is None:
+                                yield from self._records(row, encoder.topic, messages)
+                                row += 1
+                            else:
+                                held.add(transaction.position, messages)
                     case binlog.Statement():
                         self._notice(event)
                     case binlog.Gap(reason):
@@ -192,8 +198,8 @@ class MysqlSource(LogSource):
                             self._note_prepared(event)
                         position.add(transaction.position)
                         offset.update(gtids=str(position), transaction="", row=0, record=0)
-                        if until is not None and position.includes(until):
-                            return
+                if not offset["transaction"] and self._is_turn_due():
+                    yield from self._copier.take_turn()
                 if self._is_report_due():
                     yield self._report()
                 if event is None:
@@ -221,22 +227,23 @@ class MysqlSource(LogSource):
         if prepared:
             self._offset["prepared"] = prepared
 
-    def _table_of(self, data: bytes) -> tuple[TableMap, Encoder] | None:
+    def _table_of(self, data: bytes) -> TableMap:
         reader = Reader(data)
-        schema, name = table_name(reader)
-        table_id = f"{schema}.{name}"
-        if table_id not in (*self._offset["tables"], self._offset.get("copying")):
-            return None
-        current = catalog.describe(self._connection, schema, name)
-        table_map = TableMap(reader, current, self._dialect, self._warn)
-        encoder = self._log_encoder(table_id, table_map.table)
-        return (table_map, encoder) if encoder else None
+        current = catalog.describe(self._connection, *table_name(reader))
+        return TableMap(reader, current, self._dialect, self._warn)
 
     def _notice(self, statement: binlog.Statement) -> None:
-        """Warn of a statement that changes a table in a way that the topic cannot follow."""
+        """Have the tables repaired that a statement changes without their rows in the log."""
         effect = Effect(statement)
-        for table in filter(effect.changes, self._tables.values()):
-            self._warn(f"{effect.verb} on {table} was logged without its rows, and is not sent")
+        for each, table in list(self._tables.items()):
+            if effect.changes(table):
+                del self._tables[each]
+                self._mark_stale(each, f"was changed by {effect.verb}")
+
+
+@functools.lru_cache(_CACHED_TABLE_MAPS)
+def _id_of(table_map: bytes) -> str:
+    return ".".join(table_name(Reader(table_map)))
 
 
 def _random_id() -> int:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers.postgres import Connection
+from pabal.connect.sources.postgres.listings import Listing, find_listings, find_publication
 from pabal.connect.sources.postgres.pgoutput import Relation
 from pabal.connect.sources.rows import Column, Table, in_key_order
 
@@ -22,37 +23,17 @@ _TYPES = {
     "jsonb": "json",
     **{name: name for name in ("date", "time", "timestamp", "timestamptz", "uuid", "json")},
 }
+_FIRST_USER_OID = 16384
 LOG_END = """
     case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end
-"""
-# A publication sends the rows of a partition under its own name or under that of its root.
-_LISTING = """
-    with published as materialized (
-        select schemaname, tablename, to_jsonb(p) as entry
-        from pg_publication_tables p where pubname = %(publication)s)
-    select c.oid, nspname, relname, entry is not null, entry -> 'attnames', entry ->> 'rowfilter',
-        relkind = 'p', has_any_column_privilege(c.oid, 'select'),
-        not exists (
-            select from pg_class leaf
-            where leaf.oid = any(c.oid || array(select relid::oid from pg_partition_tree(
-                    case c.relkind when 'p' then c.oid end)))
-                and leaf.relkind = 'r' and leaf.relreplident <> 'f' and not exists (
-                    select from pg_index where indrelid = leaf.oid and indimmediate
-                        and (indisreplident or indisprimary and leaf.relreplident = 'd')))
-    from pg_class c join pg_namespace n on n.oid = relnamespace
-        left join published on (schemaname, tablename) = (nspname, relname)
-    where relpersistence = 'p' and nspname not in ('pg_catalog', 'information_schema') and case
-        when exists (select from pg_publication where pubname = %(publication)s and not pubviaroot)
-        then relkind = 'r' else relkind in ('r', 'p') and not relispartition end
-    order by nspname, relname
 """
 _COLUMNS = """
     select attrelid, attname, atttypid, atttypmod, not attnotnull, array_position((
         select indkey[0:indnkeyatts - 1] from pg_index
         where indrelid = attrelid and indimmediate and (indisreplident or indisprimary)
-        order by indisreplident desc limit 1)::int2[], attnum)
+        order by indisreplident desc limit 1)::int2[], attnum), attnum
     from pg_attribute
-    where attrelid = any(%s::oid[]) and attnum > 0 and not attisdropped and attgenerated = ''
+    where attrelid = any(%s::oid[]) and attnum > 0 and not attisdropped
     order by attrelid, attnum
 """
 _TYPE = """
@@ -61,25 +42,33 @@ _TYPE = """
         case when typoutput = 'array_out'::regproc and typdelim = ',' then typelem end
     from pg_type where oid = %s
 """
+# A renamed label of an enum, or a new field of a composite type, changes values in all tables.
+_TYPE_VERSIONS = """
+    with recursive parts (root, part) as (
+        select oid, oid from pg_type where oid = any(%s::oid[])
+        union select root, inner_part from parts join pg_type t on t.oid = part, lateral (
+            values (typbasetype), (typelem)
+            union select atttypid from pg_attribute where attrelid = typrelid and attnum > 0
+            union select rngsubtype from pg_range where t.oid in (rngtypid, rngmultitypid)
+        ) as inner_parts (inner_part) where inner_part <> 0)
+    select root, string_agg(concat(
+        array(select xmin::text from pg_enum where enumtypid = part order by oid),
+        array(select attnum from pg_attribute where attrelid = typrelid and attnum > 0
+            and not attisdropped order by attnum)), '' order by part)
+    from parts join pg_type on pg_type.oid = part group by root
+"""
+_OLDEST_WRITER = """
+    select format('the end of a transaction of process %s in database %s, open since %s',
+        pid, datname, coalesce(date_trunc('second', xact_start)::text, 'an unknown time')), age(backend_xid)
+    from pg_stat_activity where backend_xid is not null
+    union all select format('the end of prepared transaction %L', gid), age(transaction)
+    from pg_prepared_xacts order by 2 desc limit 1
+"""
 _SLOT = f"""
     select (confirmed_flush_lsn - '0/0')::int8, coalesce({LOG_END} - restart_lsn, 0)::int8,
         wal_status = 'lost', active, database = current_database() and plugin = 'pgoutput'
     from pg_replication_slots where slot_name = %s
 """
-
-
-class Listing(NamedTuple):
-    """A table that a publication has or could have."""
-
-    oid: int
-    schema: str
-    name: str
-    is_published: bool
-    published_columns: list[str] | None
-    row_filter: str | None
-    is_partitioned: bool
-    is_readable: bool
-    has_identity: bool  # Without one, PostgreSQL refuses to update a published table.
 
 
 class Slot(NamedTuple):
@@ -108,35 +97,50 @@ class Catalog:
         row = self.connection.execute(_SLOT, [name]).fetchone()
         return Slot(*row) if row else None
 
-    def listings(self, publication: str) -> list[Listing]:
-        """Return all tables that can be published."""
-        rows = self.connection.execute(_LISTING, {"publication": publication})
-        return [Listing(*row) for row in rows]
+    def oldest_writer(self) -> str | None:
+        """Describe the transaction that the creation of a slot waits for longest."""
+        row = self.connection.execute(_OLDEST_WRITER).fetchone()
+        return row[0] if row else None
+
+    def listings(self, publication: str, only: Collection[int] = ()) -> list[Listing]:
+        """Return all tables that can be published, or those of some families."""
+        return find_listings(self.connection, find_publication(self.connection, publication), only)
 
     def tables(self, listings: Iterable[Listing]) -> dict[int | str, Table]:
         """Return the tables with their published columns, by oid."""
         by_oid = {listing.oid: listing for listing in listings}
         columns: dict[int, list[Column]] = {oid: [] for oid in by_oid}
         keys: dict[int, dict[int, str]] = {oid: {} for oid in by_oid}
-        rows = self.connection.execute(_COLUMNS, [list(by_oid)])
-        for oid, name, type_oid, modifier, nullable, place in rows:
-            published = by_oid[oid].published_columns
-            if published is None or name in published:
+        versions = {oid: [listing.version] for oid, listing in by_oid.items()}
+        rows = self.connection.execute(_COLUMNS, [list(by_oid)]).fetchall()
+        own_types = list({row[2] for row in rows if row[2] >= _FIRST_USER_OID})
+        type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types])) if own_types else {}
+        for oid, name, type_oid, modifier, nullable, place, number in rows:
+            if name not in by_oid[oid].unsent_columns:
                 columns[oid].append(self._column(name, type_oid, modifier, nullable))
+                versions[oid].append(f"{number} {type_oid} {type_versions.get(type_oid)}")
                 if place is not None:
                     keys[oid][place] = name
         return {
-            oid: Table(listing.schema, listing.name, tuple(columns[oid]), in_key_order(keys[oid]))
+            oid: Table(
+                listing.schema,
+                listing.name,
+                tuple(columns[oid]),
+                in_key_order(keys[oid]),
+                " ".join(versions[oid]),
+            )
             for oid, listing in by_oid.items()
             if columns[oid]
         }
 
-    def table_of(self, relation: Relation) -> Table:
+    def table_of(self, relation: Relation, last_seen: Table | None) -> Table:
         """Return a table as the log describes it. Today's catalog adds what the log lacks."""
         current = self.connection.execute(_COLUMNS, [[relation.oid]]).fetchall()
-        required = {name for _, name, _, _, nullable, _ in current if not nullable}
+        required = {name for _, name, _, _, nullable, *_ in current if not nullable}
         columns = [self._column(*column, column[0] not in required) for column in relation.columns]
-        key = in_key_order({place: name for _, name, *_, place in current if place is not None})
+        key = in_key_order({place: name for _, name, *_, place, _ in current if place is not None})
+        if not current and last_seen:  # The table was dropped.
+            key = last_seen.key
         if relation.identity is not None and set(relation.identity) != set(key):
             key = relation.identity
         elif not {column.name for column in columns}.issuperset(key):

@@ -3,30 +3,42 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Generator, Iterator, Mapping
+from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 
 from pabal import real_time
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import Connection, connect
+from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.log_source import TableId
-from pabal.connect.sources.postgres.catalog import Catalog, Listing
+from pabal.connect.sources.postgres.catalog import Catalog
 from pabal.connect.sources.postgres.connection import copy_data, finish, receive, run
+from pabal.connect.sources.postgres.listings import Listing
 from pabal.connect.sources.postgres.pgoutput import format_lsn
 from pabal.connect.sources.rows import CopyLines, Table, Transaction
 
 PAGES_PER_CONNECTION = 1 << 17  # A further connection is used for each GiB of a table.
 _PAGES = "pg_relation_size(%s::oid) / current_setting('block_size')::int"
-_REWRITTEN = """
-    min(relname::text) from pg_class
-    where oid = any(%s::oid[]) and relkind = 'r' and relfilenode <> pg_relation_filenode(oid)
+_FILTER = """
+    pg_get_expr(prqual, prrelid) from pg_publication_rel join pg_publication p on p.oid = prpubid
+    where prrelid = %s::oid and pubname = %s
 """
+_IS_AWAITED = """exists (
+    select from pg_locks join pg_database d on d.oid = database
+    where not granted and mode = 'AccessExclusiveLock' and relation = any(%s::oid[])
+        and datname = current_database())
+"""
+_GIVE_WAY_SECONDS = 1.0  # How long DDL waits for a snapshot at most.
 
 
 class PostgresSnapshot:
-    """A `Snapshot` that is read by COPY. ``stack`` closes its connections."""
+    """A `Snapshot` that is read by COPY. ``stack`` closes its connections.
 
-    def __init__(self, dsn: str, lsn: int, stack: ExitStack) -> None:
+    It locks a table only while reading it, and gives way to DDL: all queries of the application
+    would queue up behind that. ``today`` is the catalog outside of the snapshot.
+    """
+
+    def __init__(self, dsn: str, lsn: int, today: Catalog, stack: ExitStack) -> None:
         now = int(real_time.since_1970() * 1e6)
         self.transaction = Transaction(format_lsn(lsn), now, {"txId": None, "lsn": lsn})
         self.tables: Mapping[TableId, Table] = {}
@@ -34,33 +46,56 @@ class PostgresSnapshot:
         self._stack = stack
         self._connections: list[Connection] = []
         self._listings: dict[TableId, Listing] = {}
-        self._pages: dict[TableId, int] = {}
+        self._today = today
 
     def attach(
         self, name: str, publication: str, oids: Collection[TableId], max_connections: int
-    ) -> Generator[None, None, None]:
-        """Enter the exported snapshot ``name``, and keep its tables from being altered."""
-        catalog = Catalog(self._join(name))
+    ) -> None:
+        """Enter the exported snapshot ``name``."""
+        self._catalog = catalog = Catalog(self._join(name))
         self._listings = {one.oid: one for one in catalog.listings(publication) if one.oid in oids}
         self.tables = catalog.tables(self._listings.values())
-        yield from self._lock(catalog.connection)
-        # A table that was rewritten looks empty in an older snapshot.
-        if rewritten := catalog.value(_REWRITTEN, list(self.tables)):
-            raise RuntimeError(f"table {rewritten} was rewritten while its snapshot began")
-        self._pages = {oid: catalog.value(_PAGES, oid) for oid in self.tables}
-        further = max(self._pages.values(), default=0) // PAGES_PER_CONNECTION
-        for _ in range(min(further, max_connections - 1)):
-            yield from self._lock(self._join(name))
+        self._publication = publication
+        self._max_connections = max_connections
+        self._name = catalog.value("pg_export_snapshot()")  # Outlives the slot's connection.
 
     def read(self, table: TableId) -> Iterator[CopyLines | None]:
-        listing, pages = self._listings[table], self._pages[table]
-        names = [quoted(column.name) for column in self.tables[table].columns]
+        listing, connections = self._listings[table], self._connections[:1]
+        yield from self._lock(connections[0], listing)
+        # A table that was rewritten looks empty in an older snapshot.
+        today = self._today.listings(self._publication, listing.family)
+        now = self._today.tables(one for one in today if one.oid == table).get(table)
+        then = self.tables[table]
+        if not listing.is_published or now != then or now.version != then.version:
+            raise Postponed("the end of the changes to its schema")
+        pages = self._catalog.value(_PAGES, table)
+        for number in range(1, min(pages // PAGES_PER_CONNECTION + 1, self._max_connections)):
+            if number == len(self._connections):
+                self._join(self._name)
+            connections.append(self._connections[number])
+            yield from self._lock(connections[-1], listing)
+        next_look = real_time.monotonic() + _GIVE_WAY_SECONDS
+        for lines in self._lines(listing, connections, pages):
+            yield lines
+            if real_time.monotonic() >= next_look:
+                if self._today.value(_IS_AWAITED, listing.family):
+                    raise Postponed("the end of the changes to its schema")
+                next_look = real_time.monotonic() + _GIVE_WAY_SECONDS / 10
+        for connection in connections:
+            connection.execute("rollback to unlocked; release unlocked")
+
+    def _lines(
+        self, listing: Listing, connections: Sequence[Connection], pages: int
+    ) -> Iterator[CopyLines | None]:
+        names = [quoted(column.name) for column in self.tables[listing.oid].columns]
         query = f"select {', '.join(names)} from {_from(listing)}"
-        connections = self._connections[: pages // PAGES_PER_CONNECTION + 1]
+        row_filter = "true"
+        if listing.has_filter:
+            row_filter = self._catalog.value(_FILTER, listing.oid, self._publication)
         share = pages // len(connections) + 1
         readers: deque[Iterator[CopyLines | None]] = deque()
         for number, connection in enumerate(connections):
-            where = f"({listing.row_filter or 'true'})"
+            where = f"({row_filter})"
             if len(connections) > 1:
                 first = number * share
                 where += f" and ctid >= '({first},0)' and ctid < '({first + share},0)'"
@@ -76,14 +111,21 @@ class PostgresSnapshot:
         connection = self._stack.enter_context(closing(connect(self._dsn)))
         connection.execute("begin isolation level repeatable read read only")
         connection.execute(f"set transaction snapshot '{name}'".encode())
-        # An ALTER TABLE that waits for the first connection would block the others for ever.
-        connection.execute("set lock_timeout = '10s'")
+        # Shorter than deadlock_timeout, so that a deadlock never ends the application's DDL.
+        connection.execute("set lock_timeout = '200ms'")
         self._connections.append(connection)
         return connection
 
-    def _lock(self, connection: Connection) -> Generator[None, None, None]:
-        for listing in self._listings.values():
-            yield from run(connection, f"select from {_from(listing)} limit 0")
+    @staticmethod
+    def _lock(connection: Connection, listing: Listing) -> Generator[None, None, None]:
+        from psycopg import errors
+
+        try:
+            yield from run(connection, f"savepoint unlocked; select from {_from(listing)} limit 0")
+        except errors.LockNotAvailable:
+            raise Postponed("a lock that another transaction holds") from None
+        except (errors.UndefinedTable, errors.InvalidSchemaName):
+            raise Postponed("the end of the changes to its schema") from None
 
 
 def _from(listing: Listing) -> str:

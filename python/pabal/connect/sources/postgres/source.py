@@ -13,6 +13,7 @@ slot, or when it takes one over, and drops only a slot that it has claimed.
 
 from __future__ import annotations
 
+import math
 import re
 import zlib
 from collections.abc import Generator, Mapping, Sequence
@@ -21,7 +22,6 @@ from dataclasses import dataclass
 
 from pabal import real_time
 from pabal.connect.api import ConfigError, require
-from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import connect
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.config import postgres_settings
@@ -36,12 +36,12 @@ from pabal.connect.sources.log_source import (
     check_pattern,
 )
 from pabal.connect.sources.postgres import pgoutput
-from pabal.connect.sources.postgres.catalog import LOG_END, Catalog, Listing, Slot
+from pabal.connect.sources.postgres.catalog import LOG_END, Catalog, Slot
 from pabal.connect.sources.postgres.pgoutput import format_lsn, parse_lsn
+from pabal.connect.sources.postgres.publisher import Publisher
 from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
 from pabal.connect.sources.postgres.stream import Stream
 from pabal.connect.sources.rows import (
-    Encoder,
     HeaderList,
     Message,
     Row,
@@ -52,6 +52,7 @@ from pabal.connect.sources.rows import (
 from pabal.rows import changes
 
 _RELEASE_TIMEOUT = 2.0  # Seconds for the server to notice that a slot's last reader has left.
+_QUIET_WAIT = 3.0  # Seconds that the creation of a slot may take before the status explains it.
 _ROW_CHANGES = {pgoutput.INSERT, pgoutput.UPDATE, pgoutput.DELETE}
 
 
@@ -71,6 +72,9 @@ class PostgresSource(LogSource):
         Topics are named ``prefix.schema.table``. The default is the connector's name.
     snapshot : bool
         Whether to send the rows that exist at the first start.
+    repair : bool, optional
+        Whether a table gets a new snapshot after DDL has changed its rows, or only a warning. By
+        default as ``snapshot``.
     format : {"row", "debezium"}
         A value is the row itself, or Debezium's envelope.
     debezium : mapping
@@ -107,6 +111,8 @@ class PostgresSource(LogSource):
             raise ConfigError("snapshot_connections must be 1 or more")
         self._resources = ExitStack()
         self._stream: Stream | None = None
+        self._slot_asked_at = math.inf  # While a slot is being created.
+        self._last_seen: dict[TableId, Table] = {}
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
@@ -114,7 +120,8 @@ class PostgresSource(LogSource):
 
     def open(self) -> None:
         connection = self._resources.enter_context(closing(connect(self.dsn)))
-        connection.execute("set lock_timeout = '5s'")
+        # Just long enough for autovacuum to give way, which it does after deadlock_timeout.
+        connection.execute("set lock_timeout = '1500ms'")
         self._catalog = Catalog(connection)
         if connection.info.server_version < 14_0000:
             raise ConfigError("the server is too old: PostgresSource needs PostgreSQL 14 or newer")
@@ -127,6 +134,12 @@ class PostgresSource(LogSource):
         self._slot = self.slot or _default_name(self.context.name)
         self._claim = f"slot {self._slot} of system {self._system}"
         self._publication = self.publication or _default_name(self.context.name)
+        self._publisher = Publisher(
+            self._catalog,
+            self._publication,
+            may_alter=self.alter_publication,
+            is_own=self.publication is None,
+        )
 
     def close(self) -> None:
         if self._stream:
@@ -144,7 +157,7 @@ class PostgresSource(LogSource):
                 if slot
                 else f"creates replication slot {self._slot}",
                 f"{'uses' if publication else 'creates'} publication {self._publication}",
-                *(f"warning: {warning}" for warning in self._disk_warnings()),
+                *(f"warning: {one}" for one in (*self._warnings, *self._disk_warnings())),
             ]
 
     def status(self) -> Mapping[str, object]:
@@ -161,6 +174,9 @@ class PostgresSource(LogSource):
                 )
         if self._offset:
             facts["lag_bytes"] = max(0, parse_lsn(self._log_end()) - self._offset["lsn"])
+        if real_time.monotonic() > self._slot_asked_at + _QUIET_WAIT:
+            writer = self._catalog.oldest_writer() or "the creation of a replication slot"
+            facts["waiting_for"] = f"{writer}, to take a snapshot"
         return self._status(facts, *warnings)
 
     def committed(self, offset: LogOffset) -> None:
@@ -176,9 +192,7 @@ class PostgresSource(LogSource):
                 return
             self._drop_slot()
             self.context.claims.discard(self._claim)
-            if self.publication is None and self.alter_publication:
-                name = quoted(self._publication)
-                self._catalog.connection.execute(f"drop publication if exists {name}".encode())
+            self._publisher.remove()
 
     def _disk_warnings(self) -> list[str]:
         if self._catalog.value("current_setting('max_slot_wal_keep_size')") != "-1":
@@ -196,6 +210,9 @@ class PostgresSource(LogSource):
     def _includes(self, offset: LogOffset, position: str) -> bool:
         return bool(offset["lsn"] >= parse_lsn(position))
 
+    def _is_before(self, transaction: str, snapshot: str) -> bool:
+        return parse_lsn(transaction) < parse_lsn(snapshot)
+
     def _origin(self, table: Table) -> dict[str, object]:
         database = self._catalog.connection.info.dbname
         return {
@@ -208,66 +225,46 @@ class PostgresSource(LogSource):
     # Tables and the publication.
 
     def _find_tables(self) -> Mapping[TableId, Table]:
-        listings = self._catalog.listings(self._publication)
+        publisher = self._publisher
+        listings = publisher.look()
         if not self.alter_publication and not self.tables:
             listings = [listing for listing in listings if listing.is_published]
         schema = self._catalog.value("current_schema()")
         selected = self._select(((one.schema, one.name) for one in listings), schema)
+        self._selected = [one for one in listings if (one.schema, one.name) in selected]
         usable = []
-        for listing in listings:
-            if (listing.schema, listing.name) not in selected:
-                continue
-            if obstacle := self._obstacle(listing):
-                self._refuse_table(f"table {listing.schema}.{listing.name} {obstacle}")
+        for listing in self._selected:
+            name = f"{listing.schema}.{listing.name}"
+            is_followed = listing.oid in self._offset.get("tables", ())
+            if not (listing.is_logged or self.tables):
+                self._warn(f"table {name} is left out, because it is not logged")
+            elif obstacle := publisher.obstacle(listing, is_followed=is_followed):
+                self._refuse_table(name, f"table {name} {obstacle}")
             else:
                 usable.append(listing)
-        return self._catalog.tables(usable)
+        if self._repairs and (reason := publisher.omission(self._options.skipped)):
+            self._refuse_table(f"publication {self._publication}", reason)
+        tables = self._catalog.tables(usable)
+        self._last_seen |= tables
+        return tables
 
-    def _obstacle(self, listing: Listing) -> str | None:
-        """Return why a table cannot be captured."""
-        if not listing.is_readable and listing.oid not in self._offset.get("tables", ()):
-            return "cannot be read by this role: GRANT SELECT on it"
-        if listing.is_published:
-            return None
-        name = quoted(listing.schema, listing.name)
-        if not listing.has_identity:
-            return (
-                "has no primary key that identifies its rows, so PostgreSQL would refuse to update "
-                f"it once it is published: add one, or run ALTER TABLE {name} REPLICA IDENTITY FULL"
-            )
-        is_owner = "pg_has_role(relowner, 'usage') from pg_class where oid = %s"
-        if not (self.alter_publication and self._catalog.value(is_owner, listing.oid)):
-            verb, word = ("ALTER", "ADD") if self._has_publication() else ("CREATE", "FOR")
-            command = f"{verb} PUBLICATION {quoted(self._publication)} {word} TABLE {name}"
-            return f"is not published: as its owner, run {command}"
-        return None
+    def _prepare_tables(self) -> Mapping[TableId, Table]:
+        if "tables" in self._offset and not self._has_publication():
+            raise ConfigError(f"publication {self._publication} was dropped; {RESNAPSHOT}")
+        self._publisher.add_generated_columns()
+        tables = self._find_tables()
+        if not self._offset:
+            # Without a snapshot, a slot that an administrator has prepared says where to start.
+            prepared = not self.snapshot and self._has_publication() and self._find_slot()
+            if prepared and not prepared.is_lost:
+                self._offset = self._offset_at(prepared.confirmed)
+            else:
+                self._drop_slot()
+        self._publisher.withdraw_harmed(self._selected)
+        return self._find_tables() if self._publisher.publish(tables) else tables
 
     def _has_publication(self) -> bool:
-        count = "count(*) from pg_publication where pubname = %s"
-        return bool(self._catalog.value(count, self._publication))
-
-    def _unpublished(self) -> set[int]:
-        return {
-            one.oid for one in self._catalog.listings(self._publication) if not one.is_published
-        }
-
-    def _publish(self, tables: Mapping[TableId, Table]) -> None:
-        from psycopg.errors import InsufficientPrivilege
-
-        execute, name = self._catalog.connection.execute, quoted(self._publication)
-        try:
-            if not self._has_publication():
-                if not self.alter_publication:
-                    raise ConfigError(f"publication {self._publication} does not exist: create it")
-                execute(f"create publication {name} with (publish_via_partition_root)".encode())
-            for oid in self._unpublished().intersection(tables):
-                table = quoted(tables[oid].schema, tables[oid].name)
-                execute(f"alter publication {name} add table only {table}".encode())
-        except InsufficientPrivilege as error:
-            raise ConfigError(
-                f"cannot set up publication {self._publication} ({error}): "
-                "have an administrator create it for the tables"
-            ) from None
+        return self._publisher.exists()
 
     # The slot and the offset.
 
@@ -356,34 +353,31 @@ class PostgresSource(LogSource):
         end = parse_lsn(self._log_end())
         if offset["commit"] > end or (offset["time"] and offset["commit"] == end):
             raise _diverged(offset)
-        if "tables" in offset:  # A table that has left the publication needs a new snapshot.
-            unpublished = self._unpublished()
-            offset["tables"] = [oid for oid in offset["tables"] if oid not in unpublished]
+        if "tables" in offset and "shapes" not in offset:  # Shapes would show that it has left.
+            published = {one.oid for one in self._publisher.look() if one.is_published}
+            offset["tables"] = [oid for oid in offset["tables"] if oid in published]
         return offset
 
     def _open_snapshot(
         self, tables: Mapping[TableId, Table], stack: ExitStack
     ) -> Generator[None, None, Snapshot]:
         is_first = not self._offset
-        # Without a snapshot, a slot that an administrator has prepared says where to start.
-        prepared = is_first and not self.snapshot and self._has_publication() and self._find_slot()
-        if prepared and not prepared.is_lost:
-            self._offset, is_first = self._offset_at(prepared.confirmed), False
         with closing(Stream(self.dsn)) as exporter:
-            if is_first:
-                self._drop_slot()
-            self._publish(tables)
             creation = self._create_slot(exporter) if is_first else exporter.create_slot(None)
-            lsn, name = yield from creation
-            snapshot = PostgresSnapshot(self.dsn, lsn, stack)
-            yield from snapshot.attach(name, self._publication, tables, self.snapshot_connections)
+            self._slot_asked_at = real_time.monotonic()
+            try:
+                lsn, name = yield from creation
+            finally:
+                self._slot_asked_at = math.inf
+            snapshot = PostgresSnapshot(self.dsn, lsn, self._catalog, stack)
+            snapshot.attach(name, self._publication, tables, self.snapshot_connections)
         if is_first:
             self._offset = self._offset_at(lsn)
         return snapshot
 
     # The log.
 
-    def _follow(self, until: str | None) -> Items:
+    def _follow(self) -> Items:
         offset = self._offset
         self._await_release()
         yield None  # Commits the offset, which must not be acknowledged on the new connection.
@@ -400,30 +394,38 @@ class PostgresSource(LogSource):
                 )
             self.context.claims.add(self._claim)
             offset["lsn"] = max(offset["commit"], confirmed)
-            yield from self._decode(self._stream, parse_lsn(until) if until else 1 << 64)
+            yield from self._decode(self._stream)
 
-    def _decode(self, stream: Stream, until: int) -> Items:
-        offset = self._offset
+    def _decode(self, stream: Stream) -> Items:
+        offset, copier = self._offset, self._copier
         # Unless the slot has passed it, the last transaction comes again. That proves that the
         # database still has the history that the topics have.
         expects_repeat = offset["time"] is not None and offset["lsn"] == offset["commit"]
-        tables: dict[int, tuple[Table, Encoder | None]] = {}
+        tables: dict[int, Table] = {}
         transaction: Transaction | None = None
-        encoder: Encoder | None = None  # Of the last row.
+        was_sent = False  # The last row.
+        described = 0  # The table of the last message, if that was its description.
         row = 0
         for message in stream.messages():
+            if transaction is None and not expects_repeat and self._is_turn_due():
+                yield from copier.take_turn()
             if message is None:
                 yield None
                 continue
             kind = message[0] if message[0] == pgoutput.KEEPALIVE else message[pgoutput.KIND]
             if kind in _ROW_CHANGES and transaction:
-                table, encoder = tables[pgoutput.table_oid(message)]
+                oid, described = pgoutput.table_oid(message), 0
+                table, encoder, held, needs_whole_rows = copier.route(oid, tables[oid])
+                was_sent = encoder is not None and held is None
                 if encoder:
                     before, after, unchanged = pgoutput.change(message)
-                    if unchanged and before and after:
-                        unchanged = self._complete(table, before, after, unchanged)
+                    if unchanged and after and (before or needs_whole_rows):
+                        unchanged = self._complete(oid, table, before or after, after, unchanged)
                     messages = encoder.change(before, after, transaction, unchanged)
-                    yield from self._records(row, encoder.topic, messages)
+                    if held is None:
+                        yield from self._records(row, encoder.topic, messages)
+                    else:
+                        held.add(transaction.position, messages)
                 row += 1
             elif kind == pgoutput.BEGIN:
                 lsn, time, xid = pgoutput.begin(message)
@@ -431,8 +433,6 @@ class PostgresSource(LogSource):
                     if (lsn, time) != (offset["commit"], offset["time"]):
                         raise _diverged(offset)
                     expects_repeat = False
-                elif lsn >= until:
-                    break
                 else:
                     offset["lsn"] = offset["commit"] = lsn
                     offset["time"], offset["row"], offset["record"] = time, 0, 0
@@ -440,7 +440,7 @@ class PostgresSource(LogSource):
             elif kind == pgoutput.COMMIT:
                 offset["lsn"], offset["row"], transaction = pgoutput.commit(message), row, None
                 # Records carry the offset, but a server that never rests sends few keepalives.
-                if (self._awaited or not encoder) and self._is_report_due():
+                if (self._awaited or not was_sent) and self._is_report_due():
                     yield self._report()
             elif kind == pgoutput.KEEPALIVE:
                 lsn, wants_reply = pgoutput.keepalive(message)
@@ -449,15 +449,18 @@ class PostgresSource(LogSource):
                 if transaction is None:
                     if expects_repeat and lsn > offset["commit"]:
                         raise _diverged(offset)
-                    if lsn >= until:
-                        break
                     offset["lsn"] = max(offset["lsn"], lsn)
                     if self._is_report_due():
                         yield self._report()
             elif kind == pgoutput.RELATION:
                 relation = pgoutput.relation(message)
-                table = self._catalog.table_of(relation)
-                tables[relation.oid] = table, self._log_encoder(relation.oid, table)
+                oid = relation.oid
+                tables[oid] = self._catalog.table_of(relation, self._last_seen.get(oid))
+                # A partition follows its root. It may have come and gone between two searches.
+                root = next((one for one in self._selected if one.oid == described), None)
+                if root and root.is_partitioned and oid not in root.family:
+                    self._mark_stale(described, "has had another partition")
+                described = oid
             elif kind == pgoutput.MESSAGE and transaction:
                 prefix, content = pgoutput.logical_message(message)
                 if prefix and re.fullmatch(self.outbox_pattern, prefix):
@@ -465,18 +468,20 @@ class PostgresSource(LogSource):
                     yield from self._records(row, topic, [record])
                 row += 1
             elif kind == pgoutput.TRUNCATE:
-                for table, encoder in (tables[oid] for oid in pgoutput.truncated(message)):
-                    if encoder:
-                        self._warn(f"table {table} was truncated: its rows remain in the topic")
-        offset["lsn"] = until
+                described = 0
+                for oid in pgoutput.truncated(message):
+                    self._mark_stale(oid, "was truncated")
 
-    def _complete(self, table: Table, before: Row, after: Row, unchanged: list[int]) -> list[int]:
-        """Fill in the large values of a row whose key has changed; return what is still missing.
+    def _complete(
+        self, oid: int, table: Table, before: Row, after: Row, unchanged: list[int]
+    ) -> list[int]:
+        """Fill in the large values that an update leaves out; return what is still missing.
 
-        The row is new to a sink, which has no old values to keep. If the table has newer values by
-        now, the changes that wrote them follow. The old key finds a change that is not visible yet.
+        A sink lacks them if the key has changed, or during a repair. If the table has newer values
+        by now, the changes that wrote them follow. The old key finds a change not yet visible.
         """
         from psycopg import DataError, ProgrammingError, sql
+        from psycopg.errors import LockNotAvailable
 
         def has_key_of(row: Row) -> sql.Composable:
             return sql.SQL(" and ").join(
@@ -496,7 +501,8 @@ class PostgresSource(LogSource):
                     old=has_key_of(before),
                 )
             ).fetchone()
-        except (ProgrammingError, DataError):  # The table was altered since.
+        except (ProgrammingError, DataError, LockNotAvailable):
+            self._mark_stale(oid, "was altered before a large value could be read")
             values = None
         if values is None:
             return unchanged

@@ -1,0 +1,118 @@
+"""The tables that need a snapshot, and when each gets its next attempt."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from pabal.connect.api import ConfigError
+from pabal.connect.sources.rows import TableId
+from pabal.connect.table_topics import SnapshotRequest
+from pabal.real_time import backoff
+
+__all__ = ["Agenda", "Need", "Postponed"]
+
+_FIRST_PAUSE_SECONDS = 0.1
+_LONGEST_PAUSE_SECONDS = 30.0
+_PATIENCE = 4  # The failures after which an error counts as a problem of the table.
+
+
+class Postponed(Exception):
+    """A snapshot has to wait, e.g. for a lock. The message completes "waiting for"."""
+
+
+@dataclass
+class Need:
+    """The reason for a snapshot."""
+
+    reason: str
+    serial: int  # Needs are numbered as they arise.
+    request: SnapshotRequest | None = None
+    failures: int = 0
+    error: str = ""
+    is_problem: bool = False
+    is_excused: bool = False  # Nobody waits for it, because it has failed.
+
+    def joined(self, later: Need) -> Need:
+        """Return the need that one snapshot meets for both."""
+        first, second = self.request, later.request
+        request = first or second
+        if request:
+            is_partial = first and second and first.keys is not None and second.keys is not None
+            keys = [key for one in (first, second) if one for key in one.keys or ()]
+            request = replace(request, keys=keys if is_partial else None)
+        return replace(self, request=request)
+
+
+class Agenda:
+    """The needs that wait, and those of the snapshot that is under way."""
+
+    def __init__(self) -> None:
+        self.serial = 0
+        self.running: dict[TableId, Need] = {}
+        self._waiting: dict[TableId, Need] = {}
+        self._not_before: dict[TableId, float] = {}
+
+    def __iter__(self) -> Iterator[tuple[TableId, Need]]:
+        yield from self.running.items()
+        yield from self._waiting.items()
+
+    def __contains__(self, table: TableId) -> bool:
+        return table in self.running or table in self._waiting
+
+    def is_waiting(self, table: TableId) -> bool:
+        """Return whether a table will get a snapshot that has not begun yet."""
+        return table in self._waiting
+
+    def add(self, table: TableId, reason: str, request: SnapshotRequest | None = None) -> None:
+        """Ask for a snapshot that begins after this moment."""
+        self.serial += 1
+        self._wait(table, Need(reason, self.serial, request))
+
+    def _wait(self, table: TableId, need: Need) -> None:
+        other = self._waiting.get(table)
+        if other:
+            need = other.joined(need) if other.serial < need.serial else need.joined(other)
+        self._waiting[table] = need
+
+    def due(self, now: float) -> list[TableId]:
+        """Return the tables whose snapshot may begin, those that have failed last."""
+        due = [table for table in self._waiting if self._not_before.get(table, 0) <= now]
+        return sorted(due, key=lambda table: self._waiting[table].failures)
+
+    def begin(self, table: TableId) -> Need:
+        """Return a table's need, which is now being met."""
+        self.running[table] = self._waiting.pop(table)
+        return self.running[table]
+
+    def finish(self, table: TableId, rest_until: float) -> None:
+        """Note that a need is met. The next snapshot of the table waits until ``rest_until``."""
+        del self.running[table]
+        self._not_before[table] = rest_until
+
+    def fail(self, table: TableId, error: Exception, now: float) -> None:
+        """Put a need back, with a pause."""
+        need = self.running.pop(table)
+        need.failures += 1
+        need.error = str(error).strip() or type(error).__name__
+        need.is_problem = need.is_excused = isinstance(error, ConfigError) or (
+            need.failures > _PATIENCE and not isinstance(error, Postponed)
+        )
+        pause = backoff(need.failures, _FIRST_PAUSE_SECONDS, _LONGEST_PAUSE_SECONDS)
+        self._not_before[table] = now + pause
+        self._wait(table, need)
+
+    def give_back(self) -> None:
+        """Put back the needs that a snapshot has not come to."""
+        while self.running:
+            self._wait(*self.running.popitem())
+
+    def hurry(self) -> None:
+        """End all pauses, because somebody waits for the tables."""
+        self._not_before.clear()
+        for _, need in self:
+            need.is_excused = False
+
+    def owes(self, serial: int) -> bool:
+        """Return whether a need up to this number is neither met nor has failed."""
+        return any(need.serial <= serial and not need.is_excused for _, need in self)

@@ -1,0 +1,418 @@
+"""Keeps the topics of a `LogSource` equal to their tables, by snapshots of single tables.
+
+The log lacks much of what a change of the schema does to rows. So a table gets a new snapshot when
+its `Shape` changes, or when the source finds a reason in the log. The snapshot is read between the
+transactions of the log, and the worker sends only its difference to the topic.
+
+A table that keeps its key is *live* meanwhile: its changes are sent, and the snapshot spares their
+rows. The changes of any other table are dropped up to the snapshot, and held until it is sent.
+
+The copier's fields of an offset are:
+
+- ``tables``: the ids of the tables whose changes are sent, and ``shapes``, their shapes.
+- ``stale``: those of them that need a snapshot, and ``resend``, the tables whose next snapshot is
+  sent whole.
+- ``doubts``: why a table's copies may differ, if no snapshot can mend that.
+- ``request``: the last `SnapshotRequest` that was taken.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Mapping
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
+from pabal.connect.config_error import TopicRefused
+from pabal.connect.kafka_config import suggestion
+from pabal.connect.sources.agenda import Agenda, Postponed
+from pabal.connect.sources.held import HeldChanges
+from pabal.connect.sources.rows import Encoder, Table, TableId
+from pabal.connect.sources.shapes import Shape
+from pabal.connect.table_topics import Replacement, SnapshotRequest
+from pabal.real_time import monotonic
+
+if TYPE_CHECKING:
+    from pabal.connect.sources.log_source import Items, LogSource, Snapshot
+
+__all__ = ["Copier", "Route"]
+
+_TURN_SECONDS = 0.2  # That a snapshot gets at a time.
+_LOG_TURN_SECONDS = 0.08  # That the log gets in between.
+_DISCOVERY_SECONDS = 1.0, 5.0  # Between two looks at the catalog; longer if they are slow.
+_TABLES_PER_SNAPSHOT = 200
+_PATIENCE = 3  # The failures of a snapshot after which the status says what it waits for.
+_TO_THE_LOG = Offset[Any](None)  # Ends a turn.
+
+
+class Route(NamedTuple):
+    """Where the changes of a table go."""
+
+    table: Table
+    encoder: Encoder | None = None  # None: nowhere.
+    held: HeldChanges | None = None  # None: to the topic.
+    needs_whole_rows: bool = False  # A snapshot spares them, so it adds no missing value.
+
+
+@dataclass
+class _Copy:
+    """A table of the snapshot that is under way."""
+
+    table: Table
+    request: SnapshotRequest | None
+    live: Replacement | None = None
+    held: HeldChanges | None = None
+    is_outdated: bool = False
+
+
+class Copier:
+    """The snapshots of one call of `LogSource.read`."""
+
+    def __init__(self, source: LogSource) -> None:
+        self.next_turn = 0.0
+        self._source = source
+        self._topics = source.context._topics
+        self._agenda = Agenda()
+        self._tables: Mapping[TableId, Table] = {}  # As of the last discovery.
+        self._next_discovery = 0.0  # 0 while one is owed.
+        self._routes: dict[TableId, Route] = {}
+        self._copies: dict[TableId, _Copy] = {}
+        self._round: Items | None = None
+        self._goal: int | None = None
+
+    @property
+    def _offset(self) -> dict[str, Any]:
+        return self._source._offset
+
+    def _store(self, **fields: object) -> None:
+        """Change the offset. Its lists are never changed in place, as records share them."""
+        needs = dict(self._agenda)
+        self._offset.update(
+            fields,
+            stale=[each for each in needs if each in self._offset.get("tables", ())],
+            resend=list(dict.fromkeys(each for each, need in self._agenda if need.request)),
+        )
+        for name in ("stale", "resend", "doubts", "request"):
+            if not self._offset.get(name, True):
+                del self._offset[name]
+
+    def _shape(self, table: TableId) -> Shape | None:
+        text = self._offset["shapes"].get(str(table))
+        return Shape.parse(text) if text else None
+
+    def _set_shape(self, each: TableId, table: Table) -> None:
+        self._store(shapes=self._offset["shapes"] | {str(each): str(Shape.of(table))})
+
+    def _mute(self, table: TableId) -> None:
+        self._routes.pop(table, None)
+        self._store(tables=[each for each in self._offset["tables"] if each != table])
+
+    def start(self) -> Items:
+        """Copy all tables if there is no offset. Otherwise take up what it says."""
+        source = self._source
+        if not self._offset:
+            yield from self._copy_all()
+            return
+        tables = self._tables = source._usable(source._find_tables())
+        self._offset.pop("copying", None)
+        followed = self._offset.setdefault("tables", list(tables))
+        shapes = {str(each): str(Shape.of(tables[each])) for each in followed if each in tables}
+        self._offset.setdefault("shapes", shapes)
+        resend = self._offset.get("resend", ())
+        for each in dict.fromkeys([*resend, *self._offset.get("stale", ())]):
+            request = SnapshotRequest(0, "") if each in resend else None
+            self._agenda.add(each, "was being copied at the last stop", request)
+        for each in followed if self._topics.refused else ():
+            if each not in tables:  # Its changes are dropped from now on.
+                self._agenda.add(each, "has a topic that refused a record")
+        self._store()
+
+    def close(self) -> None:
+        """Abandon the snapshot that is under way."""
+        if self._round:
+            self._round.close()
+
+    # What the source asks and tells.
+
+    def route(self, each: TableId, table: Table) -> Route:
+        """Return the way for the changes of a table, as the log describes it."""
+        route = self._routes.get(each)
+        if route is None or route.table is not table:
+            route = self._routes[each] = self._new_route(each, table)
+        return route
+
+    def _new_route(self, each: TableId, table: Table) -> Route:
+        if not self.follows(each):
+            return Route(table)
+        copy, shape, known = self._copies.get(each), Shape.of(table), self._shape(each)
+        if known and not shape.has_columns_of(known):
+            self.mark_stale(each, shape.difference(known))
+            if shape.name != known.name or (
+                not shape.has_identity_of(known) and (copy or self._can_repair(table))
+            ):
+                if copy:
+                    copy.is_outdated = True
+                self._agenda.add(each, shape.difference(known))
+                self._mute(each)
+                return Route(table)
+        encoder = self._source._change_encoder(table)
+        return Route(table, encoder, copy and copy.held, bool(copy and copy.live))
+
+    def follows(self, table: TableId) -> bool:
+        """Return whether the changes of a table may be needed."""
+        copy = self._copies.get(table)
+        return table in self._offset["tables"] or bool(copy and not copy.is_outdated)
+
+    def mark_stale(self, each: TableId, reason: str) -> None:
+        """Note that something has changed a table's rows without sending them."""
+        if not self.follows(each):
+            return
+        table = self._tables.get(each)
+        if table is None or each not in self._offset["tables"] or self._can_repair(table):
+            if each not in self._agenda:
+                self._next_discovery = 0.0
+            self._agenda.add(each, reason)
+            self._store()
+        elif self._source._repairs:
+            self._store(doubts=self._offset.get("doubts", {}) | {str(each): reason})
+        else:
+            self._source._warn(
+                f"table {table} {reason}, so its copies may differ: run pabal connect snapshot"
+            )
+
+    def _can_repair(self, table: Table) -> bool:
+        """Without a key, the rows of a copy are known only from all records of the topic."""
+        source = self._source
+        return source._repairs and (bool(table.key) or self._topics.is_whole(source._topic(table)))
+
+    def hurry(self) -> None:
+        """Begin to catch up with the database as it is now."""
+        self.next_turn = self._next_discovery = 0.0
+        self._goal = None
+        self._agenda.hurry()
+
+    def has_caught_up(self) -> bool:
+        """Return whether the snapshots are sent that were needed at the first call."""
+        if self._goal is None and self._next_discovery:
+            self._goal = self._agenda.serial
+        return self._goal is not None and not self._agenda.owes(self._goal)
+
+    def facts(self) -> dict[str, Any]:
+        """Return the part of `Source.status` that is about snapshots."""
+        names = {str(each): str(table) for each, table in self._tables.items()}
+        needs = {names[str(each)]: need for each, need in self._agenda if str(each) in names}
+        problems = {name: need.error for name, need in needs.items() if need.is_problem}
+        for each, reason in self._offset.get("doubts", {}).items():
+            if each in names:
+                problems[names[each]] = (
+                    f"its changes are sent, but it {reason}; it has no key and its topic has lost "
+                    "records, so empty its copies and run pabal connect snapshot"
+                )
+        waits = [
+            f"{need.error}, to take a snapshot of {name}"
+            for name, need in needs.items()
+            if need.failures > _PATIENCE and not need.is_problem
+        ]
+        return {
+            "phase": "snapshot" if self._copies or not self._offset else "log",
+            "pending_snapshots": len(needs),
+            "problems": problems,
+            "waiting_for": "; ".join(waits[:3]),
+        }
+
+    # Turns.
+
+    def take_turn(self) -> Items:
+        """Do a share of the work. The log has to be between two transactions."""
+        now = monotonic()
+        if now >= self._next_discovery or self._has_new_requests():
+            self._discover()
+            self._take_requests()
+        if self._round is None and self._agenda.due(now):
+            self._round = self._copy_some()
+        for item in self._round or ():
+            if item is _TO_THE_LOG:
+                break
+            yield item
+            if monotonic() >= now + _TURN_SECONDS:
+                break
+        else:
+            self._round = None
+        self.next_turn = monotonic() + _LOG_TURN_SECONDS
+
+    def _discover(self) -> None:
+        source, began = self._source, monotonic()
+        tables = self._tables = source._usable(source._prepare_tables())
+        source._announce(tables)
+        followed = set(self._offset["tables"])
+        for each in followed - tables.keys():
+            if each not in self._agenda:
+                self._agenda.add(each, "is gone")
+        for each, table in tables.items():
+            shape, known = Shape.of(table), self._shape(each)
+            if each not in followed or known is None or shape.name != known.name:
+                if each not in self._agenda:
+                    self._agenda.add(each, shape.difference(known) if known else "is not copied yet")
+            elif shape != known and not self._agenda.is_waiting(each):
+                self.mark_stale(each, shape.difference(known))
+                if not self._agenda.is_waiting(each):  # It cannot be repaired, and that was said.
+                    self._set_shape(each, table)
+        shortest, longest = _DISCOVERY_SECONDS
+        self._next_discovery = monotonic() + min(max(50 * (monotonic() - began), shortest), longest)
+
+    def _has_new_requests(self) -> bool:
+        requests = self._topics.requests()
+        return bool(requests) and requests[-1].id > self._offset.get("request", 0)
+
+    def _take_requests(self) -> None:
+        for request in self._topics.requests():
+            if request.id <= self._offset.get("request", 0):
+                continue
+            names = {str(table): each for each, table in self._tables.items()}
+            found = [each for each, table in self._tables.items() if table.name == request.table]
+            found = [names[request.table]] if request.table in names else found
+            if len(found) == 1:
+                has_key = self._tables[found[0]].key
+                whole = SnapshotRequest(request.id, request.table)
+                self._agenda.add(found[0], "was asked for", request if has_key else whole)
+                self._agenda.hurry()
+                self._topics.answer(request, None)
+            elif found:
+                self._topics.answer(request, f"several tables are named {request.table}: add the schema")
+            else:
+                hint = suggestion(request.table, [*names, *(t.name for t in self._tables.values())])
+                self._topics.answer(request, f"it copies no table {request.table}{hint}")
+            self._store(request=request.id)
+
+    # Snapshots.
+
+    def _copy_all(self) -> Items:
+        """Take the first snapshot. What it cannot copy is left to the later ones."""
+        source = self._source
+        tables = self._tables = source._usable(source._prepare_tables())
+        with ExitStack() as stack:
+            snapshot = yield from source._open_snapshot(tables, stack)
+            shapes = {str(each): str(Shape.of(table)) for each, table in tables.items()}
+            request = max((one.id for one in self._topics.requests()), default=0)
+            tables = tables if source.snapshot else {}
+            followed = [each for each in self._tables if each not in tables]
+            for each, table in tables.items():
+                is_empty = self._topics.is_empty(source._topic(table))
+                self._agenda.add(each, "", None if is_empty else SnapshotRequest(0, ""))
+                self._copies[each] = _Copy(table, self._agenda.begin(each).request)
+            self._store(tables=followed, shapes=shapes, request=request * source.snapshot)
+            stack.callback(self._end_round)
+            for each in tables:
+                try:
+                    yield from self._send(snapshot, each)
+                except (Postponed, TopicRefused) as error:
+                    self._agenda.fail(each, error, monotonic())
+                    break
+        yield Offset(self._offset.copy())
+
+    def _copy_some(self) -> Items:
+        """Take one snapshot of the tables that need it, and drop those that are gone."""
+        source, tables = self._source, self._tables
+        chosen = self._agenda.due(monotonic())[:_TABLES_PER_SNAPSHOT]
+        # From here on, the log has the tables as the catalog has them, or newer.
+        yield from self._follow_up_to(source._log_end())
+        yield None  # Commits the changes, which a replacement may look for in the topic.
+        with ExitStack() as stack:
+            stack.callback(self._end_round)
+            for each in chosen:
+                self._begin(each, tables.get(each), stack)
+            if not self._copies:
+                yield Offset(self._offset.copy())
+                return
+            current = list(self._copies)
+            try:
+                wanted = {each: copy.table for each, copy in self._copies.items()}
+                snapshot = yield from source._open_snapshot(wanted, stack)
+                yield from self._follow_up_to(snapshot.transaction.position)
+                for each in wanted:
+                    current = [each]
+                    yield from self._send(snapshot, each)
+            except Exception as error:  # noqa: BLE001 - the other tables go on
+                source.context.log.info("a snapshot is put off: %s", error)
+                for each in current:
+                    self._agenda.fail(each, error, monotonic())
+                self._next_discovery = 0.0
+
+    def _follow_up_to(self, position: str) -> Generator[SourceItem[Any], None, None]:
+        while not self._source._includes(self._offset, position):
+            yield _TO_THE_LOG
+
+    def _begin(self, each: TableId, table: Table | None, stack: ExitStack) -> None:
+        need, known = self._agenda.begin(each), self._shape(each)
+        self._routes.pop(each, None)
+        if table is None:
+            self._agenda.finish(each, 0.0)
+            self._mute(each)
+            shapes = self._offset["shapes"]
+            self._store(shapes={name: shapes[name] for name in shapes if name != str(each)})
+            return
+        self._source.context.log.info("taking a snapshot of %s, which %s", table, need.reason)
+        copy = self._copies[each] = _Copy(table, need.request)
+        is_kept = known is not None and known.has_identity_of(Shape.of(table))
+        if table.key and is_kept and each in self._offset["tables"]:
+            origin = self._source._encoder(table).origin
+            copy.live = self._topics.replacement(origin, is_live=True, request=need.request)
+            stack.callback(copy.live.close)
+        else:
+            copy.held = stack.enter_context(closing(HeldChanges()))
+            self._mute(each)
+        self._set_shape(each, table)
+
+    def _end_round(self) -> None:
+        self._agenda.give_back()
+        for each in self._copies:
+            self._routes.pop(each, None)
+        self._copies = {}
+
+    def _send(self, snapshot: Snapshot, each: TableId) -> Items:
+        """Send one table of a snapshot, and let its changes go to the topic from then on."""
+        copy, began = self._copies[each], monotonic()
+        found = snapshot.tables.get(each)
+        copy.is_outdated |= not (found and Shape.of(found).has_columns_of(Shape.of(copy.table)))
+        with closing(self._records(snapshot, each, copy)) as items:
+            while not copy.is_outdated:
+                try:
+                    yield next(items)
+                except StopIteration:
+                    break
+            else:
+                raise Postponed("the end of the changes to its schema")
+        # A table that needs snapshots all the time gets at most a fifth of the time.
+        self._agenda.finish(each, monotonic() + 4 * (monotonic() - began))
+        del self._copies[each]
+        self._routes.pop(each, None)
+        doubts = self._offset.get("doubts", {})
+        self._offset["tables"] = list(dict.fromkeys([*self._offset["tables"], each]))
+        self._store(doubts={name: doubts[name] for name in doubts if name != str(each)})
+        yield Offset(self._offset.copy())
+
+    def _records(self, snapshot: Snapshot, each: TableId, copy: _Copy) -> Items:
+        encoder, position = self._source._encoder(snapshot.tables[each]), snapshot.transaction.position
+        replacement = copy.live or self._topics.replacement(
+            encoder.origin, is_live=False, request=copy.request
+        )
+        with closing(replacement):
+            for batch in snapshot.read(each):
+                if batch is None:
+                    yield None
+                    continue
+                keys, values, headers = encoder.snapshot(batch, snapshot.transaction)
+                offset = self._offset.copy()
+                yield replacement.add(
+                    SourceBatch(encoder.topic, values, keys, offset=offset, headers=headers)
+                )
+            for item in replacement.finish(position):
+                if item is not None:
+                    item.offset = self._offset.copy()
+                yield item
+        for at, messages in copy.held or ():
+            if not self._source._is_before(at, position):
+                for key, value, headers in messages:
+                    offset = self._offset.copy()
+                    yield SourceRecord(encoder.topic, value, key, offset=offset, headers=headers)

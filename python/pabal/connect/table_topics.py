@@ -1,0 +1,96 @@
+"""What a database source asks its worker about the topics of its tables.
+
+These classes are the answers without a worker, as in ``check``: no topic exists yet.
+`pabal.connect.live_topics` has those of a running task.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from pabal.connect.api import Offset, SourceBatch
+
+__all__ = ["Origin", "Replacement", "SnapshotRequest", "TableTopics"]
+
+
+@dataclass(frozen=True)
+class SnapshotRequest:
+    """A person's request to send a table again, or only the rows with some keys."""
+
+    id: int  # Ascends, also when the connector is created again.
+    table: str
+    keys: Sequence[Mapping[str, Any]] | None = None
+
+
+@dataclass(frozen=True)
+class Origin:
+    """Tells the records of one table from the others of a topic, and says how they are deleted."""
+
+    table: str  # As in the header `table`.
+    topic: str  # Before the worker's transforms.
+    server: str | None = None  # The `source.name` of Debezium's envelope.
+    is_alone: bool = False  # All records of the topic are the table's, even without a mark.
+    has_deletes: bool = True  # Not if the settings leave deletes out.
+    has_tombstones: bool = True  # Whether one follows a delete that has a value.
+
+
+class Replacement:
+    """Takes a snapshot of one table, and makes the table's topic equal to it."""
+
+    def add(self, batch: SourceBatch[Any]) -> SourceBatch[Any] | None:
+        """Take rows of the snapshot. Return them if they are to be sent as they are."""
+        return batch
+
+    def finish(self, position: str) -> Iterator[Offset[Any] | None]:
+        """Yield the deletes and then the rows that the topic needs, or None while it is read.
+
+        The source passes each item on, after it has set its ``offset``.
+        """
+        return iter(())
+
+    def close(self) -> None:
+        """Remove the temporary file."""
+
+
+class TableTopics:
+    """The topics of a source's tables."""
+
+    @property
+    def refused(self) -> Mapping[str, str]:
+        """The watched topics that cannot be written until a restart, with the reasons."""
+        return {}
+
+    def free_name(self, topic: str) -> str:
+        """Return a name that brokers accept beside the others. They take ``.`` for ``_``."""
+        return topic
+
+    def watch(self, topic: str, *, has_key: bool) -> None:
+        """Promise that a `Replacement` can make up for any records that the topic misses."""
+
+    def is_empty(self, topic: str) -> bool:
+        """Return whether nothing was ever sent to a topic."""
+        return True
+
+    def is_whole(self, topic: str) -> bool:
+        """Return whether retention has deleted none of a topic's records."""
+        return True
+
+    def replacement(
+        self, origin: Origin, *, is_live: bool, request: SnapshotRequest | None
+    ) -> Replacement:
+        """Begin a replacement, after the earlier records are committed.
+
+        With ``is_live``, the table's changes go on meanwhile, and the rows that they touch are left
+        to them. Rows that the topic already has are sent only for a ``request``.
+        """
+        return Replacement()
+
+    def requests(self) -> Sequence[SnapshotRequest]:
+        """Return the stored requests, oldest first. The source's offset says which are done."""
+        return ()
+
+    def answer(self, request: SnapshotRequest, error: str | None) -> None:
+        """Tell the person that a request is accepted, or why it is not."""
