@@ -179,25 +179,6 @@ def test_a_snapshot_can_be_left_halfway(database: Any, reader: Reader) -> None:
     assert len(reader.read(1)) < len(reader.read()) == 9
 
 
-def test_a_partial_row_stops_the_source(database: Any, reader: Reader) -> None:
-    database.query("insert into orders values (1, 'tea')")
-    database.query("set binlog_row_image = minimal")
-    database.query("update orders set id = 2")
-    with pytest.raises(Exception, match="was logged without binlog_row_image=FULL"):
-        reader.read()
-
-
-def test_changes_that_the_log_lacks_are_reported(database: Any, reader: Reader) -> None:
-    database.query(
-        "create table t (o int, foreign key (o) references orders (id) on delete cascade)"
-    )
-    assert "a foreign key changes" in reader.instance().check()[-1]
-    database.query("set binlog_format = statement")
-    database.query("insert into orders values (1, 'tea')")
-    assert reader.read() == []
-    assert "orders was logged without its rows" in reader.status["warning"]
-
-
 def test_a_missing_privilege_is_named(mariadb: Mariadb, database: Any) -> None:
     name = database.db.decode()
     user = f"{name}@'127.0.0.1'"

@@ -8,7 +8,8 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from pabal.connect.api import ConfigError, require
 
-DENIED = {1044, 1045, 1142, 1227}  # Access to a database, the server, a table, an operation.
+# Access to a database, the server, a table, a column, an operation.
+DENIED = {1044, 1045, 1142, 1143, 1227}
 _SSL_MODES = ("disabled", "preferred", "required", "verify_ca", "verify_identity")
 _OPTIONS = ("ssl-mode", "ssl-ca", "ssl-cert", "ssl-key", "socket")
 

@@ -84,6 +84,11 @@ class Rows:
         """Whether the rows are new."""
         return self.kind in _INSERTS
 
+    @property
+    def are_deleted(self) -> bool:
+        """Whether the rows are gone."""
+        return self.kind in _DELETES
+
     def changes(self, table_map: TableMap) -> Iterator[tuple[Row | None, Row | None]]:
         """Yield each row before and after the change."""
         reader = Reader(self.data)

@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
-from pabal.connect.sources.mysql.connection import Connection
+from typing import NamedTuple
+
+from pabal.connect.drivers import quoted
+from pabal.connect.drivers.mysql import pymysql
+from pabal.connect.sources.mysql.connection import Connection, error_code
 from pabal.connect.sources.rows import Column, Table, in_key_order
 
+Name = tuple[str, str]  # Of a database and a table.
+
+MISSING = {1049, 1146}  # The errors for a database and a table that do not exist.
 _BINARY = """
     binary varbinary tinyblob blob mediumblob longblob vector geometry point linestring polygon
     multipoint multilinestring multipolygon geometrycollection geomcollection bit
@@ -21,7 +28,51 @@ _TYPES = {
     "datetime": "timestamp",
     "timestamp": "timestamptz",
 }
-_OF_USERS = "table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema')"
+_SYSTEM_DATABASES = ("mysql", "sys", "information_schema", "performance_schema")
+_WITH_TRANSACTIONS = {"innodb", "rocksdb"}
+# The rows of other engines are elsewhere, and change without the server's log.
+_WITHOUT_TRANSACTIONS = {"myisam", "aria", "memory", "archive", "csv", "s3"}
+
+
+class Storage(NamedTuple):
+    """How a table is stored."""
+
+    kind: str
+    engine: str
+
+    @property
+    def is_table(self) -> bool:
+        """Whether it counts among "all tables"."""
+        return self.kind not in ("VIEW", "SEQUENCE", "TEMPORARY")
+
+    @property
+    def has_transactions(self) -> bool:
+        """Whether a snapshot sees the table as it was at the snapshot's position."""
+        return self.engine.lower() in _WITH_TRANSACTIONS
+
+    def obstacle(self, table: Table) -> str:
+        """Return why the log cannot keep a copy equal, and what to do; or nothing."""
+        alter = f"ALTER TABLE {backquoted(table.schema, table.name)}"
+        if not self.is_table:
+            return f"it is a {self.kind.lower()}, whose rows the log lacks: leave it out"
+        if self.kind == "SYSTEM VERSIONED":
+            return (
+                "it has system versioning, so the log mixes its rows with their history: leave it "
+                f"out, or give up the history with {alter} DROP SYSTEM VERSIONING"
+            )
+        if self.has_transactions:
+            return ""
+        convert = f"{alter} ENGINE=InnoDB"
+        if self.engine.lower() not in _WITHOUT_TRANSACTIONS:
+            return f"the log lacks changes in engine {self.engine}: leave it out, or {convert}"
+        if not table.key:  # With a key, it does no harm if the log repeats what the snapshot has.
+            return f"it has neither transactions nor a key: add a primary key, or {convert}"
+        return ""
+
+
+def backquoted(schema: str, table: str) -> str:
+    """Return the name of a table for a statement that the user is to run."""
+    return ".".join(f"`{part.replace('`', '``')}`" for part in (schema, table))
 
 
 def column(
@@ -38,12 +89,27 @@ def column(
     return Column(name, kind, declared, precision, nullable)
 
 
-def table_names(connection: Connection) -> list[tuple[str, str]]:
-    """Return database and name of all tables that the user can see."""
-    return connection.query(
-        "select table_schema, table_name from information_schema.tables "
-        f"where table_type = 'BASE TABLE' and {_OF_USERS}"
+def storages(connection: Connection, database: str = "") -> dict[Name, Storage]:
+    """Return all tables and views that the user can see, or those of one database."""
+    where = f"= {connection.literal(database)}" if database else f"not in {_SYSTEM_DATABASES}"
+    rows = connection.query(
+        "select table_schema, table_name, table_type, coalesce(engine, '') "
+        f"from information_schema.tables where table_schema {where}"
     )
+    return {(schema, name): Storage(kind, engine) for schema, name, kind, engine in rows}
+
+
+def definition(connection: Connection, schema: str, table: str) -> str:
+    """Return the statement that creates a table, or nothing if it does not exist.
+
+    It raises `Denied` if the user has privileges on some of its columns only.
+    """
+    try:
+        return str(connection.query(f"show create table {quoted(schema, table)}")[0][1])
+    except pymysql().MySQLError as error:
+        if error_code(error) in MISSING:
+            return ""
+        raise
 
 
 def describe(connection: Connection, schema: str, table: str) -> Table:
@@ -77,12 +143,3 @@ def describe(connection: Connection, schema: str, table: str) -> Table:
         if index == "PRI":  # Without a primary key, a unique one takes its place.
             key[int(places.get(name, len(columns)))] = name
     return Table(schema, table, tuple(columns), in_key_order(key))
-
-
-def cascading(connection: Connection) -> set[str]:
-    """Return the tables that foreign keys change, which InnoDB does without logging the rows."""
-    rows = connection.query(
-        "select constraint_schema, table_name from information_schema.referential_constraints "
-        "where update_rule in ('CASCADE', 'SET NULL') or delete_rule in ('CASCADE', 'SET NULL')"
-    )
-    return {f"{schema}.{table}" for schema, table in rows}

@@ -24,8 +24,19 @@ _CANNOT_READ_LOG = 1236
 _BINLOG_DUMP, _BINLOG_DUMP_GTID = 0x12, 0x1E  # Commands of the protocol.
 _SESSION = """
     set time_zone = '+00:00', sql_mode = 'ANSI_QUOTES', lock_wait_timeout = 5,
-    net_write_timeout = 3600
+    net_write_timeout = 3600, sql_quote_show_create = on, sql_big_selects = on,
+    sql_select_limit = 18446744073709551615
+    /*!80030 , show_gipk_in_create_table_and_information_schema = on */
 """
+
+
+class Denied(ConfigError):
+    """The user lacks a privilege."""
+
+
+def error_code(error: BaseException) -> int | None:
+    """Return the server's number of an error."""
+    return error.args[0] if isinstance(error, pymysql().MySQLError) and error.args else None
 
 
 class Connection:
@@ -39,6 +50,7 @@ class Connection:
         )
         server = self._driver.get_server_info().removeprefix("5.5.5-")  # A disguise of MariaDB.
         self.is_mariadb = "MariaDB" in server
+        self.id: int = self._driver.thread_id()
         self.version = tuple(map(int, re.findall(r"\d+", server)[:3]))
 
     def close(self) -> None:
@@ -55,7 +67,7 @@ class Connection:
             cursor.execute(query)
         except pymysql().OperationalError as error:
             if error.args[0] in DENIED:
-                raise ConfigError(error.args[1]) from None
+                raise Denied(error.args[1]) from None
             raise
         return iter(cursor.fetchone, None)
 
@@ -65,6 +77,17 @@ class Connection:
             tuple(value.decode() if isinstance(value, bytes) else value for value in row)
             for row in self.rows(query)
         ]
+
+    def records(self, query: str) -> list[dict[str, str]]:
+        """Run a statement, and return its rows by the names of their columns."""
+        rows = self.query(query)
+        names = [column[0] for column in self._driver._result.description]
+        return [dict(zip(names, row, strict=True)) for row in rows]
+
+    def variables(self, *names: str) -> dict[str, str]:
+        """Return those of some global variables that the server has."""
+        listed = ", ".join(map(self.literal, names))
+        return dict(self.query(f"show global variables where variable_name in ({listed})"))
 
     def literal(self, text: str) -> str:
         """Return a string for use in SQL."""

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from typing import Any
 
 from pabal import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers import quoted
+from pabal.connect.drivers.mysql import pymysql
+from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.log_source import BATCH_BYTES, TableId
-from pabal.connect.sources.mysql import catalog, values
-from pabal.connect.sources.mysql.connection import Connection
+from pabal.connect.sources.mysql import catalog, locks, values
+from pabal.connect.sources.mysql.connection import Connection, error_code
 from pabal.connect.sources.rows import Column, Row, Table, Transaction
 
-_BEGIN = "start transaction with consistent snapshot, read only"
+_REBUILT = 1412  # The error for a table that is newer than the snapshot.
+_ALTERED = "the end of the changes to its schema"
 # Each gives the text that the log gives for the same value.
 _TO_TEXT: dict[str, Callable[[Any], str | None]] = {
     "boolean": lambda data: "f" if data == b"\0" else "t",
@@ -29,58 +32,96 @@ _TO_TEXT: dict[str, Callable[[Any], str | None]] = {
 
 
 class MysqlSnapshot:
-    """A `Snapshot` of InnoDB. ``stack`` closes its connection."""
+    """A `Snapshot`, which locks a table only while reading it. ``stack`` closes its connections.
 
-    def __init__(self, dsn: str, tables: Mapping[TableId, Table], stack: ExitStack) -> None:
+    It raises `Postponed` if writers would have to wait for more than ``patience`` seconds. The
+    tables in ``without_transactions`` are read as they are now, not as they were at the position.
+    """
+
+    def __init__(
+        self,
+        dsn: str,
+        tables: Mapping[TableId, Table],
+        stack: ExitStack,
+        *,
+        patience: float = 1.0,
+        without_transactions: Collection[TableId] = (),
+        warn: Callable[[str], None] = lambda warning: None,
+    ) -> None:
         connection = self._connection = stack.enter_context(closing(Connection(dsn)))
+        self._today = stack.enter_context(closing(Connection(dsn)))  # Outside of the snapshot.
+        self._without_transactions = without_transactions
+        self._warn = warn
         names = [quoted(table.schema, table.name) for table in tables.values()]
         connection.query("set session transaction isolation level repeatable read")
         limit = "max_statement_time" if connection.is_mariadb else "max_execution_time"
-        connection.query(f"set {limit} = 0")
-        position = self._begin_without_lock() if connection.is_mariadb else None
+        connection.query(f"set {limit} = 0, lock_wait_timeout = 1")
+        position = locks.begin(dsn, connection, names, patience)
         if position is None:
-            position = self._begin_with_lock(dsn, names)
-        for name in names:  # Keeps the table from being altered.
-            connection.query(f"select 1 from {name} limit 1")
+            raise Postponed("the end of the transactions that write to the tables")
         details = {"server_id": 0, "file": "", "pos": 0, "row": 0}
         self.transaction = Transaction(position, int(real_time.since_1970() * 1e6), details)
         self.tables: Mapping[TableId, Table] = {
-            each: catalog.describe(connection, table.schema, table.name)
+            each: catalog.describe(self._today, table.schema, table.name)
             for each, table in tables.items()
         }
 
     def read(self, table: TableId) -> Iterator[Sequence[Row] | None]:
-        columns = self.tables[table].columns
-        name = quoted(self.tables[table].schema, self.tables[table].name)
-        query = f"select {', '.join(map(_expression, columns))} from {name}"
-        batch, size = [], 0
-        for row in self._connection.rows(query):
-            batch.append(row)
-            size += len(row) + sum(map(len, filter(None, row)))
-            if size >= BATCH_BYTES:
-                yield list(map(_texts, columns, zip(*batch)))
-                batch, size = [], 0
-        if batch:
-            yield list(map(_texts, columns, zip(*batch)))
-
-    def _begin_without_lock(self) -> str | None:
-        """Return the position; None if the log's file has an event above max_allowed_packet."""
-        query, literal = self._connection.query, self._connection.literal
-        query(_BEGIN)
-        (_, file), (_, place) = sorted(query("show status like 'binlog_snapshot_%'"))
-        position: str | None = query(f"select binlog_gtid_pos({literal(file)}, {place})")[0][0]
-        return position
-
-    def _begin_with_lock(self, dsn: str, names: list[str]) -> str:
-        """Return the position. Writers wait meanwhile, so it is the end of the log."""
-        with closing(Connection(dsn)) as locker:
+        described = self.tables[table]
+        name = quoted(described.schema, described.name)
+        self._lock(described, name)
+        query = f"{', '.join(map(_expression, described.columns))} from {name}"
+        if table in self._without_transactions:  # Writers wait until the server has the result.
+            yield from self._batches(described, f"select sql_buffer_result {query}")
+            self._connection.query("rollback to unlocked")
+            return
+        with locks.giving_way(self._today, self._connection, name) as gave_way:
             try:
-                if names:
-                    locker.query("lock tables " + ", ".join(f"{name} read" for name in names))
-            except ConfigError:  # The user may have the privilege RELOAD instead.
-                locker.query("flush tables with read lock")
-            self._connection.query(_BEGIN)
-            return locker.log_end()
+                yield from self._batches(described, f"select {query}")
+                self._connection.query("rollback to unlocked")
+            except pymysql().MySQLError:
+                if not gave_way.is_set():
+                    raise
+        if gave_way.is_set():
+            raise Postponed(_ALTERED)
+
+    def _lock(self, table: Table, name: str) -> None:
+        """Keep a table from being altered, unless that has happened already."""
+        self._connection.query("savepoint unlocked")
+        try:
+            self._connection.query(f"select 1 from {name} limit 1")
+        except pymysql().MySQLError as error:
+            if error_code(error) in locks.GAVE_UP:
+                raise Postponed("a lock that another session holds") from None
+            if error_code(error) in (_REBUILT, *catalog.MISSING):
+                raise Postponed(_ALTERED) from None
+            raise
+        if catalog.describe(self._today, table.schema, table.name) != table:
+            raise Postponed(_ALTERED)
+
+    def _batches(self, table: Table, query: str) -> Iterator[Sequence[Row]]:
+        converters = [self._converter(table, column) for column in table.columns]
+        batch, size = [], 0
+        try:
+            for row in self._connection.rows(query):
+                batch.append(row)
+                size += len(row) + sum(map(len, filter(None, row)))
+                if size >= BATCH_BYTES:
+                    yield list(map(_texts, converters, zip(*batch)))
+                    batch, size = [], 0
+        except UnicodeDecodeError as error:
+            part = error.object[max(error.start - 20, 0) : error.end + 20]
+            raise ConfigError(
+                f"table {table} has text that is not Unicode, near {part!r}: correct that row"
+            ) from None
+        if batch:
+            yield list(map(_texts, converters, zip(*batch)))
+
+    def _converter(self, table: Table, column: Column) -> Callable[[Any], str | None]:
+        convert = _address if column.declared == "inet6" else _TO_TEXT.get(column.type, _text)
+        if column.type.startswith(("date", "timestamp")):
+            return values.or_warn(convert, values.zero_date_warning(table, column.name), self._warn)
+        return convert
 
 
 def _expression(column: Column) -> str:
@@ -92,8 +133,7 @@ def _expression(column: Column) -> str:
     return f"{name} + 0" if column.type.startswith(("int", "decimal")) else name  # No ZEROFILL.
 
 
-def _texts(column: Column, fetched: Sequence[Any]) -> Row:
-    convert = _address if column.declared == "inet6" else _TO_TEXT.get(column.type, _text)
+def _texts(convert: Callable[[Any], str | None], fetched: Sequence[Any]) -> Row:
     return [None if value is None else convert(value) for value in fetched]
 
 

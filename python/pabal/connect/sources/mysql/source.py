@@ -11,15 +11,18 @@ from __future__ import annotations
 
 import functools
 import secrets
-from collections.abc import Generator, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 
+from pabal import real_time
 from pabal.connect.api import ConfigError, require
 from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.debezium.config import mysql_settings
 from pabal.connect.sources.log_source import (
     RESNAPSHOT,
+    WAIT,
     Items,
     LogOffset,
     LogSource,
@@ -27,23 +30,19 @@ from pabal.connect.sources.log_source import (
     TableId,
 )
 from pabal.connect.sources.mysql import binlog, catalog, charsets, transactions
-from pabal.connect.sources.mysql.connection import Connection
+from pabal.connect.sources.mysql.cascades import Cascades
+from pabal.connect.sources.mysql.catalog import Name, Storage
+from pabal.connect.sources.mysql.connection import Connection, Denied
 from pabal.connect.sources.mysql.gtids import MariadbPosition, MysqlPosition, Position
+from pabal.connect.sources.mysql.logging_rules import LoggingRules
 from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
 from pabal.connect.sources.mysql.statements import Effect
 from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
-from pabal.connect.sources.mysql.values import Reader
+from pabal.connect.sources.mysql.values import Reader, Unreadable
 from pabal.connect.sources.rows import Table, Transaction
 
-# MariaDB lacks the last one, and always has GTIDs.
-_REQUIRED = {
-    "log_bin": "ON",
-    "binlog_format": "ROW",
-    "binlog_row_image": "FULL",
-    "binlog_row_metadata": "FULL",
-    "gtid_mode": "ON",
-}
 _CACHED_TABLE_MAPS = 4096
+_PATIENCE = 0.05, 1.0  # Seconds that writers may wait for a snapshot: at first, and at most.
 
 
 @dataclass(kw_only=True)
@@ -77,7 +76,11 @@ class MysqlSource(LogSource):
         if self.server_id is not None and not 0 < self.server_id < 2**32:
             raise ConfigError(f"server_id must be between 1 and {2**32 - 1}")
         self._resources = ExitStack()
-        self._tables: dict[TableId, Table] = {}  # As they were when they were found.
+        self._selected: dict[Name, Storage] = {}
+        self._descriptions: dict[Name, Table] = {}  # Each until the log has DDL for it.
+        self._cascades = Cascades()
+        self._patience = _PATIENCE[0]
+        self._waiting_for = ""
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
@@ -85,14 +88,9 @@ class MysqlSource(LogSource):
 
     def open(self) -> None:
         self._connection = self._resources.enter_context(closing(Connection(self.dsn)))
-        query = f"show global variables where variable_name in {tuple(_REQUIRED)}"
-        actual = dict(self._connection.query(query))
-        if "binlog_row_metadata" not in actual:
-            raise ConfigError("the server is too old: MysqlSource needs MySQL 8 or MariaDB 10.5")
-        wrong = [f"{k}='{_REQUIRED[k]}' (is {v})" for k, v in actual.items() if v != _REQUIRED[k]]
-        if wrong:
-            raise ConfigError(f"the server needs the settings {', '.join(wrong)}")
         connection = self._connection
+        if obstacle := LoggingRules(connection).obstacle:
+            raise ConfigError(obstacle)
         sets = charsets.by_collation(connection)
         self._dialect = Dialect(sets, connection.is_mariadb, connection.version)
 
@@ -107,7 +105,10 @@ class MysqlSource(LogSource):
             return [*self._plan(), *(f"warning: {warning}" for warning in self._warnings)]
 
     def status(self) -> Mapping[str, object]:
-        return self._status({"gtids": self._offset.get("gtids", ""), "log_end": self._log_end()})
+        facts: dict[str, object] = {"gtids": self._offset.get("gtids", "")}
+        if self._waiting_for:
+            facts["waiting_for"] = self._waiting_for
+        return self._status(facts | {"log_end": self._log_end()})
 
     def _position(self, text: str) -> Position:
         try:
@@ -129,18 +130,44 @@ class MysqlSource(LogSource):
         return {"connector": connector, "db": table.schema, "table": table.name}
 
     def _find_tables(self) -> Mapping[TableId, Table]:
-        connection, old = self._connection, self._tables
-        names = catalog.table_names(connection)
-        if connection.database and not self.tables and not self.table_pattern:
-            names = [pair for pair in names if pair[0] == connection.database]
-        self._tables = {
-            ".".join(pair): old.get(".".join(pair)) or catalog.describe(connection, *pair)
-            for pair in sorted(self._select(names, connection.database))
+        connection, rules = self._connection, LoggingRules(self._connection)
+        is_all = not self.tables and not self.table_pattern
+        stored = catalog.storages(connection, connection.database if is_all else "")
+        names = [
+            name
+            for name, storage in stored.items()
+            if storage.is_table or name[1] in self.tables or _id(name) in self.tables
+        ]
+        selected = sorted(self._select(names, connection.database))
+        self._selected = {name: stored[name] for name in selected}
+        known = {name: table for name, table in self._descriptions.items() if table.columns}
+        self._descriptions = {
+            name: known.get(name) or catalog.describe(connection, *name) for name in selected
         }
-        if new := self._tables.keys() - old.keys():
-            for name in sorted(catalog.cascading(connection) & new):
-                self._warn(f"a foreign key changes {name}, and the binary log lacks those changes")
-        return self._tables
+        self._logs_cascades = rules.logs_cascades
+        self._load_cascades()
+        for warning in rules.warnings:
+            self._warn(warning)
+        tables: dict[TableId, Table] = {}
+        for name, table in list(self._descriptions.items()):
+            obstacle = rules.obstacle or rules.obstacle_of(name[0]) or stored[name].obstacle(table)
+            if not obstacle and name in self._cascades.hidden:
+                obstacle = f"the user may not read all of it: {_grant(name)}"
+            if obstacle:
+                self._refuse_table(str(table), f"table {table} cannot be followed: {obstacle}")
+                del self._descriptions[name]  # A GRANT may show more of it.
+            elif table.columns:
+                tables[_id(name)] = table
+        return tables
+
+    def _load_cascades(self) -> None:
+        self._cascades.load(self._connection, self._selected)
+        for name in self._cascades.hidden:
+            if name not in self._selected and not self._logs_cascades:
+                self._warn(
+                    f"foreign keys of {_id(name)} may change the rows that refer to it without "
+                    f"notice, because the user cannot see them: {_grant(name)}"
+                )
 
     def _resume(self, offset: LogOffset) -> LogOffset:
         if not isinstance(offset, dict) or not isinstance(offset.get("gtids"), str):
@@ -161,38 +188,60 @@ class MysqlSource(LogSource):
     def _open_snapshot(
         self, tables: Mapping[TableId, Table], stack: ExitStack
     ) -> Generator[None, None, Snapshot]:
-        yield None  # The snapshot may have to wait for a lock.
-        snapshot = MysqlSnapshot(self.dsn, tables, stack)
+        names = {(table.schema, table.name): each for each, table in tables.items()}
+        plain = [
+            each
+            for name, each in names.items()
+            if name in self._selected and not self._selected[name].has_transactions
+        ]
+        while True:
+            yield None
+            try:
+                with ExitStack() as attempt:
+                    snapshot = MysqlSnapshot(
+                        self.dsn,
+                        tables,
+                        attempt,
+                        patience=self._patience,
+                        without_transactions=plain,
+                        warn=self._warn,
+                    )
+                    stack.enter_context(attempt.pop_all())
+                break
+            except Postponed as reason:
+                self._patience = min(self._patience * 1.5, _PATIENCE[1])
+                if self._offset:  # The copier tries again.
+                    raise
+                self._waiting_for = f"{reason}, to take the first snapshot"
+                deadline = real_time.monotonic() + 10 * self._patience
+                while real_time.monotonic() < deadline:
+                    self.context.stopping.wait(WAIT)
+                    yield None
+        self._patience, self._waiting_for = _PATIENCE[0], ""
+        self._descriptions.update({name: snapshot.tables[each] for name, each in names.items()})
         self._offset = self._offset or self._resume({"gtids": snapshot.transaction.position})
         return snapshot
 
     def _follow(self) -> Items:
         offset, position = self._offset, self._position(self._offset["gtids"])
-        table_of = functools.lru_cache(_CACHED_TABLE_MAPS)(self._table_of)
+        self._name_of = functools.lru_cache(_CACHED_TABLE_MAPS)(self._read_name)
+        self._table_map = functools.lru_cache(_CACHED_TABLE_MAPS)(self._read_table_map)
         # After a fail-over, other transactions may come before the one that is sent in part.
         started = {offset["transaction"]: (offset["row"], offset["record"])}
-        transaction, row = Transaction("", 0, {}), 0
+        transaction = Transaction("", 0, {})
         with closing(self._events()) as events:
             for event in events:
                 match event:
                     case Transaction(gtid):
-                        transaction, row, offset["transaction"] = event, 0, gtid
+                        transaction, self._row, offset["transaction"] = event, 0, gtid
                         offset["row"], offset["record"] = started.get(gtid, (0, 0))
-                    case binlog.Rows() if self._copier.follows(each := _id_of(event.table_map)):
-                        table_map = table_of(event.table_map)
-                        _, encoder, held, _ = self._copier.route(each, table_map.table)
-                        for before, after in event.changes(table_map) if encoder else ():
-                            assert encoder
-                            messages = encoder.change(before, after, transaction)
-                            if held is None:
-                                yield from self._records(row, encoder.topic, messages)
-                                row += 1
-                            else:
-                                held.add(transaction.position, messages)
+                    case binlog.Rows():
+                        yield from self._changes(event, transaction)
                     case binlog.Statement():
                         self._notice(event)
                     case binlog.Gap(reason):
-                        raise ConfigError(f"{reason}; {RESNAPSHOT}")
+                        for name in self._selected:
+                            self._mark_stale(_id(name), f"may have changed, as {reason}")
                     case binlog.End():
                         if event.prepares or event.decides:
                             self._note_prepared(event)
@@ -204,6 +253,64 @@ class MysqlSource(LogSource):
                     yield self._report()
                 if event is None:
                     yield None
+
+    def _changes(self, rows: binlog.Rows, transaction: Transaction) -> Items:
+        """Yield the records for some rows. What the log lacks of their effects is repaired."""
+        name = self._name_of(rows.table_map)
+        try:
+            if name in self._cascades.parents and not self._logs_cascades:
+                self._follow_cascades(name, rows)
+            if not self._copier.follows(_id(name)):
+                return
+            table_map = self._table_map(rows.table_map)
+            _, encoder, held, _ = self._copier.route(_id(name), table_map.table)
+            if encoder is None:
+                return
+            for before, after in rows.changes(table_map):
+                messages = encoder.change(before, after, transaction)
+                if held is None:
+                    yield from self._records(self._row, encoder.topic, messages)
+                    self._row += 1
+                else:
+                    held.add(transaction.position, messages)
+        except (Unreadable, UnicodeDecodeError) as error:
+            self._mark_stale(_id(name), f"has rows in the log that cannot be read ({error})")
+            self._mark_children(name, self._cascades.reachable(name))
+
+    def _follow_cascades(self, parent: Name, rows: binlog.Rows) -> None:
+        if rows.are_deleted:
+            self._mark_children(parent, self._cascades.reached(parent, None))
+        elif not rows.are_inserted and (watched := self._cascades.watched_columns(parent)):
+            table_map = self._table_map(rows.table_map)
+            names = [column.name.lower() for column in table_map.table.columns]
+            indexes = [index for index, name in enumerate(names) if name in watched]
+            updated = frozenset(
+                names[index]
+                for before, after in rows.changes(table_map)
+                for index in indexes
+                if before and after and before[index] != after[index]
+            )
+            self._mark_children(parent, self._cascades.reached(parent, updated))
+
+    def _mark_children(self, parent: Name, children: Iterable[Name]) -> None:
+        for child in children:
+            self._mark_stale(_id(child), f"may have been changed by a cascade from {_id(parent)}")
+
+    def _notice(self, statement: binlog.Statement) -> None:
+        """Have the tables repaired that a statement may have changed."""
+        effect, cascades = Effect(statement), self._cascades
+        names = [*self._selected, *cascades.parents]
+        for name in names:
+            if effect.changes(*name):
+                self._mark_stale(_id(name), f"may have been changed by {effect.verb}")
+                if not self._logs_cascades:
+                    self._mark_children(name, cascades.reachable(name))
+        if redefined := [name for name in names if effect.redefines(*name)]:
+            for name in redefined:
+                self._descriptions.pop(name, None)
+                cascades.forget(name)
+            self._load_cascades()
+            self._table_map.cache_clear()
 
     def _events(self) -> Generator[binlog.Event | None, None, None]:
         """Yield what was committed after the offset."""
@@ -227,23 +334,31 @@ class MysqlSource(LogSource):
         if prepared:
             self._offset["prepared"] = prepared
 
-    def _table_of(self, data: bytes) -> TableMap:
+    def _read_name(self, table_map: bytes) -> Name:
+        """Return the table of some rows, and warn if only a missing privilege leaves it out."""
+        name = table_name(Reader(table_map))
+        is_all = not self.tables and not self.table_pattern
+        if is_all and name[0] == self._connection.database and name not in self._selected:
+            try:
+                catalog.definition(self._connection, *name)
+            except Denied:
+                self._warn(
+                    f"table {_id(name)} is left out, as the user cannot see it: {_grant(name)}"
+                )
+        return name
+
+    def _read_table_map(self, data: bytes) -> TableMap:
         reader = Reader(data)
         current = catalog.describe(self._connection, *table_name(reader))
         return TableMap(reader, current, self._dialect, self._warn)
 
-    def _notice(self, statement: binlog.Statement) -> None:
-        """Have the tables repaired that a statement changes without their rows in the log."""
-        effect = Effect(statement)
-        for each, table in list(self._tables.items()):
-            if effect.changes(table):
-                del self._tables[each]
-                self._mark_stale(each, f"was changed by {effect.verb}")
+
+def _id(name: Name) -> str:
+    return ".".join(name)
 
 
-@functools.lru_cache(_CACHED_TABLE_MAPS)
-def _id_of(table_map: bytes) -> str:
-    return ".".join(table_name(Reader(table_map)))
+def _grant(name: Name) -> str:
+    return f"GRANT SELECT ON {catalog.backquoted(*name)}"
 
 
 def _random_id() -> int:

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pabal.connect.sources.mysql.binlog import Statement
-from pabal.connect.sources.rows import Table
 
 _TOKEN = re.compile(
     r"""
@@ -41,13 +40,14 @@ class Effect:
     Examples
     --------
     >>> effect = Effect(Statement("RENAME /* swap */ TABLE a TO old, x.`new` TO A", "shop"))
-    >>> [effect.changes(Table(*name.split("."), (), ())) for name in ("shop.a", "x.new", "x.a")]
+    >>> [effect.changes(*name.split(".")) for name in ("shop.a", "x.new", "x.a")]
     [True, True, False]
     """
 
     def __init__(self, statement: Statement) -> None:
         self._databases: set[str] = set()
         self._tables: set[tuple[str, ...]] = set()
+        self._indexed: set[tuple[str, ...]] = set()
         names, default = list(_names(statement.text)), statement.database.lower()
         keywords = [name.keyword for name in names]
         if keywords[:2] == ["set", "statement"] and "for" in keywords:
@@ -57,7 +57,6 @@ class Effect:
         if verb == "analyze" and "table" not in rest[:2]:  # MariaDB runs what it analyzes.
             verb = "update"
         self.verb = verb.upper()
-        self.is_definition = verb not in _CHANGING_ROWS
         subject = next(itertools.dropwhile(_MODIFIERS.__contains__, rest), "")
         if verb in _CHANGING_ROWS:  # Triggers, views and functions hide the tables that it changes.
             self._databases = {default, *(name.parts[0] for name in names if name.parts[1:])}
@@ -68,18 +67,26 @@ class Effect:
                 for previous, name in itertools.pairwise(names)
                 if previous.keyword in before
             }
+        elif verb in ("create", "drop") and subject in ("index", "unique"):  # It may be the key.
+            pairs = itertools.pairwise(names)
+            self._indexed = {(default, *b.parts)[-2:] for a, b in pairs if a.keyword == "on"}
         # A name in another encoding than UTF-8 could be any that is not ASCII.
         self._has_foreign_name = not all(
             part.isprintable() for name in (self._databases, *self._tables) for part in name
         )
 
-    def changes(self, table: Table) -> bool:
+    def redefines(self, database: str, table: str) -> bool:
+        """Return whether columns, keys or foreign keys of a table may have changed."""
+        is_indexed = (database.lower(), table.lower()) in self._indexed
+        return is_indexed or (not self._databases and self.changes(database, table))
+
+    def changes(self, database: str, table: str) -> bool:
         """Return whether rows of a table may have changed."""
-        schema, name = table.schema.lower(), table.name.lower()
+        schema, name = database.lower(), table.lower()
         return (
             schema in self._databases
             or (schema, name) in self._tables
-            or (self._has_foreign_name and not str(table).isascii())
+            or (self._has_foreign_name and not (schema + name).isascii())
         )
 
 

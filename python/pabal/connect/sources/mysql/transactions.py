@@ -28,7 +28,7 @@ def committed(events: Iterable[Event | None]) -> Generator[Event | None, None, N
 
     The rows of an XA transaction come in the transaction that commits it.
     """
-    held = _Held()
+    transaction, held = None, _Held()
     prepared: dict[str, _Held] = {}
     try:
         for event in events:
@@ -37,9 +37,10 @@ def committed(events: Iterable[Event | None]) -> Generator[Event | None, None, N
                     if held.add(event):
                         yield None  # A large transaction must not keep the worker waiting.
                 case Transaction():
+                    transaction = event
                     held.clear()
-                    yield event
                 case End():
+                    yield transaction
                     if event.prepares:
                         prepared[event.prepares], held = held, _Held()
                     elif event.decides in prepared:
