@@ -205,38 +205,6 @@ def test_changed_offsets_reach_the_target(cluster: Cluster, worker: Worker, tmp_
     assert [value for _, value in ledger.rows()] == [0, 1, 2, 1, 2]
 
 
-def test_a_target_that_is_ahead_of_its_topic_stops_the_sink(
-    cluster: Cluster, worker: Worker, tmp_path: Path
-) -> None:
-    send(cluster, range(3))
-    worker.create("out", Ledger(tmp_path / "db"), topics=["orders"])
-    worker.wait_until_caught_up()
-    worker.stop("out")
-    cluster.delete_topic("orders")
-    send(cluster, [0])
-    worker.resume("out")
-    with pytest.raises(ConnectorFailed, match="offset 3 of orders-0, which ends at 1"):
-        worker.wait_until_caught_up()
-    worker.stop("out")
-    worker.reset_offsets("out")
-    worker.resume("out")
-    worker.wait_until_caught_up()
-    assert Ledger(tmp_path / "db").rows() == [(0, 0), (1, 1), (2, 2), (0, 0)]
-
-
-def test_a_topic_that_is_replaced_under_a_running_sink_stops_it(
-    cluster: Cluster, worker: Worker, tmp_path: Path
-) -> None:
-    send(cluster, range(3))
-    worker.create("out", ledger := Ledger(tmp_path / "db"), topics=["orders"])
-    worker.wait_until_caught_up()
-    cluster.delete_topic("orders")
-    send(cluster, [7])
-    with pytest.raises(ConnectorFailed, match="created again"):
-        worker.wait_until_caught_up()
-    assert len(ledger.rows()) == 3
-
-
 def test_a_paused_sink_writes_nothing(cluster: Cluster, worker: Worker) -> None:
     worker.create("out", sink := Collect(), topics=["orders"])
     worker.pause("out")

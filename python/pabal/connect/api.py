@@ -140,6 +140,8 @@ class Context:
     claims : set of str
         Names for what a source has created in the other system, and may therefore remove. A change
         is durable at once, and survives a reset of the offsets. The set is empty in `check`.
+    topic_ids : mapping
+        The id of each topic that a sink reads, from the first call of `Sink.offsets` on.
     """
 
     name: str = "connector"
@@ -149,6 +151,7 @@ class Context:
     log: logging.Logger = field(default_factory=lambda: logging.getLogger("pabal.connect"))
     reject: Callable[[RecordOrPlace | SourceRecord[Any], str], None] = _raise_rejected
     claims: MutableSet[str] = field(default_factory=set)
+    topic_ids: Mapping[str, str] = field(default_factory=dict)
     _announce: Callable[[Mapping[str, Any]], None] = lambda announcements: None
     _topics: TableTopics = field(default_factory=TableTopics)
 
@@ -326,6 +329,15 @@ class Sink(Connector):
         target's offset is no longer the one that this task read or wrote last.
         """
         return {}
+
+    def knows_topic(self, partition: TopicPartition) -> bool | None:
+        """Return whether the offset that `offsets` gave was stored for the topic's present id.
+
+        To define it, store the id in ``context.topic_ids`` with each offset. After False, the topic
+        is read from its start. None leaves the question to the worker, which cannot recognize the
+        offset of another cluster.
+        """
+        return None
 
     def set_offsets(self, offsets: Mapping[TopicPartition, int]) -> Awaitable[None] | None:
         """Overwrite the offsets in the target, after ``pabal connect offsets`` changed them.

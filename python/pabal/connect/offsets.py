@@ -9,8 +9,10 @@ from typing import Any
 from pabal.connect.api import ConfigError
 from pabal.producer import Producer
 
-# The metadata of a sink's committed offset: a copy of the target's, or set by a person.
+# The metadata of a sink's committed offset: a copy of the target's, the only one, or set by a
+# person. A space and the topic's id follow the first two.
 OFFSET_OF_TARGET = "pabal:target"
+OFFSET_OF_GROUP = "pabal:group"
 OFFSET_SET = "pabal:set"
 
 

@@ -156,3 +156,9 @@ def test_lines_are_appended_after_a_torn_one(
     assert (tmp_path / "out").read_bytes() == b"te\ntea\nnull\n\xff\n"
     LinesSink().write(records)
     assert capsys.readouterr().out == "tea\nnull\n\\xff\n"
+
+
+@pytest.mark.parametrize("kind", ["csv"])
+def test_a_single_null_is_not_an_empty_line(target: FileTarget) -> None:
+    target.task().write({"note": "a"}, {"note": None})
+    assert target.read() == [{"note": "a"}, {"note": ""}]

@@ -120,3 +120,19 @@ async def test_keys_stay_one_part_of_the_path(service: Service) -> None:
 def test_invalid_urls_are_refused(url: str) -> None:
     with pytest.raises(ConfigError, match="invalid url"):
         HttpSink(url).check()
+
+
+async def test_a_conflict_with_the_own_first_request_is_tried_again(service: Service) -> None:
+    service.planned = {b"a": [0, 409], b"b": [409]}
+    await service.send(at(0, "a"), at(1, "b"))
+    assert (service.accepted, list(service.rejected)) == ([b"a"], [1])
+
+
+async def test_the_proxy_of_the_environment_is_used(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{service.server.port}")
+    monkeypatch.setenv("no_proxy", "")
+    monkeypatch.setattr("pabal.connect.sinks.http._is_loopback", lambda _: False)
+    await service.send(at(0, "a"))
+    assert service.requests[0].raw_path.startswith("http://")

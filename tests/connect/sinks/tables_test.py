@@ -15,7 +15,6 @@ from connect.databases import PASSWORD
 from connect.sinks.targets import SQL, Row, SqlTarget, debezium, numbered, record
 from pabal.connect import ConfigError, SqliteSink
 from pabal.connect.transforms import ConnectRecord
-from pabal.records import TopicPartition
 
 every_database = pytest.mark.parametrize("kind", SQL)
 typed_databases = pytest.mark.parametrize("kind", ["postgres", "mysql", "duckdb"])
@@ -232,8 +231,6 @@ def test_fields_find_columns_of_another_case(target: SqlTarget) -> None:
 def test_missing_tables_and_columns_are_explained(target: SqlTarget) -> None:
     with pytest.raises(ConfigError, match="table orders does not exist: create it, or set create_"):
         target.task(create_tables=False).write({"id": 1})
-    with pytest.raises(ConfigError, match="names have 1 to 63 bytes"):
-        target.task(TopicPartition("x" * 64, 0)).write({"id": 1})
     task = target.task(alter_tables=False)
     task.write({"id": 1})
     task.write({"id": 2, "cups": 1})

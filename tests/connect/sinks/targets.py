@@ -64,7 +64,7 @@ class Task:
         self.partition = partition
         self.rejected: dict[int, str] = {}  # Reasons by offset.
         self.sink: Any = configured({**config, "topics": [partition.topic]})
-        self.sink.context = Context("copy", reject=self._reject)
+        self.sink.context = Context("copy", reject=self._reject, topic_ids={partition.topic: "id"})
         self.sink.open()
         self.offset = self.sink.offsets([partition]).get(partition, 0)
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Literal
 
 from pabal.connect.drivers import quoted
 from pabal.connect.sinks.values import Convert, array_converter, checked, converter, to_decimal
-from pabal.records import TopicPartition
 from pabal.rows.type_names import precision_and_scale
 
 Name = tuple[str, ...]  # The name of a table, after that of its schema if there is one.
@@ -20,8 +20,10 @@ Rows = Sequence[Sequence[Any]]
 # Returns the SQL for a column's value in the row at hand. Call it in the order of the statement.
 Value = Callable[[str], str]
 Statement = Callable[[Value, str], str]  # See `Database.run`.
+# "table" is a fault that only one table has, such as a missing privilege.
+Cause = Literal["table", "lock", "duplicate", "foreign key"]
 
-OFFSETS = "_pabal_offsets"
+LOCK_SECONDS = 3  # How long a statement waits for a lock, before the other tables get their turn.
 STAGED = "_pabal_rows"
 COMMENT = "Created by a pabal sink"
 # The types of SQL that would round or cut a value without an error.
@@ -29,7 +31,8 @@ _FIXED_POINT = re.compile(r"(?:numeric|decimal|float|double)\((\d+),(-?\d+)\)")
 _SECONDS = re.compile(r"(?:time|interval)[a-z ]*\((\d)\)")
 _VARCHAR = re.compile(r"(?:varchar|character varying)\((\d+)\)")
 _BEYOND_A_DAY = re.compile(r"(?!24:00:00\.?0*$)(-\d+|2[4-9]|[3-9]\d|\d{3}):\d\d:\d\d(\.\d+)?")
-_OFFSET_KEY = {"connector": "text", "topic": "text", "topic_partition": "int32"}
+_MIN_ROWS_TO_MATCH = 100  # Fewer deletes are not worth a temporary table.
+_MATCHED = "_pabal_deleted"
 
 
 @dataclass
@@ -62,6 +65,8 @@ class Database(ABC):
     # Microseconds that a type of time counts, by the end of its name, unless it names a precision.
     TIME_STEPS: ClassVar[Mapping[str, int]] = {}
     IGNORES_CASE = True
+    DROP_TEMPORARY = "DROP TABLE"
+    has_temporary_tables = True
 
     def __init__(self, connection: Any) -> None:
         self.connection = connection
@@ -74,6 +79,14 @@ class Database(ABC):
     @abstractmethod
     def refusal(self, error: Exception) -> str | None:
         """Return the reason if a row has caused ``error``; None if the database has."""
+
+    @abstractmethod
+    def cause(self, error: Exception) -> Cause | None:
+        """Return the cause of an error, if it is one that a sink treats in its own way."""
+
+    def lock_holders(self, name: Name) -> str:
+        """Return the sessions that hold a lock on a table, as far as the database tells."""
+        return "another session"
 
     def close(self) -> None:
         """Close the connection."""
@@ -96,9 +109,13 @@ class Database(ABC):
             yield
             self.execute("COMMIT")
         except BaseException:
-            with suppress(Exception):  # The first error may have ended the transaction.
-                self.execute("ROLLBACK")
+            self.roll_back()
             raise
+
+    def roll_back(self) -> None:
+        """End the transaction, unless an error has done so."""
+        with suppress(Exception):
+            self.execute("ROLLBACK")
 
     def quote(self, *name: str) -> str:
         """Return a name as `execute` takes it."""
@@ -111,7 +128,7 @@ class Database(ABC):
 
     # Tables
 
-    def sql_type(self, kind: str, is_key: bool = False) -> str:
+    def sql_type(self, kind: str) -> str:
         """Return the database's type for a type of change records."""
         if kind.endswith("[]"):
             is_json = kind.count("[]") > self.MAX_ARRAY_DEPTH or kind.startswith("variant")
@@ -120,6 +137,10 @@ class Database(ABC):
             fits = digits[0] <= self.MAX_DECIMAL[0] and digits[1] <= self.MAX_DECIMAL[1]
             return kind if fits else self.SQL_TYPES["decimal"]
         return self.SQL_TYPES["json" if kind == "variant" else kind]
+
+    def key_types(self, key: Mapping[str, str]) -> dict[str, str]:
+        """Return the database's types for the columns of a key."""
+        return {column: self.sql_type(kind) for column, kind in key.items()}
 
     def kind_of(self, sql_type: str) -> str:
         """Return the type of change records for a type of the database; text if there is none."""
@@ -170,7 +191,8 @@ class Database(ABC):
 
     def definition(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> str:
         """Return the statement that creates a table."""
-        parts = [f"{self.quote(one)} {self.sql_type(types[one], one in key)}" for one in types]
+        in_key = self.key_types({one: types[one] for one in key})
+        parts = [f"{self.quote(one)} {in_key.get(one, self.sql_type(types[one]))}" for one in types]
         if key:
             parts.append(f"PRIMARY KEY ({self.listed(key)})")
         return f"CREATE TABLE {self.quote(*name)} ({', '.join(parts)})"
@@ -194,6 +216,18 @@ class Database(ABC):
         value = f"to_json({name})" if is_array else name
         change = f"{name} TYPE {sql_type} USING {value}::text::{sql_type}"
         self.execute(f"ALTER TABLE {self.quote(*table.name)} ALTER COLUMN {change}")
+
+    def is_empty(self, table: Table) -> bool:
+        """Return whether a table has no rows."""
+        return not self.execute(f"SELECT 1 FROM {self.quote(*table.name)} LIMIT 1").fetchall()
+
+    def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
+        """Give a table a key with these types if it is empty, and return whether it was."""
+        with self.transaction():
+            if not self.is_empty(table):
+                return False
+            self.execute(f"DROP TABLE {self.quote(*table.name)}")  # The next row creates it.
+        return True
 
     # Rows
 
@@ -265,6 +299,12 @@ class Database(ABC):
         if others:
             self.run(statement, table, columns, rows)
 
+    def lacks_any(self, table: Table, key: Sequence[str], rows: Rows) -> bool:
+        """Return whether one of these keys has no row."""
+        where = self.where(table, key, lambda _: self.PARAMETER)
+        sql = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
+        return not all(self.execute(sql, *row).fetchall() for row in rows)
+
     def delete(self, table: Table, key: Sequence[str], rows: Rows) -> None:
         """Delete the rows with these keys."""
 
@@ -276,8 +316,39 @@ class Database(ABC):
 
     def delete_equal(self, table: Table, columns: Sequence[str], rows: Rows) -> None:
         """Delete one equal row for each of ``rows``, from a table without a key."""
-        equal = " AND ".join(self.is_equal(table, column) for column in columns)
-        self.cursor.executemany(self.delete_one(self.quote(*table.name), equal), rows)
+        if len(rows) >= _MIN_ROWS_TO_MATCH and self.has_temporary_tables:
+            rows = self._delete_all_equal(table, columns, rows)
+        if rows:
+            equal = " AND ".join(self.is_equal(table, column) for column in columns)
+            self.cursor.executemany(self.delete_one(self.quote(*table.name), equal), rows)
+
+    def _delete_all_equal(self, table: Table, columns: Sequence[str], rows: Rows) -> Rows:
+        """Delete in two scans, instead of one for each row.
+
+        Returns the rows of which the table has more copies than are to be deleted.
+        """
+        name, digest = self.quote(*table.name), self.digest(table, columns)
+        like = f"SELECT {self.listed(columns)}, 0 AS {_MATCHED} FROM {name} LIMIT 0"
+        self.execute(f"{self.DROP_TEMPORARY} IF EXISTS {_MATCHED}")
+        self.execute(f"CREATE TEMPORARY TABLE {_MATCHED} AS {like}")
+        staged = replace(table, name=(_MATCHED,), sql_types=table.sql_types | {_MATCHED: "integer"})
+        self.insert(staged, [*columns, _MATCHED], [(*row, at) for at, row in enumerate(rows)])
+        found = self.execute(f"SELECT {digest} FROM {_MATCHED} ORDER BY {_MATCHED}").fetchall()
+        self.execute(f"{self.DROP_TEMPORARY} {_MATCHED}")
+        wanted = Counter(one for (one,) in found)
+
+        def having(digests: Iterable[str]) -> str:
+            listed = "', '".join(digests)
+            return f"FROM {name} WHERE {digest} IN ('{listed}')"
+
+        counts = self.execute(f"SELECT {digest}, count(*) {having(wanted)} GROUP BY 1").fetchall()
+        surplus = {one for one, count in counts if count > wanted[one]}
+        self.execute(f"DELETE {having(wanted.keys() - surplus)}")
+        return [row for row, (one,) in zip(rows, found, strict=True) if one in surplus]
+
+    @abstractmethod
+    def digest(self, table: Table, columns: Sequence[str]) -> str:
+        """Return the SQL for hexadecimal digits that are equal only in rows with equal values."""
 
     def delete_one(self, table: str, condition: str) -> str:
         """Return the statement that deletes one of the rows that meet a condition."""
@@ -297,31 +368,3 @@ class Database(ABC):
         """Return the clause that finds a row by its key."""
         equal = (f"{self.quote(table.name[-1], column)} = {value(column)}" for column in key)
         return f"WHERE {' AND '.join(equal)}"
-
-    # Offsets
-
-    def create_offsets_table(self) -> None:
-        """Create the table of offsets, unless it exists."""
-        if self.describe((OFFSETS,)) is None:
-            self.create((OFFSETS,), {**_OFFSET_KEY, "next_offset": "int64"}, list(_OFFSET_KEY))
-
-    def read_offsets(self, connector: str) -> dict[TopicPartition, int]:
-        """Return all offsets of a connector."""
-        sql = f"SELECT topic, topic_partition, next_offset FROM {OFFSETS} WHERE connector = ?"
-        rows = self.execute(sql.replace("?", self.PARAMETER), connector).fetchall()
-        return {TopicPartition(topic, partition): offset for topic, partition, offset in rows}
-
-    def swap_offset(
-        self, connector: str, partition: TopicPartition, old: int | None, new: int
-    ) -> bool:
-        """Store the offset ``new`` if the stored one is ``old``, and return whether it was."""
-        key = list(_OFFSET_KEY)
-        if old is None:
-            sql = f"INSERT INTO {OFFSETS} VALUES (?, ?, ?, ?) {self.on_conflict(key, key)}"
-            parameters = [connector, *partition, new]
-        else:
-            equal = " AND ".join(f"{column} = ?" for column in (*key, "next_offset"))
-            sql = f"UPDATE {OFFSETS} SET next_offset = ? WHERE {equal}"
-            parameters = [new, connector, *partition, old]
-        self.execute(sql.replace("?", self.PARAMETER), *parameters)
-        return self.changed_count() == 1

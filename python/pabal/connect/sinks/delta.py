@@ -91,6 +91,13 @@ class DeltaSink(Location, LakeSink):
                 raise ConstraintViolated(error) from None
             raise
 
+    def _template(self) -> str:
+        return str(self.path)
+
+    def _table_errors(self) -> tuple[type[Exception], ...]:
+        errors = _library().exceptions
+        return errors.DeltaProtocolError, errors.SchemaMismatchError
+
     def _storage_options(self) -> dict[str, str]:
         options = {f"aws_{name}": value for name, value in self.s3_options().items()}
         if self.is_plain_http():

@@ -9,7 +9,16 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pabal.connect.api import require
-from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Statement, Table
+from pabal.connect.sinks.database import (
+    COMMENT,
+    STAGED,
+    Cause,
+    Database,
+    Name,
+    Rows,
+    Statement,
+    Table,
+)
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.values import Convert, checked
 
@@ -127,6 +136,15 @@ class _Duckdb(Database):
         refusals = (self._duckdb.DataError, self._duckdb.IntegrityError, self._arrow.ArrowTypeError)
         return str(error).partition("\n")[0] if isinstance(error, refusals) else None
 
+    def cause(self, error: Exception) -> Cause | None:
+        duckdb, text = self._duckdb, str(error).lower()
+        if isinstance(error, duckdb.ConstraintException):
+            if "foreign key" in text:
+                return "foreign key"
+            return "duplicate" if "duplicate key" in text else None
+        of_table = (duckdb.BinderException, duckdb.CatalogException, duckdb.DependencyException)
+        return "table" if isinstance(error, (*of_table, duckdb.NotSupportedError)) else None
+
     def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
         if len(name) > 1:
             self.execute(f"CREATE SCHEMA IF NOT EXISTS {self.quote(*name[:-1])}")
@@ -141,6 +159,10 @@ class _Duckdb(Database):
         self.cursor.register(STAGED, staged)
         self.execute(statement(value, STAGED)).fetchall()
         self.cursor.unregister(STAGED)
+
+    def digest(self, table: Table, columns: Sequence[str]) -> str:
+        texts = ", ".join(f"md5(CAST({self.quote(column)} AS varchar))" for column in columns)
+        return f"md5(CAST([{texts}] AS varchar))"
 
     def is_equal(self, table: Table, column: str) -> str:
         return f"{self.quote(column)} IS NOT DISTINCT FROM {_cast('?', table, column)}"

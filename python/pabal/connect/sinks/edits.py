@@ -9,7 +9,10 @@ from itertools import groupby
 from pabal.connect.sinks.database import Database, Rows, Table
 from pabal.connect.sinks.values import converted, reader
 from pabal.rows.changes import Row
+from pabal.rows.json_values import to_text
 from pabal.rows.type_names import INTEGER_DIGITS
+
+_OF_BYTES = ("bytes", "any")
 
 
 @dataclass(slots=True)
@@ -21,6 +24,7 @@ class Edit:
     types: Mapping[str, str]  # The declared types.
     is_delete: bool = False
     is_plain: bool = False  # Not a change record, which would have its documents within strings.
+    unchanged: Sequence[str] = ()  # The columns that an update has left out.
 
 
 def read_as_declared(table: Table, edits: Sequence[Edit], types: Mapping[str, str]) -> None:
@@ -35,39 +39,69 @@ def read_as_declared(table: Table, edits: Sequence[Edit], types: Mapping[str, st
                     "an unknown unit; for Debezium, set interval.handling.mode to string"
                 )
             inferred = "variant" if is_plain and table.is_ours and kind == "json" else ""
-            if read := reader(declared.get(column, inferred), kind):
+            is_bits = table.sql_types[column].startswith("bit(") and kind == "int64"
+            if kind == "bytes" and table.is_ours and declared.get(column, "any") not in _OF_BYTES:
+                for edit in run:  # The column has had another type at its source.
+                    if not isinstance(value := edit.row.get(column), str | None):
+                        edit.row = edit.row | {column: to_text(value)}
+            if read := reader(declared.get(column, inferred), "any" if is_bits else kind):
                 for edit in run:
                     if isinstance(value := edit.row.get(column), str):
                         (value,) = converted([value], column, declared.get(column, kind), read)
                         edit.row = edit.row | {column: value}
 
 
-def apply(database: Database, table: Table, edits: Sequence[Edit], mode: str) -> None:
+def apply(database: Database, table: Table, edits: Sequence[Edit], mode: str) -> list[str]:
     """Leave the table as if the edits were applied one by one.
 
     The statements run in another order, so a constraint may fail that single edits would meet.
+    Returns the columns that an update has left out of a row that the table did not have.
     """
-    for key, run in groupby(edits, lambda edit: edit.key):
+    lost: set[str] = set()
+    for key, group in groupby(edits, lambda edit: edit.key):
+        run = list(group)
+        unchanged = {column for edit in run for column in edit.unchanged}
         if not key:
-            _apply_without_key(database, table, list(run))
+            lost |= unchanged
+            _apply_without_key(database, table, run)
         elif mode == "insert":
+            lost |= unchanged
             _apply_in_order(database, table, run)
         else:
-            deleted, written = _net_effect(database, table, key, list(run))
+            deleted, written = _net_effect(database, table, key, run)
             for columns, rows in _grouped(database, table, deleted):
                 database.delete(table, columns, rows)
+            if unchanged and mode == "upsert":
+                partial = [row for row in written if not unchanged <= row.keys()]
+                if database.lacks_any(table, key, _values(database, table, key, partial)):
+                    lost |= unchanged
             write = database.update if mode == "update" else database.upsert
             for columns, rows in _grouped(database, table, written):
                 write(table, columns, rows, key)
+    return sorted(lost)
 
 
 def _apply_without_key(database: Database, table: Table, edits: Sequence[Edit]) -> None:
-    for columns, rows in _grouped(
-        database, table, (edit.row for edit in edits if not edit.is_delete)
-    ):
-        database.insert(table, columns, rows)
-    for columns, rows in _grouped(database, table, (edit.row for edit in edits if edit.is_delete)):
-        database.delete_equal(table, columns, rows)
+    if not any(edit.is_delete for edit in edits):
+        for columns, rows in _grouped(database, table, (edit.row for edit in edits)):
+            database.insert(table, columns, rows)
+        return
+    for _, group in groupby(edits, lambda edit: edit.row.keys()):
+        run = list(group)
+        ((columns, rows),) = _grouped(database, table, (edit.row for edit in run))
+        added: dict[str, list[Sequence[object]]] = {}
+        deleted = []
+        for edit, row in zip(run, rows, strict=True):
+            equal = added.setdefault(repr(row), [])
+            if not edit.is_delete:
+                equal.append(row)
+            elif equal:  # A delete cancels only an earlier row.
+                equal.pop()
+            else:
+                deleted.append(row)
+        database.delete_equal(table, columns, deleted)
+        if kept := [row for equal in added.values() for row in equal]:
+            database.insert(table, columns, kept)
 
 
 def _apply_in_order(database: Database, table: Table, edits: Iterable[Edit]) -> None:

@@ -54,7 +54,8 @@ def missing_columns(
 
 def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> dict[str, str]:
     """Return the columns that need a wider type for the edits, with that type of SQL."""
-    declared = declared_types(edit.types for edit in edits)
+    # Without a key, a delete finds its row by the values, which a wider type may spell otherwise.
+    declared = declared_types(edit.types for edit in edits if edit.key or not edit.is_delete)
     narrow = {}
     for column, old in table.types.items():
         new = old
@@ -70,7 +71,21 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
             narrow[column] = database.sql_type(new)
         elif found := database.type_that_holds(table, column, _column(edits, column)):
             narrow[column] = found
+        if column in declared and _is_retyped(database, table, column, declared[column]):
+            sql_type = narrow.get(column, table.sql_types[column])
+            convert = database.converter(database.kind_of(sql_type), sql_type)
+            values = (value for value in _column(edits, column) if value is not None)
+            if not all(fits(value, convert) for value in values):
+                narrow[column] = database.sql_type("text")
     return narrow
+
+
+def _is_retyped(database: Database, table: Table, column: str, declared: str) -> bool:
+    """Return whether a column was made for another type, whose wider one may not suffice."""
+    old, sql_type = table.types[column], database.sql_type(declared)
+    if old == "any":
+        return sql_type != table.sql_types[column].lower() and declared not in ("any", "bytes")
+    return old not in ("bytes", "text", database.kind_of(sql_type))
 
 
 def _column(edits: Sequence[Edit], name: str) -> Iterable[object]:

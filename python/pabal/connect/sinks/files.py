@@ -2,20 +2,21 @@
 
 A file is named after the offset at which the previous one ends, and appears whole and only if that
 name is free. Two tasks that continue the same file therefore compete for one name, and one loses.
+If the topic is created again, the numbers go on ascending by one until its offsets pass them.
 """
 
 from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
-from pabal.connect.api import ConfigError, Sink
+from pabal.connect.api import Sink
 from pabal.connect.sinks.stores import LocalStore, Location, S3Store, Store
-from pabal.connect.sinks.targets import Fenced
+from pabal.connect.sinks.targets import Fenced, blocking
 from pabal.records import TopicPartition
 
 
@@ -37,11 +38,15 @@ class FileSink(Location, Sink, ABC):
 
     @abstractmethod
     def resume(self, partition: TopicPartition, name: str) -> int:
-        """Read the newest file of a partition, and return the offset after its last record."""
+        """Read the newest file of a partition, and return the offset after its last record.
+
+        It also notes in ``stored_ids`` which topic id the file has, if any.
+        """
 
     def open(self) -> None:
         self.store: Store = LocalStore(Path(self.path)) if self.is_local() else S3Store(self)
-        self._starts: dict[TopicPartition, int] = {}
+        self.stored_ids: dict[TopicPartition, str] = {}
+        self._numbers: dict[TopicPartition, int] = {}  # In the name of the next file.
 
     def check(self) -> list[str]:
         self.open()
@@ -53,32 +58,42 @@ class FileSink(Location, Sink, ABC):
         return lines
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        pattern = re.compile(rf"\.?(\d+)-\d{{20}}{re.escape(self.suffix)}(\..*\.partial)?")
-        assigned = set(partitions)
-        newest: dict[TopicPartition, str] = {}
+        offsets = {}
         for topic in {partition.topic for partition in partitions}:
-            for match in filter(None, map(pattern.fullmatch, self.store.names(topic))):
-                partition, name = TopicPartition(topic, int(match[1])), f"{topic}/{match[0]}"
-                if partition in assigned and match[2]:  # A killed task has left it.
-                    self.store.delete(name)
-                elif partition in assigned:
-                    newest[partition] = max(name, newest.get(partition, ""))
-        offsets = {partition: self.resume(partition, name) for partition, name in newest.items()}
-        self._starts.update({partition: offsets.get(partition, 0) for partition in partitions})
+            group = {partition for partition in partitions if partition.topic == topic}
+            with blocking(group):
+                self._numbers |= dict.fromkeys(group, 0)
+                for partition, (number, name) in self._newest_files(topic, group).items():
+                    self.stored_ids.pop(partition, None)
+                    offsets[partition] = self.resume(partition, name)
+                    self._numbers[partition] = max(offsets[partition], number + 1)
         return offsets
+
+    def _newest_files(
+        self, topic: str, partitions: Container[TopicPartition]
+    ) -> dict[TopicPartition, tuple[int, str]]:
+        pattern = re.compile(rf"\.?(\d+)-(\d{{20}}){re.escape(self.suffix)}(\..*\.partial)?")
+        newest: dict[TopicPartition, tuple[int, str]] = {}
+        for match in filter(None, map(pattern.fullmatch, self.store.names(topic))):
+            partition, name = TopicPartition(topic, int(match[1])), f"{topic}/{match[0]}"
+            if partition in partitions and match[3]:  # A killed task has left it.
+                self.store.delete(name)
+            elif partition in partitions:
+                newest[partition] = max((int(match[2]), name), newest.get(partition, (0, "")))
+        return newest
+
+    def knows_topic(self, partition: TopicPartition) -> bool | None:
+        stored = self.stored_ids.get(partition)
+        return stored == self.context.topic_ids.get(partition.topic) if stored else None
 
     def next_name(self, partition: TopicPartition) -> str:
         """Return the name of the partition's next file."""
-        return f"{partition.topic}/{partition.partition}-{self._starts[partition]:020}{self.suffix}"
+        number = self._numbers[partition]
+        return f"{partition.topic}/{partition.partition}-{number:020}{self.suffix}"
 
     def add_file(self, partition: TopicPartition, data: bytes, next_offset: int) -> None:
         """Add the partition's next file, for which `resume` has to return ``next_offset``."""
-        if next_offset <= self._starts[partition]:
-            raise ConfigError(
-                f"the files of {partition.topic}-{partition.partition} end at offset "
-                f"{self._starts[partition]}, but the topic continues before it; if the topic was "
-                "created anew, choose another path"
-            )
-        if not self.store.create(self.next_name(partition), data):
-            raise Fenced(partition)
-        self._starts[partition] = next_offset
+        with blocking([partition]):
+            if not self.store.create(self.next_name(partition), data):
+                raise Fenced(partition)
+        self._numbers[partition] = max(next_offset, self._numbers[partition] + 1)

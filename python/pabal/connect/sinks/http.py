@@ -8,10 +8,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field
 from email.utils import mktime_tz, parsedate_tz
-from io import BytesIO
+from ipaddress import ip_address
 from itertools import groupby
 from typing import Literal
 from urllib.parse import quote, urlsplit
+from urllib.request import getproxies, proxy_bypass
 
 from pabal import real_time
 from pabal.connect.api import ConfigError, Sink, require, secret
@@ -78,7 +79,9 @@ class HttpSink(Sink):
         return [f"would {self.method} each record to {self._service()}; no request was sent"]
 
     async def open(self) -> None:
-        self._service()
+        # With aiohttp's trust_env, the passwords in ~/.netrc would be sent as well.
+        is_direct = proxy_bypass(self._service()) or _is_loopback(urlsplit(self.url).hostname or "")
+        self._proxy = None if is_direct else getproxies().get(urlsplit(self.url).scheme)
         self._aiohttp = require("aiohttp", "aiohttp")
         self._session = self._aiohttp.ClientSession(
             headers={"Content-Type": self.content_type, **self.headers},
@@ -124,7 +127,8 @@ class HttpSink(Sink):
                 async with self._session.request(
                     method,
                     url,
-                    data=BytesIO(record.value or b""),
+                    data=record.value or b"",  # A stream would be empty when aiohttp retries.
+                    proxy=self._proxy,
                     headers=headers,
                     allow_redirects=False,
                 ) as response:
@@ -139,8 +143,13 @@ class HttpSink(Sink):
                 problem = f"{self._service()} answered {response.status} {response.reason}"
                 if response.status in _WRONG_SETTINGS:
                     raise ConfigError(f"{problem}; check url, method and headers")
-                if response.status < 500 and response.status not in _TRY_AGAIN:
+                # To a repetition, 409 says that the first request is still being processed.
+                is_running = response.status == 409 and attempt > 1
+                is_refusal = response.status < 500 and response.status not in _TRY_AGAIN
+                if is_refusal and not (is_running and attempt < _ATTEMPTS):
                     return f"{problem}: {body}"
+                if is_running:
+                    pause = max(pause, self.timeout / _ATTEMPTS)
                 pause = retry_after(response.headers.get("Retry-After", ""), pause)
             self.context.log.warning("%s; retrying in %.1f s", problem, pause)
             if not await self._pause(pause):
@@ -162,6 +171,12 @@ class HttpSink(Sink):
             if is_fixed and parts.scheme in ("http", "https"):
                 return parts.netloc.rpartition("@")[2]
         raise ConfigError("invalid url: expected http://host/path or https://host/path")
+
+
+def _is_loopback(host: str) -> bool:
+    with suppress(ValueError):
+        return ip_address(host).is_loopback
+    return host == "localhost"
 
 
 def retry_after(header: str, default: float) -> float:

@@ -2,6 +2,7 @@
 
 Offsets are properties of the table, which each commit sets together with its snapshot. Unlike the
 properties of a snapshot, they remain when other programs compact the table and expire snapshots.
+Those of the snapshots count only after the table has been rolled back.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.lakes import Conflict, ConstraintViolated, LakeSink
 from pabal.connect.sinks.targets import table_name
 
-_PACKAGE = "pyiceberg[pyarrow,sql-sqlite]"
+_PACKAGE = "pyiceberg[pyarrow,pyiceberg-core,sql-sqlite]"
 _SQLITE = "sqlite:///"
 # Without these, each commit leaves a file of metadata, and a manifest that every reader opens.
 _NEW_TABLE = {
@@ -103,7 +104,28 @@ class IcebergSink(LakeSink):
         return io.schema_to_pyarrow(table.schema(), include_field_ids=False)
 
     def stored_offset(self, table: Any, key: str) -> int | None:
-        return int(table.properties[key]) if key in table.properties else None
+        if (newest := table.properties.get(key)) is None:
+            return None
+        ancestors = require("pyiceberg.table.snapshots", _PACKAGE).ancestors_of
+        oldest = None
+        for oldest in ancestors(table.current_snapshot(), table.metadata):
+            if (offset := _property(oldest, key)) is not None:
+                return int(offset)
+        if all(_property(snapshot, key) != newest for snapshot in table.snapshots()):
+            return int(newest)  # Its snapshot has expired.
+        if oldest and (oldest.parent_snapshot_id or oldest.sequence_number > 1):
+            raise ConfigError(
+                f"table {'.'.join(table.name())} was rolled back to a snapshot whose offsets have "
+                "expired; set the sink's offsets"
+            )
+        return None
+
+    def _template(self) -> str:
+        return self.table
+
+    def _table_errors(self) -> tuple[type[Exception], ...]:
+        errors = self._errors
+        return errors.ForbiddenError, errors.NotInstalledError, errors.ValidationError, ValueError
 
     def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
         # PyIceberg would retry on top of the other writer's commit, which may hold the same
@@ -128,3 +150,7 @@ class IcebergSink(LakeSink):
             raise Conflict(error) from None
         except OverflowError:  # PyIceberg's statistics are Python's dates.
             raise ConstraintViolated("a date or time is not in the years 1 to 9999") from None
+
+
+def _property(snapshot: Any, key: str) -> str | None:
+    return snapshot.summary.additional_properties.get(key) if snapshot.summary else None

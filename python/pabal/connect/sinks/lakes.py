@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import hashlib
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from pabal.connect.api import Sink, require
-from pabal.connect.sinks.targets import Fenced
+from pabal.connect.sinks.targets import Fenced, SharedTargets, blocking
 from pabal.connect.sinks.values import check_types
 from pabal.records import TopicPartition
 
 _ATTEMPTS = 5  # Of one commit, before the worker pauses the task and shows the error.
+_Stored = tuple[int | None, int | None]
 
 
 class Conflict(Exception):
@@ -44,7 +46,9 @@ class LakeSink(Sink, ABC):
 
     def __post_init__(self) -> None:
         check_types(self.types)
-        self._offsets: dict[TopicPartition, int | None] = {}
+        # The offset and the digest of the topic's id, as this task has read or written them last.
+        self._offsets: dict[TopicPartition, _Stored] = {}
+        self._shared = SharedTargets(self._template())
 
     @abstractmethod
     def name_of(self, topic: str) -> str:
@@ -71,18 +75,22 @@ class LakeSink(Sink, ABC):
         """Commit rows, new columns and offsets on top of this version, or raise `Conflict`."""
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        stored = {}
+        self._shared.check(self.context.topic_ids, self.name_of, self.context.log)
         for name, group in self._by_table(partitions).items():
-            stored.update(self._stored_offsets(self.load(name), group))
-        self._offsets.update(stored)
-        return {partition: offset for partition, offset in stored.items() if offset is not None}
+            with blocking(group, *self._table_errors()):
+                self._offsets.update(self._stored_offsets(self.load(name), group))
+        return {at: offset for at in partitions if (offset := self._offsets[at][0]) is not None}
+
+    def knows_topic(self, partition: TopicPartition) -> bool | None:
+        digest = self._offsets[partition][1]
+        return None if digest is None else digest == self._digest(partition)
 
     def set_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
         for name, group in self._by_table(list(offsets)).items():
-            if (table := self.load(name)) is not None:
-                self._commit(
-                    table, self.schema_of(table).empty_table(), {p: offsets[p] for p in group}
-                )
+            with blocking(group, *self._table_errors()):
+                if (table := self.load(name)) is not None:
+                    empty = self.schema_of(table).empty_table()
+                    self._commit(table, empty, {at: offsets[at] for at in group})
 
     def write_arrow(self, batch: Any) -> None:
         from pabal.connect.sinks.arrow_rows import by_partition
@@ -90,7 +98,16 @@ class LakeSink(Sink, ABC):
         records = dict(by_partition(batch))
         for name, group in self._by_table(list(records)).items():
             join = require("pyarrow", "pyarrow").concat_tables
-            self._write_or_halve(name, join(records[partition] for partition in group))
+            with blocking(group, *self._table_errors()):
+                self._write_or_halve(name, join(records[partition] for partition in group))
+
+    def _template(self) -> str:
+        """Return the setting that names the tables."""
+        return ""
+
+    def _table_errors(self) -> tuple[type[Exception], ...]:
+        """Return the errors of the library that concern only one table."""
+        return ()
 
     def _write_or_halve(self, name: str, records: Any) -> None:
         """Write what the table's constraints accept. Each half is committed with its offsets."""
@@ -137,15 +154,23 @@ class LakeSink(Sink, ABC):
         raise Conflict(f"cannot commit to table {name} in {_ATTEMPTS} attempts: {reason}")
 
     def _commit(self, table: Any, rows: Any, offsets: Mapping[TopicPartition, int]) -> None:
-        self.append(table, rows, {self._key(one): offset for one, offset in offsets.items()})
-        self._offsets.update(offsets)
+        numbers = {self._key(at): offset for at, offset in offsets.items()}
+        numbers |= {f"{self._key(at)}/id": self._digest(at) for at in offsets}
+        self.append(table, rows, numbers)
+        self._offsets.update({at: (offset, self._digest(at)) for at, offset in offsets.items()})
 
     def _stored_offsets(
         self, table: Any, partitions: Sequence[TopicPartition]
-    ) -> dict[TopicPartition, int | None]:
-        if table is None:
-            return dict.fromkeys(partitions)
-        return {one: self.stored_offset(table, self._key(one)) for one in partitions}
+    ) -> dict[TopicPartition, _Stored]:
+        def stored(key: str) -> int | None:
+            return None if table is None else self.stored_offset(table, key)
+
+        return {at: (stored(self._key(at)), stored(f"{self._key(at)}/id")) for at in partitions}
+
+    def _digest(self, partition: TopicPartition) -> int:
+        """Return the topic's id as a number, which is all that Delta stores with a commit."""
+        topic_id = self.context.topic_ids.get(partition.topic, "")
+        return int.from_bytes(hashlib.sha256(topic_id.encode()).digest()[:7], "big")
 
     def _key(self, partition: TopicPartition) -> str:
         return f"pabal/{self.context.name}/{partition.topic}-{partition.partition}"

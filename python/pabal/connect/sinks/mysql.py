@@ -3,20 +3,43 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import ClassVar
 
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.mysql import connect, parse_dsn, pymysql
-from pabal.connect.sinks.database import COMMENT, Database, Name, Rows, Table
+from pabal.connect.sinks.database import (
+    COMMENT,
+    LOCK_SECONDS,
+    STAGED,
+    Cause,
+    Database,
+    Name,
+    Rows,
+    Table,
+)
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.values import Convert, checked
 
 _TIMEOUT = 600  # Seconds after which a silent server counts as gone.
 # Errors that a row causes, besides those that PyMySQL knows as such: an invalid column name, a
-# wrong value, no default, a trigger's signal, invalid JSON, and a check in MySQL and in MariaDB.
-_REFUSALS = (1166, 1300, 1292, 1364, 1644, 3140, 3819, 4025)
+# wrong value, no default, an invalid geometry, a trigger's signal, invalid JSON, and a check in
+# MySQL and in MariaDB.
+_REFUSALS = (1166, 1300, 1292, 1364, 1416, 1644, 3140, 3819, 4025)
+_CAUSES: dict[int, Cause] = {
+    1205: "lock",
+    1062: "duplicate",
+    **dict.fromkeys((1216, 1217, 1451, 1452), "foreign key"),
+    # Privileges, missing objects, limits and views.
+    **dict.fromkeys((1044, 1142, 1143, 1049, 1054, 1146, 1059, 1103, 1070, 1071), "table"),
+    **dict.fromkeys((1117, 1118, 1170, 1288, 1347, 1356, 1442, 1471, 1832, 1833, 3750), "table"),
+}
+_ACCESS_DENIED = 1044
+_KEY_BYTES = 3072  # InnoDB's limit.
+_OTHER_KEY_BYTES = 144  # The most of a column that is no text: a UUID.
 _OF_TABLE = "WHERE table_schema = coalesce(%s, database()) AND table_name = %s"
 _COLUMNS = f"""
 SELECT column_name, column_type, column_key = 'PRI', generation_expression <> ''
@@ -26,9 +49,10 @@ _COMMENT = f"SELECT table_comment FROM information_schema.tables {_OF_TABLE}"
 _UNIQUE_INDEXES = f"""
 SELECT DISTINCT index_name FROM information_schema.statistics {_OF_TABLE} AND NOT non_unique
 """
-_INDEXABLE = {"longtext": "varchar(255)", "longblob": "varbinary(255)"}
+_INDEXABLE = {"longtext": "varchar", "longblob": "varbinary"}
 _KINDS = {
     r"boolean|bit\(\d+\)": "int64",
+    r"geom.*|(multi)?(point|linestring|polygon)|vector.*": "bytes",
     r"(tiny|small|medium|)int\b.*|bigint(\(\d+\))?": "int64",
     r".*blob|.*binary\(\d+\)": "bytes",
     r"(datetime|timestamp).*": "timestamp",
@@ -80,6 +104,7 @@ class _Mysql(Database):
     MAX_DECIMAL = (65, 30)
     INTEGER_OR_FRACTION = "decimal(65,30)"
     MAX_ARRAY_DEPTH = 0
+    DROP_TEMPORARY = "DROP TEMPORARY TABLE"
     TIME_STEPS: ClassVar[Mapping[str, int]] = dict.fromkeys(("time", "timestamp"), 10**6)
 
     def __init__(self, dsn: str) -> None:
@@ -87,6 +112,22 @@ class _Mysql(Database):
         super().__init__(connect(**parse_dsn(dsn), read_timeout=_TIMEOUT))
         self.execute("SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ANSI_QUOTES'")
         self.execute("SET time_zone = '+00:00'")
+        self.execute(f"SET lock_wait_timeout = {LOCK_SECONDS}")
+        self.execute(f"SET innodb_lock_wait_timeout = {LOCK_SECONDS}")
+        # Its strict mode refuses a table whose rows would be too long if every text had 40 bytes.
+        with suppress(self._pymysql.OperationalError):  # MySQL asks for a privilege.
+            self.execute("SET innodb_strict_mode = OFF")
+
+    @cached_property
+    def has_temporary_tables(self) -> bool:  # type: ignore[override]
+        try:
+            self.execute(f"CREATE TEMPORARY TABLE {STAGED} (n int)")
+        except self._pymysql.OperationalError as error:
+            if error.args[0] != _ACCESS_DENIED:
+                raise
+            return False
+        self.execute(f"DROP TEMPORARY TABLE {STAGED}")
+        return True
 
     def describe(self, name: Name) -> Table | None:
         columns = self._look_up(_COLUMNS, name)
@@ -107,9 +148,13 @@ class _Mysql(Database):
         database, table = [None, *name][-2:]
         return list(self.execute(sql, database, table))
 
-    def sql_type(self, kind: str, is_key: bool = False) -> str:
-        sql_type = super().sql_type(kind)
-        return _INDEXABLE.get(sql_type, sql_type) if is_key else sql_type
+    def key_types(self, key: Mapping[str, str]) -> dict[str, str]:
+        """Texts share the bytes of the index, four for each character."""
+        types = super().key_types(key)
+        texts = [column for column in types if types[column] in _INDEXABLE]
+        room = _KEY_BYTES - _OTHER_KEY_BYTES * (len(types) - len(texts))
+        length = room // max(len(texts), 1) // 4
+        return types | {column: f"{_INDEXABLE[types[column]]}({length})" for column in texts}
 
     def kind_of(self, sql_type: str) -> str:
         kinds = (kind for pattern, kind in _KINDS.items() if re.fullmatch(pattern, sql_type))
@@ -118,6 +163,8 @@ class _Mysql(Database):
     def converter(self, kind: str, sql_type: str) -> Convert:
         convert = super().converter(kind, sql_type)
         name, _, arguments = sql_type.removesuffix(")").partition("(")
+        if name == "bit":  # `read_as_declared` has decoded the bits that a source sends as bytes.
+            return lambda value: value if isinstance(value, bytes) else convert(value)
         if name == "year":  # 5 would become 2005.
             return lambda value: checked(year := convert(value), not 0 < year < 100)
         if name == "binary":  # It would be filled with zeros.
@@ -126,6 +173,12 @@ class _Mysql(Database):
             labels = re.findall(r"'((?:[^']|'')*)'", arguments.replace("\\\\", "\\"))
             return lambda value: checked(text := convert(value), text.replace("'", "''") in labels)
         return convert
+
+    def type_that_holds(self, table: Table, column: str, values: Iterable[object]) -> str | None:
+        is_boolean = table.sql_types[column] == "tinyint(1)"
+        if is_boolean and any(type(value) is int and abs(value) > 1 for value in values):
+            return "bigint"
+        return super().type_that_holds(table, column, values)
 
     def spelled_moment(self, text: str) -> str:
         # The session's time zone is UTC, and years have four digits.
@@ -141,6 +194,28 @@ class _Mysql(Database):
         )
         return str(error.args[-1]) if is_refusal else None
 
+    def cause(self, error: Exception) -> Cause | None:
+        is_known = isinstance(error, self._pymysql.DatabaseError) and error.args
+        return _CAUSES.get(error.args[0]) if is_known else None
+
+    def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
+        name = self.quote(*table.name)
+        changes = ["DROP PRIMARY KEY"] if table.key else []
+        for column in [column for column in table.key if column not in key]:
+            changes.append(f"MODIFY {self.quote(column)} {self.sql_type(table.types[column])} NULL")
+        for column, sql_type in self.key_types(key).items():
+            change = "MODIFY" if column in table.types else "ADD"
+            changes.append(f"{change} {self.quote(column)} {sql_type}")
+        if key:
+            changes.append(f"ADD PRIMARY KEY ({self.listed(key)})")
+        self.execute(f"LOCK TABLES {name} WRITE")
+        try:
+            if is_empty := self.is_empty(table):
+                self.execute(f"ALTER TABLE {name} {', '.join(changes)}")
+        finally:
+            self.execute("UNLOCK TABLES")
+        return is_empty
+
     def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
         # With other collations, keys that differ in case or in trailing spaces are equal.
         is_mariadb = "MariaDB" in self.connection.get_server_info()
@@ -149,8 +224,9 @@ class _Mysql(Database):
         self.execute(f"{self.definition(name, types, key)} {options}")
 
     def widen_column(self, table: Table, column: str, sql_type: str) -> None:
-        if column in table.key:
-            sql_type = _INDEXABLE.get(sql_type, sql_type)
+        if column in table.key and sql_type in _INDEXABLE:
+            key = {one: table.types[one] for one in table.key} | {column: self.kind_of(sql_type)}
+            sql_type = self.key_types(key)[column]
         definition = f"{self.quote(column)} {sql_type}"
         self.execute(f"ALTER TABLE {self.quote(*table.name)} MODIFY {definition}")
 
@@ -183,5 +259,20 @@ class _Mysql(Database):
     def delete_one(self, table: str, condition: str) -> str:
         return f"DELETE FROM {table} WHERE {condition} LIMIT 1"
 
+    def digest(self, table: Table, columns: Sequence[str]) -> str:
+        # As text, a float has only six digits.
+        values = (
+            self.quote(one) + (" + 0e0" if table.types[one] == "float32" else "") for one in columns
+        )
+        parts = ", ".join(f"coalesce(sha2({value}, 224), '')" for value in values)
+        return f"sha2(concat_ws(',', {parts}), 224)"
+
     def is_equal(self, table: Table, column: str) -> str:
-        return f"{self.quote(column)} <=> %s"
+        name, sql_type = self.quote(column), table.sql_types[column]
+        if sql_type == "json":
+            return f"{name} <=> CAST(%s AS json)"
+        if sql_type.startswith("float"):
+            return f"CAST({name} AS float) <=> CAST(%s AS float)"
+        if re.match(r"(var)?char|\w*text", sql_type):  # A collation may ignore case and spaces.
+            return f"CAST(CONVERT({name} USING utf8mb4) AS binary) <=> CAST(%s AS binary)"
+        return f"{name} <=> %s"

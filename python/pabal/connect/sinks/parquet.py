@@ -16,6 +16,7 @@ from pabal.rows.type_names import widened
 
 # Keys in the footer.
 _NEXT_OFFSET = b"pabal.next_offset"
+_TOPIC_ID = b"pabal.topic_id"
 _TYPES = b"pabal.types"
 _TRAILER_BYTES = 8  # The footer's length, and "PAR1".
 # A column of unique values gives up its dictionary at this size. The default doubles the time.
@@ -72,6 +73,7 @@ class ParquetSink(FileSink):
                 f"{name} in {self.path} is damaged or was not written by this sink; "
                 "delete it to have its records written again"
             ) from None
+        self.stored_ids[partition] = footer.get(_TOPIC_ID, b"").decode()
         learned = self._learned.setdefault(partition.topic, {})
         for column, kind in types.items():
             learned[column] = self.types.get(column) or widened(learned.get(column) or kind, kind)
@@ -88,6 +90,7 @@ class ParquetSink(FileSink):
             if table is not None:
                 end = next_offset(records)
                 footer = {_NEXT_OFFSET: str(end), _TYPES: json.dumps(reader.learned)}
+                footer[_TOPIC_ID] = self.context.topic_ids.get(partition.topic, "")
                 data = self._encoded(table.replace_schema_metadata(footer))
                 self.add_file(partition, data, end)
 

@@ -11,7 +11,17 @@ from typing import Any, ClassVar
 from pabal.connect.api import ConfigError, require
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import connect
-from pabal.connect.sinks.database import COMMENT, STAGED, Database, Name, Rows, Statement, Table
+from pabal.connect.sinks.database import (
+    COMMENT,
+    LOCK_SECONDS,
+    STAGED,
+    Cause,
+    Database,
+    Name,
+    Rows,
+    Statement,
+    Table,
+)
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.values import Convert, array_converter, checked
 from pabal.rows.json_values import to_text
@@ -21,6 +31,23 @@ _MIN_ROWS_TO_COPY = 100  # Fewer rows are not worth a temporary table.
 # option, and an exception that a trigger raises.
 _REFUSALS = ("21", "22", "23", "44", "P0001")
 _PROGRAM_LIMIT_EXCEEDED = "54000"
+# By the start of the SQLSTATE; the first that fits counts.
+_CAUSES: dict[tuple[str, ...], Cause | None] = {
+    ("55P03",): "lock",
+    ("23505",): "duplicate",
+    ("23503",): "foreign key",
+    ("42P06", "42P07", "42701", "42710"): None,  # Another task has just created it.
+    ("0A", "2B", "3F", "42", "54", "55"): "table",
+}
+_LOCK_HOLDERS = """
+SELECT DISTINCT pid FROM pg_locks
+WHERE relation = to_regclass(%s) AND granted AND pid <> pg_backend_pid()
+  AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+ORDER BY pid
+"""
+_PRIMARY_KEY = """
+SELECT conname FROM pg_constraint WHERE conrelid = to_regclass(%s) AND contype = 'p'
+"""
 _BEFORE_CHRIST = re.compile(r"-\d+|0000")
 _BEYOND_CENTS = re.compile(r"\.\d\d+[1-9]0*$")
 _DESCRIBE = """
@@ -96,6 +123,9 @@ class _Postgres(Database):
         self.execute("RESET row_security")
         # A worker that hangs in a transaction must not lock out the next owner of its partitions.
         self.execute("SET idle_in_transaction_session_timeout = '60s'")
+        self.execute(f"SET lock_timeout = '{LOCK_SECONDS}s'")
+        may_create = "SELECT has_database_privilege(current_database(), 'TEMPORARY')"
+        (self.has_temporary_tables,) = self.execute(may_create).fetchone()
 
     def describe(self, name: Name) -> Table | None:
         try:
@@ -160,6 +190,32 @@ class _Postgres(Database):
             return str(error.diag.message_primary or error)
         return None
 
+    def cause(self, error: Any) -> Cause | None:
+        if not isinstance(error, self._psycopg.Error) or error.diag.schema_name == "pg_catalog":
+            return None
+        state = error.sqlstate or ""
+        return next((cause for starts, cause in _CAUSES.items() if state.startswith(starts)), None)
+
+    def lock_holders(self, name: Name) -> str:
+        pids = [str(pid) for (pid,) in self.execute(_LOCK_HOLDERS, quoted(*name))]
+        return f"process {' or '.join(pids)}" if pids else super().lock_holders(name)
+
+    def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
+        name = self.quote(*table.name)
+        with self.transaction():
+            self.execute(f"LOCK TABLE {name}")
+            if not self.is_empty(table):
+                return False
+            constraints = self.execute(_PRIMARY_KEY, quoted(*table.name)).fetchall()
+            changes = [f"DROP CONSTRAINT {self.quote(one)}" for (one,) in constraints]
+            changes += [f"ALTER {self.quote(column)} DROP NOT NULL" for column in table.key]
+            for column, kind in key.items():
+                change = "ALTER {} TYPE {} USING NULL" if column in table.types else "ADD {} {}"
+                changes.append(change.format(self.quote(column), self.sql_type(kind)))
+            for change in [*changes, f"ADD PRIMARY KEY ({self.listed(key)})"] if key else changes:
+                self.execute(f"ALTER TABLE {name} {change}")
+        return True
+
     def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
         exists = "SELECT 1 FROM pg_namespace WHERE nspname = %s"
         if len(name) > 1 and not self.execute(exists, name[-2]).fetchone():
@@ -167,7 +223,7 @@ class _Postgres(Database):
         super().create(name, types, key)
 
     def run(self, statement: Statement, table: Table, columns: Sequence[str], rows: Rows) -> None:
-        if len(rows) < _MIN_ROWS_TO_COPY:
+        if len(rows) < _MIN_ROWS_TO_COPY or not self.has_temporary_tables:
             super().run(statement, table, columns, rows)
             return
         like = f"SELECT {self.listed(columns)} FROM {self.quote(*table.name)}"
@@ -177,6 +233,9 @@ class _Postgres(Database):
                 copy.write_row(row)
         self.execute(statement(lambda column: self.quote(STAGED, column), STAGED))
         self.execute(f"DROP TABLE {STAGED}")
+
+    def digest(self, table: Table, columns: Sequence[str]) -> str:
+        return f"md5(ROW({self.listed(columns)})::text)"
 
     def is_equal(self, table: Table, column: str) -> str:
         # As text, because json, xml and point have no equality.

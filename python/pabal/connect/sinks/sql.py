@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
@@ -14,23 +15,15 @@ from pabal.connect.api import ConfigError, Sink
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks import evolution, jdbc
 from pabal.connect.sinks.database import Database, Name, Table
-from pabal.connect.sinks.edits import Edit, apply, read_as_declared
-from pabal.connect.sinks.targets import METADATA, Fenced, table_name
+from pabal.connect.sinks.edits import Edit, read_as_declared
+from pabal.connect.sinks.sql_writer import Message, SqlWriter
+from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
 from pabal.connect.sinks.values import check_choices, check_types
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
-from pabal.rows.decoding import decode
 from pabal.rows.json_values import to_text
 
 _OFFSET_COLUMNS = METADATA[:3]
-
-
-@dataclass(slots=True)
-class _Message:
-    """The changes at one offset of a partition; transforms can make several of one record."""
-
-    place: tuple[str, int, int]
-    changes: list[Change]
 
 
 @dataclass(kw_only=True)
@@ -42,6 +35,7 @@ class SqlSink(Sink, ABC):
     table : str or callable
         The table of a topic; a dot separates it from its schema. For the topic
         ``shop.public.orders``, ``{topic}`` is ``shop_public_orders`` and ``{table}`` is ``orders``.
+        A name that is too long is cut, and ends in a checksum.
     key : sequence of str
         The columns that identify a row. By default the table's primary key, or else the fields of
         the record's key. Rows without a key are appended.
@@ -87,7 +81,6 @@ class SqlSink(Sink, ABC):
             raise ConfigError("key must name three columns: for topic, partition and offset")
         if self.key_from == "none" and self.mode == "update":
             raise ConfigError("mode update needs a key, but key_from is none")
-        self._offsets: dict[TopicPartition, int | None] = {}
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
@@ -99,7 +92,17 @@ class SqlSink(Sink, ABC):
 
     def open(self) -> None:
         self._database = self.connect()
-        self._database.create_offsets_table()
+        self._shared = SharedTargets(self.table)
+        self._writer = SqlWriter(
+            self._database,
+            self.context,
+            self.mode,
+            table_of=lambda topic: self._table_of(topic, self._database),
+            prepare=self._prepared,
+            follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
+            may_alter=self.alter_tables and self.create_tables,
+            lower_case=self.lower_case,
+        )
 
     def close(self) -> None:
         if hasattr(self, "_database"):
@@ -118,77 +121,31 @@ class SqlSink(Sink, ABC):
         return lines
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        stored = self._database.read_offsets(self.context.name)
-        self._offsets.update({partition: stored.get(partition) for partition in partitions})
-        return {partition: stored[partition] for partition in partitions if partition in stored}
+        self._shared.check(self.context.topic_ids, self._folded_name, self.context.log)
+        return self._writer.offsets(partitions)
+
+    def knows_topic(self, partition: TopicPartition) -> bool | None:
+        return self._writer.knows_topic(partition)
 
     def set_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
-        stored = self.offsets(list(offsets))
-        with self._database.transaction():
-            self._swap_offsets(dict(offsets.items() - stored.items()))
-        self._offsets.update(offsets)
+        self._writer.set_offsets(offsets)
 
     def write(self, records: Sequence[Record]) -> None:
-        messages = []
-        for place, group in groupby(records, lambda one: (one.topic, one.partition, one.offset)):
-            try:
-                changes = [decode(one.key, one.value, one.headers) for one in group]
-            except ValueError as error:
-                self.context.reject(place, str(error))
-                changes = []
-            messages.append(_Message(place, changes))
-        self._write_or_halve(messages)
-
-    def _write_or_halve(self, messages: Sequence[_Message]) -> None:
-        """Write what the database accepts. Each half is committed with its own offsets."""
-        reason = self._commit(messages)
-        if reason is None:
-            return
-        if len(messages) > 1:
-            middle = len(messages) // 2
-            self._write_or_halve(messages[:middle])
-            self._write_or_halve(messages[middle:])
-        else:
-            self.context.reject(messages[0].place, reason)
-            self._commit([_Message(messages[0].place, [])])
-
-    def _commit(self, messages: Sequence[_Message]) -> str | None:
-        """Write all messages and their offsets, or return why one of them is refused."""
-        last = {message.place[:2]: message.place[2] for message in messages}
-        offsets = {TopicPartition(*partition): offset + 1 for partition, offset in last.items()}
-        try:
-            # Tables are altered first, because not all databases can do that in a transaction.
-            tables = list(self._prepared_tables(messages))
-            with self._database.transaction():
-                self._swap_offsets(offsets)
-                for table, edits in tables:
-                    apply(self._database, table, edits, self.mode)
-        except ConfigError:
-            raise
-        except ValueError as error:
-            return str(error)
-        except Exception as error:
-            if reason := self._database.refusal(error):
-                return reason
-            raise
-        self._offsets.update(offsets)
-        return None
-
-    def _swap_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
-        for partition, offset in sorted(offsets.items()):  # One order of locks avoids deadlocks.
-            old = self._offsets[partition]
-            if not self._database.swap_offset(self.context.name, partition, old, offset):
-                raise Fenced(partition)
+        self._writer.write(records)
 
     def _table_of(self, topic: str, database: Database) -> Name:
         text = table_name(self.table, topic) if isinstance(self.table, str) else self.table(topic)
-        name = tuple((text.lower() if self.lower_case else text).split("."))
-        if not all(0 < len(part.encode()) <= database.MAX_NAME_BYTES for part in name):
+        name = (text.lower() if self.lower_case else text).split(".")
+        if not all(name):
             raise ConfigError(
-                f"invalid table name {text!r} for topic {topic}: names have 1 to "
-                f"{database.MAX_NAME_BYTES} bytes; choose another one with the setting table"
+                f"invalid table name {text!r} for topic {topic}: a part of it is empty; choose "
+                "another one with the setting table"
             )
-        return name
+        return tuple(_shortened(part, database.MAX_NAME_BYTES) for part in name)
+
+    def _folded_name(self, topic: str) -> str:
+        name = table_name(str(self.table), topic)
+        return name.lower() if self.lower_case or self._database.IGNORES_CASE else name
 
     def _describe(self, name: Name, database: Database) -> Table | None:
         table = database.describe(name)
@@ -199,23 +156,18 @@ class SqlSink(Sink, ABC):
             )
         return table
 
-    def _prepared_tables(self, messages: Sequence[_Message]) -> Iterator[tuple[Table, list[Edit]]]:
-        """Yield each table with its edits, after creating or altering it as they require."""
-        by_table: dict[Name, list[_Message]] = {}
-        for topic, run in groupby(messages, lambda message: message.place[0]):
-            by_table.setdefault(self._table_of(topic, self._database), []).extend(run)
-        for name, group in by_table.items():
-            table = self._describe(name, self._database)
-            primary_key = tuple(table.key) if table else ()
-            edits = [
-                edit
-                for message in group
-                for change in message.changes
-                for edit in self._edits(change, message.place, primary_key)
-            ]
-            if table := self._fitted(name, table, edits):
-                read_as_declared(table, edits, self.types)
-                yield table, edits
+    def _prepared(self, name: Name, messages: Sequence[Message]) -> tuple[Table | None, list[Edit]]:
+        """Return a table and its edits, after creating or altering it as they require."""
+        table = self._describe(name, self._database)
+        edits = [
+            edit
+            for message in messages
+            for change in message.changes
+            for edit in self._edits(change, message.place, table)
+        ]
+        if table := self._fitted(name, table, edits):
+            read_as_declared(table, edits, self.types)
+        return table, edits
 
     def _fitted(self, name: Name, table: Table | None, edits: list[Edit]) -> Table | None:
         database = self._database
@@ -253,27 +205,40 @@ class SqlSink(Sink, ABC):
         return database.describe(table.name) if narrow else table
 
     def _edits(
-        self, change: Change, place: tuple[str, int, int], primary_key: tuple[str, ...]
+        self, change: Change, place: tuple[str, int, int], table: Table | None
     ) -> Iterator[Edit]:
         if change.row is None and not (self.deletes and (change.before or change.key is not None)):
             return
-        if self.lower_case:
-            change = change.renamed(str.lower)
-        key = self._key_of(change, place, primary_key)
+        key = self._key_of(change, place, self._primary_key(change, table))
         types = change.types
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
         is_plain = change.operation is None
+        unchanged = [one for one in change.unchanged if one in self.columns or not self.columns]
         if key:
             row = key if change.row is None else self._selected(change.row) | key
-            yield Edit(row, tuple(key), types, change.row is None, is_plain)
+            yield Edit(row, tuple(key), types, change.row is None, is_plain, unchanged)
             return
         if self.mode == "update" or change.row is None and not change.before:
             raise ValueError("the record has no key to find its row by: name its columns in key")
         if change.before and (change.row is None or self.mode == "upsert"):
             yield Edit(self._selected(change.before), (), types, is_delete=True)
         if change.row is not None:
-            yield Edit(self._selected(change.row), (), types, is_plain=is_plain)
+            yield Edit(self._selected(change.row), (), types, False, is_plain, unchanged)
+
+    def _primary_key(self, change: Change, table: Table | None) -> tuple[str, ...]:
+        """Return the table's key, unless rows that differ at their source could be equal in it."""
+        if table is None:
+            return ()
+        if change.operation is None and not change.has_named_key:
+            return tuple(table.key)  # The key of a plain record may only choose its partition.
+        if own := set(map(str.lower, change.key_fields())):
+            theirs = set(map(str.lower, table.key))
+            is_safe = own == theirs or own < theirs and not table.is_ours
+        else:
+            is_new = change.key is None and change.operation in ("insert", "snapshot")
+            is_safe = not is_new or self.mode == "update"
+        return tuple(table.key) if is_safe else ()
 
     def _selected(self, row: Row) -> Row:
         return {name: row[name] for name in self.columns if name in row} if self.columns else row
@@ -309,6 +274,13 @@ class SqlSink(Sink, ABC):
         if None in key.values():
             raise ValueError(f"the record lacks a value for its key ({', '.join(names)})")
         return key
+
+
+def _shortened(name: str, max_bytes: int) -> str:
+    """Return a name that fits. A checksum keeps apart those that begin alike."""
+    if len(data := name.encode()) <= max_bytes:
+        return name
+    return f"{data[: max_bytes - 9].decode(errors='ignore')}_{zlib.crc32(data):08x}"
 
 
 def _require_equal_key(key: Row, row: Row, types: Mapping[str, str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import math
 import re
 import sqlite3
@@ -12,14 +13,16 @@ from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.sqlite import affinity
-from pabal.connect.sinks.database import Database, Name, Table
+from pabal.connect.sinks.database import COMMENT, Cause, Database, Name, Table
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.values import Convert, converter, fits
 from pabal.rows.json_values import to_text
 
 _BUSY_TIMEOUT = 10.0  # Seconds to wait for another writer.
+_MARK = f"/* {COMMENT} */"
 # The texts that a column for numbers turns into one.
 _NUMERIC = re.compile(r"\s*[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?\s*", re.ASCII)
+_OF_TABLE = re.compile("no such|has no column|view|drop column|reserved|too many col|not match")
 _to_integer, _to_real, _to_bytes = map(converter, ("int64", "float64", "bytes"))
 
 
@@ -78,6 +81,7 @@ class _Sqlite(Database):
                 path, timeout=_BUSY_TIMEOUT, isolation_level=None, check_same_thread=False
             )
         )
+        self.connection.create_function("_pabal_digest", 1, _digest, deterministic=True)
         try:
             if self.execute("PRAGMA page_count").fetchone() == (0,) and not read_only:
                 self.execute("PRAGMA journal_mode = WAL").fetchall()
@@ -92,16 +96,18 @@ class _Sqlite(Database):
         columns = self.execute(sql, *name).fetchall()
         if not columns:
             return None
+        sql = "SELECT 1 FROM sqlite_master WHERE name = ? COLLATE NOCASE AND instr(sql, ?)"
         return Table(
             name,
             types={column: self.kind_of(sql_type) for column, sql_type, _, _ in columns},
             sql_types={column: sql_type for column, sql_type, _, _ in columns},
             key=[column for column, _, in_key, _ in columns if in_key],
+            is_ours=bool(self.execute(sql, *name, _MARK).fetchall()),
             generated=[column for column, _, _, is_hidden in columns if is_hidden],
         )
 
     def kind_of(self, sql_type: str) -> str:
-        # Columns take values of all types, so none has to be widened.
+        # Columns take values of all types, as long as their affinity does not change them.
         return "bytes" if affinity(sql_type) == "bytes" else "any"
 
     def converter(self, kind: str, sql_type: str) -> Convert:
@@ -125,11 +131,41 @@ class _Sqlite(Database):
     def refusal(self, error: Exception) -> str | None:
         return str(error) if isinstance(error, sqlite3.IntegrityError | sqlite3.DataError) else None
 
+    def cause(self, error: Exception) -> Cause | None:
+        text = str(error)
+        if isinstance(error, sqlite3.IntegrityError):
+            return "duplicate" if text.startswith("UNIQUE") else None
+        is_of_table = isinstance(error, sqlite3.OperationalError) and _OF_TABLE.search(text)
+        return "table" if is_of_table else None
+
     def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
-        self.execute(self.definition(name, types, key))
+        self.execute(f"{self.definition(name, types, key).removesuffix(')')} {_MARK})")
+
+    def widen_column(self, table: Table, column: str, sql_type: str) -> None:
+        if column in table.key:
+            return  # SQLite cannot drop it, so what does not fit is rejected.
+        name, old = self.quote(*table.name), self.quote(column)
+        with self.transaction():
+            self.execute(f"ALTER TABLE {name} ADD COLUMN _pabal_wider {sql_type}")
+            # SQLite's own conversion keeps only 15 digits of a real.
+            value = f"CASE typeof({old}) WHEN 'real' THEN quote({old}) ELSE {old} END"
+            self.execute(f"UPDATE {name} SET _pabal_wider = {value}")
+            self.execute(f"ALTER TABLE {name} DROP COLUMN {old}")
+            self.execute(f"ALTER TABLE {name} RENAME COLUMN _pabal_wider TO {old}")
+
+    def digest(self, table: Table, columns: Sequence[str]) -> str:
+        # The function quote ends a text at a NUL, and hex rounds a real.
+        parts = [f"(quote({one}) || hex({one}) || ',')" for one in map(self.quote, columns)]
+        while len(parts) > 1:  # An expression may be only 1000 levels deep.
+            parts = [f"({' || '.join(parts[at : at + 30])})" for at in range(0, len(parts), 30)]
+        return f"_pabal_digest(CAST({parts[0]} AS blob))"
 
     def is_equal(self, table: Table, column: str) -> str:
         return f"{self.quote(column)} IS ?"
+
+
+def _digest(data: bytes) -> str:
+    return hashlib.blake2b(data, digest_size=16).hexdigest()
 
 
 def _stored(value: object) -> object:

@@ -1,9 +1,14 @@
-"""What all exactly-once sinks share: the names of tables and columns, and the error of fencing."""
+"""What all exactly-once sinks share: the names of tables and columns, and their errors."""
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import TypeVar
 
+from pabal.connect.api import ConfigError
+from pabal.connect.blocked import Blocked
 from pabal.records import TopicPartition
 
 T = TypeVar("T")
@@ -22,6 +27,40 @@ class Fenced(Exception):
         )
 
 
+@contextmanager
+def blocking(partitions: Iterable[TopicPartition], *errors: type[Exception]) -> Iterator[None]:
+    """Let a fault of one table or folder stop only its partitions."""
+    errors += (ConfigError, PermissionError, NotADirectoryError)
+    try:
+        yield
+    except Blocked:
+        raise
+    except errors as error:
+        raise Blocked(partitions, str(error)) from error
+
+
+class SharedTargets:
+    """Warns of topics that a template, which should keep them apart, gives the same table."""
+
+    def __init__(self, template: object) -> None:
+        self._is_template = "{topic}" in str(template) or "{table}" in str(template)
+        self._topics: dict[str, str] = {}  # The first topic of each table.
+        self._seen: set[str] = set()
+
+    def check(
+        self, topics: Iterable[str], table_of: Callable[[str], str], log: logging.Logger
+    ) -> None:
+        """Look at the topics that are new."""
+        for topic in sorted(set(topics) - self._seen) if self._is_template else ():
+            self._seen.add(topic)
+            if (other := self._topics.setdefault(table := table_of(topic), topic)) != topic:
+                log.warning(
+                    "topics %s and %s both go to table %s, where rows with equal keys cannot be "
+                    "told apart; use {topic} in the table's name to separate them",
+                    *(other, topic, table),
+                )
+
+
 def table_name(template: str, topic: str) -> str:
     """Return ``template`` with its placeholders replaced.
 
@@ -30,8 +69,8 @@ def table_name(template: str, topic: str) -> str:
     >>> table_name("{topic} {table}", "shop.public.orders")
     'shop_public_orders orders'
     """
-    last_part = topic.rpartition(".")[2]
-    return template.replace("{topic}", topic.replace(".", "_")).replace("{table}", last_part)
+    whole = topic.replace(".", "_")
+    return template.replace("{topic}", whole).replace("{table}", topic.rpartition(".")[2] or whole)
 
 
 def without_metadata_names(fields: dict[str, T]) -> dict[str, T]:

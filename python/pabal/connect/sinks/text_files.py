@@ -1,7 +1,8 @@
 """Writes topics into files of JSON lines or CSV.
 
-Text has no footer, so a hidden file holds the offset at which the newest file ends. It is written
-first, and named after the text's hash: the hidden file of an attempt that failed is never read.
+Text has no footer, so a hidden file holds the offset at which the newest file ends, and the topic's
+id. It is written first, and named after the text's hash: the hidden file of an attempt that failed
+is never read.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import Generic, TypeVar
 
 from pabal.connect.api import ConfigError
 from pabal.connect.sinks.files import FileSink
-from pabal.connect.sinks.targets import METADATA, without_metadata_names
+from pabal.connect.sinks.targets import METADATA, blocking, without_metadata_names
 from pabal.connect.sinks.values import check_column_count, check_column_name
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
@@ -52,12 +53,17 @@ class _TextSink(FileSink, Generic[Line]):
         self.continue_after(partition.topic, text)
         self._offset_files[partition] = _offset_file(name, text)
         try:
-            return int(self.store.read(self._offset_files[partition]))
+            next_offset, self.stored_ids[partition] = self._end_in(self._offset_files[partition])
         except OSError as error:
             raise OSError(
                 f"cannot tell at which offset {name} ends: {error}; if the file was edited or "
                 "its hidden file was removed, restore them or choose another path"
             ) from None
+        return next_offset
+
+    def _end_in(self, offset_file: str) -> tuple[int, str]:
+        offset, _, topic_id = self.store.read(offset_file).decode().strip().partition(" ")
+        return int(offset), topic_id
 
     def write(self, records: Sequence[Record]) -> None:
         lines: dict[tuple[str, int], list[Line]] = {}
@@ -74,9 +80,15 @@ class _TextSink(FileSink, Generic[Line]):
 
     def _add_text(self, partition: TopicPartition, text: bytes, next_offset: int) -> None:
         offset_file = _offset_file(self.next_name(partition), text)
-        if not self.store.create(offset_file, b"%d\n" % next_offset):
-            # An earlier attempt had the same lines; only refused records lie between the ends.
-            next_offset = int(self.store.read(offset_file))
+        topic_id = self.context.topic_ids.get(partition.topic, "")
+        with blocking([partition]):
+            while not self.store.create(offset_file, f"{next_offset} {topic_id}\n".encode()):
+                # An earlier attempt had the same lines; only refused records lie between the ends.
+                earlier_offset, earlier_id = self._end_in(offset_file)
+                if earlier_id == topic_id:
+                    next_offset = earlier_offset
+                    break
+                self.store.delete(offset_file)
         self.add_file(partition, text, next_offset)
         if partition in self._offset_files:
             self.store.delete(self._offset_files[partition])
@@ -144,7 +156,8 @@ class JsonLinesSink(_TextSink[bytes]):
 class CsvSink(_TextSink[dict[str, bytes]]):
     """Writes topics into CSV files with a header line, exactly once.
 
-    Null is an empty field, and an empty string is ``""``. New columns are added at the end.
+    Null is an empty field, and an empty string is ``""``, as is the null of a single column. New
+    columns are added at the end.
     `FileSink` and `Location` have more settings.
 
     Parameters
@@ -191,9 +204,8 @@ class CsvSink(_TextSink[dict[str, bytes]]):
 
     def text_of(self, topic: str, lines: Sequence[dict[str, bytes]]) -> bytes:
         header, join = self._headers[topic], self.delimiter.encode().join
-        return b"".join(
-            join([line.get(name, b"") for name in header]) + b"\n" for line in (header, *lines)
-        )
+        rows = (join([line.get(name, b"") for name in header]) for line in (header, *lines))
+        return b"".join((row or b'""') + b"\n" for row in rows)  # Readers skip an empty line.
 
     def _add_columns(self, topic: str, names: Iterable[str]) -> None:
         header = self._headers.setdefault(topic, {})

@@ -1,0 +1,170 @@
+"""Where a sink starts to read a partition. An offset belongs to a topic's id, not to its name."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from pabal import real_time
+from pabal.connect.api import Sink
+from pabal.connect.blocked import Blocked
+from pabal.connect.calls import Caller
+from pabal.connect.losses import Losses
+from pabal.connect.offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
+from pabal.connect.task import Task
+from pabal.consumer import Consumer
+from pabal.records import OffsetAndMetadata, TopicPartition
+
+Offsets = dict[TopicPartition, int]
+
+
+class Starts:
+    """Finds the offsets at which a task goes on, and commits those that it reaches."""
+
+    def __init__(
+        self, task: Task, call: Caller, consumer: Consumer, sink: Sink, losses: Losses
+    ) -> None:
+        self._task = task
+        self._call = call
+        self._consumer = consumer
+        self._sink = sink
+        self._losses = losses
+        self._started: set[TopicPartition] = set()  # Their warnings need not be repeated.
+        self._ids = sink.context.topic_ids
+        self._admin = task.storage.clients.admin
+        self._keeps_offsets = task.definition.defines("offsets")
+        # The partitions that start at an offset of the group, which the target does not know.
+        self._adopted: set[TopicPartition] = set()
+
+    def listed(self, partitions: Sequence[TopicPartition], at: Any) -> Offsets:
+        """Return the starts or the ends of partitions."""
+        offsets = self._admin.list_offsets(partitions, at)
+        return {partition: offset or 0 for partition, offset in offsets.items()}
+
+    def commit(self, offsets: Offsets) -> None:
+        """Commit offsets to the group, each with its topic's id."""
+        commits: dict[tuple[str, int], OffsetAndMetadata] = {}
+        for at, offset in offsets.items():
+            is_copy = self._keeps_offsets and at not in self._adopted
+            owner = OFFSET_OF_TARGET if is_copy else OFFSET_OF_GROUP
+            commits[at] = OffsetAndMetadata(offset, f"{owner} {self._ids[at.topic]}")
+        self._consumer.commit(commits)
+
+    def find(self, partitions: Sequence[TopicPartition]) -> Offsets:
+        """Return where to start: as a person has set it, else as the target or the group says."""
+        committed = {at: found for at in partitions if (found := self._committed(at))}
+        chosen = {at: one.offset for at, one in committed.items() if one.metadata == OFFSET_SET}
+        if chosen and self._keeps_offsets:
+            self._call(self._sink.set_offsets(chosen))
+        # If the target lacks an offset that it once had, it is a new target and needs everything.
+        known = {
+            at: one.offset
+            for at, one in committed.items()
+            if not (self._keeps_offsets and one.metadata.startswith(OFFSET_OF_TARGET))
+        }
+        stored = dict(self._call(self._sink.offsets(partitions)))
+        starts, ends = self.listed(partitions, "earliest"), self.listed(partitions, "latest")
+        remembered = self._remembered_ids()
+        for at in stored.keys() & set(partitions) - chosen.keys():
+            is_read = at in committed or None  # The commits of a topic are deleted with it.
+            is_same = remembered[at] == self._ids[at.topic] if at in remembered else is_read
+            if self._is_of_older_topic(at, stored[at], ends[at], is_same):
+                del stored[at]
+        known = {**known, **stored, **chosen}
+        self._adopted = self._adopted - set(partitions) | known.keys() - stored.keys()
+        for at in partitions:
+            if known.get(at, 0) > ends[at]:
+                raise Blocked(
+                    [at],
+                    f"the sink stands at offset {known[at]} of {at.topic}-{at.partition}, which "
+                    f"ends at {ends[at]}; reset the offsets or use a new target",
+                )
+        self._remember_ids(partitions, remembered)
+        for at in partitions:
+            offset, name = known.get(at, starts[at]), f"{at.topic}-{at.partition}"
+            # The group is ahead of the target after transaction markers and dropped records.
+            read = max(known.get(at, 0), committed[at].offset) if at in committed else offset
+            if read < starts[at]:
+                self._losses.report(at, starts[at] - read, starts[at])
+            elif offset < starts[at] and at not in self._started:
+                message = "the target stands at offset %d of %s, which now starts at %d"
+                self._task.log.warning(message, offset, name, starts[at])
+            elif starts[at] < offset and read < ends[at] and at not in chosen:
+                self._check_tombstones(at, read, ends[at])
+            starts[at] = max(offset, starts[at])
+        self._started.update(partitions)
+        return starts
+
+    def _committed(self, at: TopicPartition) -> OffsetAndMetadata | None:
+        """Return the group's offset, unless a late commit has stored it for an older topic."""
+        if found := self._consumer.committed(at):
+            owner, _, topic_id = found.metadata.partition(" ")
+            is_ours = owner in (OFFSET_OF_TARGET, OFFSET_OF_GROUP)
+            if is_ours and topic_id not in ("", self._ids[at.topic]):
+                return None
+        return found
+
+    def _is_of_older_topic(
+        self, at: TopicPartition, offset: int, end: int, is_same: bool | None
+    ) -> bool:
+        """Return whether the target's offset is void. ``is_same`` is what the cluster knows."""
+        name = f"{at.topic}-{at.partition}"
+        if (in_target := self._sink.knows_topic(at)) is not None:
+            is_same = in_target
+        elif is_same is None and 0 < offset <= end:
+            self._losses.warn(
+                f"the target stands at offset {offset} of {name}, but neither it nor the cluster "
+                "knows whether that was this topic or an older one of its name; if the topic was "
+                "created again, reset the sink's offsets"
+            )
+        if is_same or (is_same is None and offset <= end):
+            return False
+        if in_target is None:
+            if not self._task.definition.defines("set_offsets"):
+                raise Blocked(
+                    [at],
+                    f"topic {at.topic} was created again, but the target stands at offset {offset} "
+                    "of the old one and cannot change that; use a new target",
+                )
+            self._call(self._sink.set_offsets({at: 0}))
+            self._call(self._sink.offsets([at]))  # The sink compares with what it has read last.
+        message = "topic %s was created again: %s is read from its start, not from offset %d"
+        self._task.log.warning(message, at.topic, name, offset)
+        return True
+
+    def _remembered_ids(self) -> Mapping[TopicPartition, str]:
+        """Return the ids that the cluster keeps for a target that has offsets but no ids."""
+        if not self._needs_memory():
+            return {}
+        stored = self._task.storage.offsets(self._memory())
+        return {TopicPartition(**part): offset["id"] for _, part, offset in stored}
+
+    def _remember_ids(
+        self, partitions: Sequence[TopicPartition], remembered: Mapping[TopicPartition, str]
+    ) -> None:
+        for at in partitions if self._needs_memory() else ():
+            if remembered.get(at) != self._ids[at.topic]:
+                with self._task.storage.own(self._memory(), at._asdict()) as owned:
+                    owned.commit({"id": self._ids[at.topic]})
+
+    def _needs_memory(self) -> bool:
+        return self._keeps_offsets and not self._task.definition.defines("knows_topic")
+
+    def _memory(self) -> str:
+        return f"{self._task.name}/topic_ids"
+
+    def _check_tombstones(self, at: TopicPartition, offset: int, end: int) -> None:
+        """Warn if unread records are so old that compaction may have removed their tombstones."""
+        config = self._admin.describe_configs("topic", at.topic)
+        if "compact" not in str(config["cleanup.policy"].value):
+            return
+        names = ("min.compaction.lag.ms", "delete.retention.ms")
+        kept_ms = sum(int(config[name].value or 0) for name in names)
+        safe_since = max(int(real_time.since_1970() * 1000) - kept_ms, 0)
+        first_safe = self._admin.list_offsets([at], safe_since)[at]
+        if offset < (end if first_safe is None else first_safe):
+            self._losses.warn(
+                f"the sink is further behind in {at.topic} than the topic keeps tombstones "
+                "(delete.retention.ms), so the target may keep rows that were deleted; empty it "
+                "and reset the sink's offsets"
+            )

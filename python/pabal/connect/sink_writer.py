@@ -1,0 +1,180 @@
+"""The batches of a sink's task, from the consumer to the sink."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from pabal.connect.api import ConfigError, RecordOrPlace, Rejected, Sink, require
+from pabal.connect.batches import Batch, RecordBatch, TableBatch, place_of
+from pabal.connect.calls import Caller
+from pabal.connect.task import Task
+from pabal.connect.transforms import ConnectRecord, Transform, transformed
+from pabal.consumer import Consumer
+from pabal.duration import seconds
+from pabal.producer import Producer
+from pabal.real_time import monotonic
+from pabal.records import Record, TopicPartition
+
+_FIRST_POLL_RECORDS = 1000  # Before the size of the records is known.
+
+
+class Writer:
+    """Opens a sink, gathers batches for it, and writes them without the records it rejects."""
+
+    def __init__(
+        self,
+        task: Task,
+        call: Caller,
+        consumer: Consumer,
+        stack: contextlib.ExitStack,
+        topic_ids: Mapping[str, str],
+    ) -> None:
+        self._task = task
+        self._call = call
+        self._consumer = consumer
+        self._stack = stack
+        defines = task.definition.defines
+        self._keeps_offsets = defines("offsets")
+        self._transforms = [*self._decoders(), *task.definition.options.transforms]
+        self._polls_arrow = defines("write_arrow") and not self._transforms
+        self._schema = None
+        if self._polls_arrow or not defines("write"):
+            self._schema = require("pyarrow", "pyarrow").schema(consumer.poll_arrow())
+        self._producer: Producer | None = None  # Of dead letters.
+        self._polled: list[Any] = []
+        self.record_count = self._bytes = 0
+        self._record_bytes = 0  # The average of the last poll.
+        self._due = 0.0
+        self._batch: Batch = RecordBatch([], None)
+        self._rejected: set[int] = set()  # Indexes into the batch.
+        opened = task.opened(call, reject=self._reject, topic_ids=topic_ids)
+        self.sink: Sink = stack.enter_context(opened)
+
+    def _decoders(self) -> Iterator[Transform]:
+        options = self._task.definition.options
+        for side, converter in reversed(options.converters.items()):  # The value's types prevail.
+            if converter == "avro":
+                from pabal.connect.converters import AvroDecoder
+
+                yield AvroDecoder(side, options.registry_client())
+
+    def gather(self, timeout: float) -> None:
+        """Add the records of one poll to the batch."""
+        fitting = _FIRST_POLL_RECORDS
+        if self._record_bytes:
+            fitting = (self.sink.batch_bytes - self._bytes) // self._record_bytes + 1
+        count, size = self._poll(timeout, min(fitting, self.sink.batch_records - self.record_count))
+        if not count:
+            return
+        if not self.record_count:
+            self._due = monotonic() + seconds(self.sink.batch_seconds, "batch_seconds")
+        self.record_count += count
+        self._bytes += size
+        self._record_bytes = size // count + 1
+
+    def _poll(self, timeout: float, most: int) -> tuple[int, int]:
+        """Poll once, and return the number and the bytes of the new records."""
+        if not self._polls_arrow:
+            records = self._consumer.poll(timeout, most)
+            self._polled += records
+            return len(records), RecordBatch(records, None).size_bytes()
+        if batch := self._consumer.poll_arrow(timeout, most):
+            self._polled.append(batch)
+            return len(batch), TableBatch([batch]).size_bytes()
+        return 0, 0
+
+    def count_before(self, at: TopicPartition, offset: int) -> int:
+        """Return how many of the gathered records lie before an offset of a partition."""
+        is_table = self._polls_arrow and self._polled
+        places = TableBatch(self._polled).places() if is_table else map(place_of, self._polled)
+        return sum(place[:2] == at and place[2] < offset for place in places)
+
+    def is_due(self) -> bool:
+        """Return whether the batch should not wait for more records."""
+        has_room = (
+            self.record_count < self.sink.batch_records and self._bytes < self.sink.batch_bytes
+        )
+        return not (self.record_count and has_room and monotonic() < self._due)
+
+    def write(self) -> bool:
+        """Write the batch, and return whether it had records."""
+        if not self.record_count:
+            return False
+        if self._polls_arrow:
+            self._batch = TableBatch(self._polled)
+        elif self._transforms:
+            self._transform()
+        else:
+            self._batch = RecordBatch(self._polled, None)
+        self._write_some(range(self.record_count))
+        timestamp = self._batch.original(self.record_count - 1).timestamp or 0
+        topics = [partition.topic for partition in self._consumer.assignment()]
+        self._task.count(self.record_count - len(self._rejected), self._bytes, timestamp, topics)
+        self.clear()
+        return True
+
+    def clear(self) -> None:
+        """Drop the batch."""
+        self._polled, self.record_count, self._bytes = [], 0, 0
+        self._batch, self._rejected = RecordBatch([], None), set()
+
+    def _transform(self) -> None:
+        results: list[list[ConnectRecord]] = []
+        self._batch = RecordBatch(self._polled, results, self._schema)
+        for index, record in enumerate(self._polled):
+            try:
+                results.append(self._results_of(record))
+            except Rejected as rejected:
+                results.append([])
+                self._send_dead_letter(index, rejected.reason, "TRANSFORMATION")
+
+    def _results_of(self, record: Record) -> list[ConnectRecord]:
+        given = ConnectRecord(*(getattr(record, name) for name in ConnectRecord.__match_args__))
+        results = transformed(given, self._transforms)
+        for result in results if self._keeps_offsets else ():
+            if (result.topic, result.partition, result.offset) != place_of(record):
+                raise ConfigError(
+                    "a transform changed the topic, partition or offset of a record, but this sink "
+                    "stores them to write exactly once"
+                )
+        return results
+
+    def _write_some(self, indexes: Sequence[int]) -> None:
+        write = self.sink.write if self._schema is None else self.sink.write_arrow
+        while True:
+            if self._rejected:
+                indexes = [index for index in indexes if index not in self._rejected]
+            if not indexes or len(content := self._batch.content(indexes)) == 0:
+                return
+            try:
+                self._call(write(content))
+                return
+            except Rejected as rejected:
+                record, reason = rejected.record, rejected.reason
+            if record is not None:
+                self._send_dead_letter(self._index_of(record, indexes), reason, "TASK_PUT")
+            elif len(indexes) == 1:
+                self._send_dead_letter(indexes[0], reason, "TASK_PUT")
+            else:
+                self._write_some(indexes[: len(indexes) // 2])
+                indexes = indexes[len(indexes) // 2 :]
+
+    def _reject(self, record: RecordOrPlace, reason: str) -> None:
+        self._send_dead_letter(self._index_of(record, range(len(self._batch))), reason, "TASK_PUT")
+
+    def _index_of(self, record: RecordOrPlace, indexes: Sequence[int]) -> int:
+        index = self._batch.find(record)
+        if index is None or index not in indexes:
+            raise ConfigError(f"the sink rejected {place_of(record)}, which is not in its batch")
+        return index
+
+    def _send_dead_letter(self, index: int, reason: str, stage: str) -> None:
+        if index in self._rejected:
+            return
+        if self._producer is None:
+            self._producer = self._stack.enter_context(self._task.storage.clients.producer())
+        self._task.send_dead_letter(self._producer, self._batch.original(index), reason, stage)
+        self._producer.flush()  # Before the sink can store an offset beyond the record.
+        self._rejected.add(index)

@@ -1,0 +1,87 @@
+"""The table in which SQL sinks keep their offsets, in the same database as their rows."""
+
+from __future__ import annotations
+
+import logging
+from typing import Any, NamedTuple
+
+from pabal.connect.sinks.database import Database
+from pabal.records import TopicPartition
+
+_NAME = "_pabal_offsets"
+_KEY = {"connector": "text", "topic": "text", "topic_partition": "int32"}
+_VALUES = {
+    "next_offset": "int64",
+    "topic_id": "text",
+    "target_table": "text",
+    "key_types": "text",
+    "key_timestamp": "int64",
+}
+
+
+class Stored(NamedTuple):
+    """What is stored for a partition. Earlier versions of pabal stored only the offset."""
+
+    next_offset: int
+    topic_id: str | None = None
+    target_table: str | None = None
+    # The key's columns, as JSON, and the timestamp of the newest row of a pabal source.
+    key_types: str | None = None
+    key_timestamp: int | None = None
+
+
+class OffsetTable:
+    """The offsets of all connectors. The table is created, or gets the columns that it lacks."""
+
+    def __init__(self, database: Database, log: logging.Logger) -> None:
+        self._database = database
+        self._columns = list(_VALUES)
+        if (table := database.describe((_NAME,))) is None:
+            database.create((_NAME,), _KEY | _VALUES, list(_KEY))
+            return
+        for column in [column for column in _VALUES if column not in table.types]:
+            try:
+                database.add_column(table, column, _VALUES[column])
+            except Exception as error:
+                if database.cause(error) != "table":
+                    raise
+                self._columns = ["next_offset"]
+                added = ", ".join(f"{one} {database.sql_type(_VALUES[one])}" for one in _VALUES)
+                log.warning(
+                    "cannot add columns to %s (%s), so a topic that is created again may go "
+                    "unnoticed; its owner should give it these: %s",
+                    *(_NAME, error, added),
+                )
+                return
+
+    def of_connector(self, connector: str) -> dict[TopicPartition, Stored]:
+        """Return all offsets of a connector."""
+        return dict(self._select("connector", connector))
+
+    def of_table(self, table: str) -> list[tuple[TopicPartition, Stored]]:
+        """Return the offsets of all connectors that write a table."""
+        return self._select("target_table", table) if "target_table" in self._columns else []
+
+    def swap(self, connector: str, at: TopicPartition, old: Stored | None, new: Stored) -> bool:
+        """Store ``new`` if the stored offset is that of ``old``, and return whether it was."""
+        values, key = new[: len(self._columns)], list(_KEY)
+        if old is None:
+            columns = [*key, *self._columns]
+            sql = f"INSERT INTO {_NAME} ({', '.join(columns)}) VALUES (?{', ?' * len(columns[1:])})"
+            self._execute(f"{sql} {self._database.on_conflict(key, key)}", connector, *at, *values)
+        else:
+            equal = dict(zip([*key, "next_offset"], (connector, *at, old.next_offset), strict=True))
+            if "topic_id" in self._columns:
+                equal["coalesce(topic_id, '')"] = old.topic_id or ""
+            changes = ", ".join(f"{column} = ?" for column in self._columns)
+            where = " AND ".join(f"{column} = ?" for column in equal)
+            self._execute(f"UPDATE {_NAME} SET {changes} WHERE {where}", *values, *equal.values())
+        return self._database.changed_count() == 1
+
+    def _select(self, column: str, value: str) -> list[tuple[TopicPartition, Stored]]:
+        sql = f"SELECT topic, topic_partition, {', '.join(self._columns)} FROM {_NAME}"
+        rows = self._execute(f"{sql} WHERE {column} = ?", value).fetchall()
+        return [(TopicPartition(*row[:2]), Stored(*row[2:])) for row in rows]
+
+    def _execute(self, sql: str, *parameters: object) -> Any:
+        return self._database.execute(sql.replace("?", self._database.PARAMETER), *parameters)

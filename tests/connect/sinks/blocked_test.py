@@ -1,0 +1,150 @@
+"""One bad table stops only itself, and what need not stop a table does not."""
+
+from __future__ import annotations
+
+import uuid
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from connect.sinks.targets import FileTarget, ServerTarget, SqlTarget, numbered, record
+from pabal import Cluster
+from pabal.connect import Worker
+from pabal.connect.sinks import mysql, patience, postgres
+from pabal.records import TopicPartition
+
+
+def send(cluster: Cluster, topic: str, *values: str) -> None:
+    with cluster.producer() as producer:
+        for value in values:
+            producer.send(topic, value)
+
+
+def details(worker: Worker) -> dict[str, Any]:
+    return dict(worker.status("copy").tasks[0].details)
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql", "sqlite"])
+def test_a_missing_table_stops_only_its_topic(
+    cluster: Cluster, worker: Worker, target: SqlTarget
+) -> None:
+    target.execute("create table orders (id int)")
+    for topic in ("bills", "orders"):
+        send(cluster, topic, '{"id": 1}', '{"id": 2}')
+    worker.create("copy", {**target.config, "topics": ["bills", "orders"], "create_tables": False})
+    cluster.wait_until(lambda: "problems" in details(worker) and target.ids() == [1, 2])
+    assert "table bills does not exist" in details(worker)["problems"]["bills"]
+    assert worker.status("copy").lag == 2
+    target.execute("create table bills (id int)")
+    worker.wait_until_caught_up(retries=0)
+    assert target.ids("bills") == target.ids() == [1, 2]
+    assert details(worker) == {}
+
+
+@pytest.mark.parametrize("kind", ["jsonl"])
+def test_a_bad_folder_stops_only_its_topic(
+    cluster: Cluster, worker: Worker, target: FileTarget
+) -> None:
+    Path(target.config["path"]).mkdir()
+    (obstacle := Path(target.config["path"], "bills")).touch()
+    for topic in ("bills", "orders"):
+        send(cluster, topic, '{"id": 1}')
+    worker.create("copy", {**target.config, "topics": ["bills", "orders"], "batch_seconds": 0})
+    cluster.wait_until(lambda: "problems" in details(worker) and worker.status("copy").records)
+    obstacle.unlink()
+    worker.wait_until_caught_up(retries=0)
+    assert target.ids("bills") == target.ids() == [1]
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql"])
+def test_a_lock_is_named_while_other_tables_go_on(
+    cluster: Cluster, worker: Worker, target: SqlTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(postgres, "LOCK_SECONDS", 0.1)
+    monkeypatch.setattr(mysql, "LOCK_SECONDS", 1)
+    for table in ("bills", "orders"):
+        target.execute(f"create table {table} (id int)")
+        send(cluster, table, '{"id": 1}')
+    with closing(target.connect()) as holder:
+        is_mysql = target.kind == "mysql"
+        holder.cursor().execute("lock table bills read" if is_mysql else "begin; lock table bills")
+        worker.create("copy", {**target.config, "topics": ["bills", "orders"]})
+        cluster.wait_until(lambda: "waiting_for" in details(worker) and target.ids() == [1])
+        assert details(worker)["waiting_for"].startswith("a lock on table bills, held by")
+    worker.wait_until_caught_up(retries=0)
+    assert target.ids("bills") == [1]
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql"])
+def test_a_child_waits_for_its_parent_but_an_orphan_is_rejected(
+    cluster: Cluster, worker: Worker, target: SqlTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    target.execute("create table shops (id int primary key)")
+    target.execute("create table items (id int, foreign key (id) references shops (id))")
+    send(cluster, "items", '{"id": 1}')
+    worker.create("copy", {**target.config, "topics": ["items", "shops"]})
+    cluster.wait_until(lambda: "foreign key" in details(worker).get("waiting_for", ""))
+    send(cluster, "shops", '{"id": 1}')
+    worker.wait_until_caught_up(retries=0)
+    monkeypatch.setattr(patience, "_QUIET_SECONDS", 0)
+    send(cluster, "items", '{"id": 2}', '{"id": 1}')
+    worker.wait_until_caught_up(retries=0)
+    assert target.ids("items") == [1, 1]
+    assert worker.status("copy").tasks[0].rejected == 1
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql"])
+def test_long_names_are_cut_and_stay_apart(target: SqlTarget) -> None:
+    for ending in "ab":
+        target.task(TopicPartition("x" * 70 + ending, 0)).write({"id": 1})
+    names = {row["target_table"] for row in target.read("_pabal_offsets")}
+    assert [target.ids(name) for name in names] == [[1], [1]]
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "delta"])
+def test_topics_that_meet_by_accident_are_named(
+    cluster: Cluster, worker: Worker, target: SqlTarget, caplog: pytest.LogCaptureFixture
+) -> None:
+    for topic in ("eu.orders", "us.orders"):
+        send(cluster, topic, '{"id": 1}')
+    path = target.config["path"].replace("{topic}", "{table}")
+    settings = {"path": path} if target.kind == "delta" else {"table": "{table}"}
+    worker.create("copy", {**target.config, **settings, "topics_pattern": r".*\.orders"})
+    worker.wait_until_caught_up()
+    assert "topics eu.orders and us.orders both go to table" in caplog.text
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_postgresql_needs_no_temporary_tables(target: ServerTarget) -> None:
+    role = f"role_{uuid.uuid4().hex}"
+    target.execute(f"create role {role}; grant all on schema public to {role}")
+    target.execute(f"revoke temporary on database {target.database} from public")
+    dsn = target.config["dsn"]
+    task = target.task(dsn=f"{dsn}{'&' if '?' in dsn else '?'}options=-crole%3D{role}")
+    task.write(*numbered(range(200)))
+    assert target.ids() == list(range(200))
+
+
+@pytest.mark.parametrize("kind", ["mysql"])
+@pytest.mark.parametrize(
+    ("key", "more"),
+    [
+        (dict.fromkeys("abcd", "x"), {}),
+        ({"url": "x" * 700}, {}),
+        ({"id": 1}, {f"c{n}": "x" for n in range(200)}),
+    ],
+)
+def test_ordinary_rows_fit_the_limits_of_mysql(target: SqlTarget, key: dict, more: dict) -> None:
+    target.task().write(record(key | more, key))
+    assert target.rows() == [key | more]
+
+
+@pytest.mark.parametrize("kind", ["mysql"])
+def test_bits_and_points_reach_an_equal_table_of_mysql(target: SqlTarget) -> None:
+    target.execute("create table orders (bits bit(8), place point)")
+    row = {"bits": "QQ==", "place": "AAAAAAEBAAAAAAAAAAAA8D8AAAAAAAAAQA=="}
+    target.task().write(record(row, op="insert", columns=dict.fromkeys(row, "bytes")))
+    query = "select bits + 0 as bits, st_astext(place) as place from orders"
+    assert target.execute(query) == [{"bits": 65, "place": "POINT(1 2)"}]

@@ -1,0 +1,151 @@
+"""A copy follows its table through changes of the key and of types."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from collections.abc import Sequence
+
+import pytest
+
+from connect.sinks.targets import SQL, Row, SqlTarget, record
+from pabal.connect.blocked import Blocked
+from pabal.connect.sinks import patience
+from pabal.connect.transforms import ConnectRecord
+from pabal.records import TopicPartition
+
+every_database = pytest.mark.parametrize("kind", SQL)
+_clock = itertools.count(1)
+VALUES = {
+    "boolean": True,
+    "int32": 7,
+    "int64": 2**60 + 1,
+    "float32": 0.1,
+    "decimal(8,2)": "1.50",
+    "text": "007 tea",
+    "bytes": "AP8=",
+    "date": "2026-01-31",
+    "time": "12:00:00",
+    "timestamptz": "2026-01-31T12:00:00Z",
+    "duration": 1.5,
+    "uuid": "6f1c2c1e-5a34-4b3a-9d55-0c8e3b0f7a11",
+    "json": '{"a": 1}',
+    "int32[]": [1, 2],
+}
+
+
+def sent(row: Row, key: Sequence[str], op: str = "snapshot", **types: str) -> ConnectRecord:
+    """Returns a record as a source of pabal sends it."""
+    columns = {name: "int32" if isinstance(row[name], int) else "text" for name in row} | types
+    headers = {"before": row} if op == "delete" and not key else {}
+    value, fields = None if op == "delete" else row, {name: row[name] for name in key} or None
+    made = record(value, fields, op=op, columns=columns, position="0/1", **headers)
+    return made.replace(timestamp=next(_clock))
+
+
+def rows_of(version: int, id_column: str, as_text: bool) -> list[Row]:
+    ids = [str(n) if as_text else n for n in range(6)]
+    return [{id_column: one, "shop": n + version, "version": version} for n, one in enumerate(ids)]
+
+
+@every_database
+@pytest.mark.parametrize("seed", range(3))
+def test_partitions_in_any_order_end_with_the_newest_key(target: SqlTarget, seed: int) -> None:
+    keys = [["id"], ["id", "shop"], ["shop"], [], ["number"], ["id"], ["id"]]
+    logs: list[list[ConnectRecord]] = [[], [], []]
+    for version, key in enumerate(keys):
+        is_last = version == len(keys) - 1
+        rows = rows_of(version, "number" if "number" in key else "id", as_text=is_last)
+        for op in ["snapshot"] if is_last else ["snapshot", "delete"]:
+            for row in rows:
+                values = repr([row[name] for name in key]).encode()
+                logs[sum(values) % 3 if key else 0].append(sent(row, key, op))
+    tasks, generator = (
+        [target.task(TopicPartition("orders", n)) for n in range(3)],
+        random.Random(seed),
+    )
+    for _ in range(500):
+        task, log = generator.choice(list(zip(tasks, logs, strict=True)))
+        if batch := log[task.offset :][: generator.choice([1, 4, 30])]:
+            try:
+                task.write(*batch)
+            except Blocked as blocked:
+                assert blocked.is_waiting
+                task.offset = task.sink.offsets([task.partition]).get(task.partition, 0)
+    assert [task.offset for task in tasks] == list(map(len, logs))
+    assert not any(task.rejected for task in tasks)
+    copy = [(int(row["id"]), row["shop"], row["version"]) for row in target.rows()]
+    assert copy == [(n, n + 6, 6) for n in range(6)]
+
+
+@every_database
+def test_a_new_key_without_deletes_empties_nothing(
+    target: SqlTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(patience, "_QUIET_SECONDS", 0)
+    with pytest.raises(Blocked, match=r"new key \(id, shop\).*drop the table") as raised:
+        target.task().write(
+            sent({"id": 1, "shop": 1}, ["id"]), sent({"id": 1, "shop": 2}, ["id", "shop"])
+        )
+    assert not raised.value.is_waiting
+    assert target.rows() == [{"id": 1, "shop": 1}]
+
+
+@every_database
+@pytest.mark.parametrize("key", [["id", "shop"], ["shop"], []])
+def test_rows_do_not_replace_each_other_in_a_users_table(target: SqlTarget, key: list[str]) -> None:
+    target.execute("create table orders (id int primary key, shop int)")
+    rows = [{"id": 1, "shop": 1}, {"id": 1, "shop": 2}]
+    with pytest.raises(Blocked, match=r"equal in the key \(id\) of table orders"):
+        target.task().write(*(sent(row, key) for row in rows))
+    assert target.rows() == rows[:1]
+    target.task(key=["id"]).write(sent(rows[1], key))
+    assert target.rows() == rows[1:]
+
+
+@every_database
+@pytest.mark.parametrize("old", ["boolean", "int64", "float32", "bytes", "timestamptz", "json"])
+def test_a_column_takes_the_rows_of_any_new_type(target: SqlTarget, old: str) -> None:
+    task, news = target.task(), {f"c{index}": new for index, new in enumerate(VALUES)}
+    before, olds = dict.fromkeys(news, VALUES[old]), dict.fromkeys(news, old)
+    after = {column: VALUES[new] for column, new in news.items()}
+    task.write(sent(before, [], **olds))
+    task.write(sent(before, [], "delete", **olds), *[sent(after, [], **news)] * 2)
+    task.write(sent(after, [], "delete", **news))
+    assert task.rejected == {}
+    assert len(target.rows()) == 1
+
+
+@every_database
+def test_deletes_without_a_key_are_applied_in_order_and_in_bulk(target: SqlTarget) -> None:
+    rows = [{"id": n, "note": None if n % 2 else "a"} for n in range(300)]
+    task = target.task()
+    task.write(sent(rows[0], [], "delete"), *(sent(row, []) for row in [*rows, *rows[:2]]))
+    task.write(
+        *(sent(row, [], "delete") for row in [*rows[:200], rows[1], {"id": 200, "note": "A"}])
+    )
+    assert target.ids() == [0, *range(200, 300)]
+
+
+@pytest.mark.parametrize("kind", ["mysql"])
+@pytest.mark.parametrize("count", [1, 100])
+def test_mysql_deletes_the_very_row(target: SqlTarget, count: int) -> None:
+    target.execute("create table orders (n int, name varchar(9), part float, doc json)")
+    row, types = {"part": 0.1, "doc": "[1]"}, {"part": "float32", "doc": "json"}
+    task = target.task()
+    for op, names in (("insert", ["Ann", "ann ", "ann"]), ("delete", ["ann"])):
+        rows = [row | {"n": n, "name": name} for name in names for n in range(count)]
+        task.write(*(sent(one, [], op, **types) for one in rows))
+    assert sorted(row["name"] for row in target.rows()) == ["Ann"] * count + ["ann "] * count
+
+
+@every_database
+def test_a_new_row_without_its_unchanged_columns_is_reported(
+    target: SqlTarget, caplog: pytest.LogCaptureFixture
+) -> None:
+    task = target.task()
+    task.write(record({"id": 1, "doc": "long"}, {"id": 1}, op="insert"))
+    for number in (1, 2):
+        assert "unchanged" not in caplog.text
+        task.write(record({"id": number}, {"id": number}, op="update", unchanged=["doc"]))
+    assert "table orders got a row without the columns doc" in caplog.text
