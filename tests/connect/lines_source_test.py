@@ -62,3 +62,22 @@ def test_a_missing_file_is_retried_and_an_unreadable_one_refused(path: Path) -> 
         reader.read()
     with pytest.raises(ConfigError, match="not a regular file"):
         LinesSource(path.parent, "visits").check()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
+def test_any_line_end_and_mark_give_the_same_lines(path: Path, encoding: str) -> None:
+    data = "Käse\rb\nc\r\nd\n".encode(encoding)
+    half = len("Käse\rb\nc\r".encode(encoding))
+    reader = Reader(LinesSource(path, "visits"))
+    path.write_bytes(data[:half])
+    assert lines(reader) == ["Käse".encode(), b"b", b"c"]
+    path.write_bytes(data)
+    assert lines(reader) == [b"d"]
+
+
+def test_a_last_line_without_an_end_is_named_or_sent(path: Path) -> None:
+    path.write_bytes(b"a\nb")
+    reader = Reader(LinesSource(path, "visits"))
+    assert lines(reader) == [b"a"]
+    assert "held back" in reader.status["warning"]
+    assert lines(Reader(LinesSource(path, "visits", settle_seconds=0))) == [b"a", b"b"]

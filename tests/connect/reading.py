@@ -43,10 +43,16 @@ class Reader:
         self.offset: Any = None
         self.claims: set[str] = set()
         self.status: Any = {}
+        self.rejected: list[str] = []
 
     def instance(self) -> Any:
         source: Any = dataclasses.replace(self.source)
-        source.context = Context(self.name, part=source.partitions()[0], claims=self.claims)
+        source.context = Context(
+            self.name,
+            part=source.partitions()[0],
+            claims=self.claims,
+            reject=lambda record, reason: self.rejected.append(reason),
+        )
         return source
 
     def read(self, limit: int | None = None, *, acknowledge: bool = True) -> list[Sent]:

@@ -158,6 +158,16 @@ def test_input_may_have_a_byte_order_mark(
     assert run(f"consume {pabal_topic.name} --format {{key}}={{value}}") == "ann=Käse\nbob=上\n"
 
 
+def test_lines_may_end_in_a_carriage_return(run: Run, pabal_topic: pabal.Topic) -> None:
+    run(f"produce {pabal_topic.name} --encoding cp1252", b"K\xe4se\rtea\r")
+    assert run(f"consume {pabal_topic.name}") == "Käse\ntea\n"
+
+
+def test_rows_of_csv_become_objects(run: Run, pabal_topic: pabal.Topic) -> None:
+    run(f"produce {pabal_topic.name} -f csv --decimal ,", "zip;sum\r00501;1,50".encode("utf-16"))
+    assert run(f"consume {pabal_topic.name}") == '{"zip":"00501","sum":1.50}\n'
+
+
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1", "utf-8"])
 def test_bytes_are_printed_unchanged(run: Run, pabal_topic: pabal.Topic, encoding: str) -> None:
     run(f"produce {pabal_topic.name} -K ;", b"\xff\xfe;K\xe4se \xe2\x82\xac\n")

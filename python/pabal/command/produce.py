@@ -2,25 +2,36 @@
 
 from __future__ import annotations
 
+import shutil
 import sys
+import tempfile
 from argparse import Namespace
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack
-from itertools import groupby
+from io import BufferedReader
+from itertools import groupby, islice
+from typing import Any, cast
 
 from pabal.command.clients import add_producer_options, open_producer
 from pabal.command.line_sender import LineSender
 from pabal.command.parser import CommandParser, partition
-from pabal.command.records import lines_of, record_of
+from pabal.command.records import record_of
 from pabal.command.terminal import Progress, print_json
 from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.producer import Producer
+from pabal.rows import changes
+from pabal.rows.file_rows import BadRow, CsvFormat, CsvRows
+from pabal.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 
 __all__ = ["add_options"]
 
 _UPDATE_EVERY = 1000  # Records between two looks at the clock.
 _RANGES_SHOWN = 10
+_MAX_LINE_BYTES = 128 << 20
+
+# The number of a line, and the arguments of `Producer.send` or why there are none.
+_Line = tuple[int, dict[str, Any] | Exception]
 
 
 def add_options(parser: CommandParser) -> None:
@@ -31,10 +42,17 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "-f",
         "--format",
-        choices=["lines", "json"],
+        choices=["lines", "json", "csv"],
         default="lines",
-        help="lines (the default): a line is a value; json: an object as consume --json prints it",
+        help="lines (the default): a line is a value; json: an object as consume --json prints it; "
+        "csv: a row becomes a JSON object",
     )
+    parser.add_argument("--encoding", metavar="NAME", help="convert the text from this to UTF-8")
+    parser.add_argument("--delimiter", metavar="CHARACTER", help="csv: what is between the cells")
+    parser.add_argument("--header-line", type=int, metavar="NUMBER", help="csv: the header's line")
+    parser.add_argument("--columns", metavar="NAME,...", help="csv: the names, if it has none")
+    parser.add_argument("--decimal", choices=[".", ","], metavar="MARK", help="csv: . or ,")
+    parser.add_argument("--date-order", choices=["dmy", "mdy"], help="csv: how to read 01/02/2026")
     parser.add_argument(
         "-K", "--key-separator", metavar="TEXT", help="a line is a key, this text, and a value"
     )
@@ -49,32 +67,95 @@ def _produce(options: Namespace) -> int:
         raise PabalError("--key-separator must not be empty")
     if options.key_separator is not None and options.format == "json":
         raise PabalError('--key-separator is for plain lines; in JSON the key is the field "key"')
+    if options.key_separator is not None and options.format == "csv":
+        raise PabalError("--key-separator is for plain lines, not for CSV")
+    form = _csv_format(options)
     with ExitStack() as stack:
-        file = sys.stdin.buffer
+        file = cast(BufferedReader, sys.stdin.buffer)
         if options.file not in (None, "-"):
             file = stack.enter_context(open(options.file, "rb"))
+        if options.format == "csv" and not file.seekable():  # CSV is read twice.
+            copy = stack.enter_context(tempfile.TemporaryFile())
+            shutil.copyfileobj(file, copy)
+            copy.seek(0)
+            file = cast(BufferedReader, copy)
         producer = stack.enter_context(open_producer(options, "pabal-produce"))
-        count = _send_lines(lines_of(file), producer, options)
+        count = _send_lines(_records(file, form, options), producer, options)
     if options.json:
         return print_json({"topic": options.topic, "records": count})
     print(counted(count, "record"))
     return 0
 
 
-def _send_lines(lines: Iterable[bytes], producer: Producer, options: Namespace) -> int:
+def _csv_format(options: Namespace) -> CsvFormat:
+    form = CsvFormat(
+        delimiter=options.delimiter,
+        header_line=options.header_line,
+        columns=options.columns.split(",") if options.columns else (),
+        decimal=options.decimal,
+        date_order=options.date_order,
+    )
+    if options.format != "csv" and form != CsvFormat():
+        raise PabalError("the options for CSV need --format csv")
+    try:
+        form.check_format()
+        check_encoding(options.encoding)
+    except ValueError as error:
+        raise PabalError(str(error)) from None
+    return form
+
+
+def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Iterator[_Line]:
+    """The records of a file, up to the first line that is not understood."""
+    try:
+        reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
+        if options.format == "csv":
+            yield from _csv_records(reader, form)
+            return
+    except READ_ERRORS as error:
+        raise PabalError(f"{options.file or 'the input'}: {error}") from None
+    try:
+        for line in reader.lines():
+            value = reader.value(line)
+            if options.format == "lines" or value.strip():
+                yield reader.line, record_of(value, options.format, options.key_separator)
+    except READ_ERRORS as error:
+        yield reader.line + 1, error
+    except ValueError as error:
+        yield reader.line, error
+
+
+def _csv_records(reader: LineReader, form: CsvFormat) -> Iterator[_Line]:
+    """The rows of a CSV file. If one is bad, none is sent."""
+    table = CsvRows(reader, form)
+    rows = table.rows(reader, is_complete=True)
+    while batch := list(islice(rows, 100)):
+        if bad := next((row for row in batch if isinstance(row, BadRow)), None):
+            raise PabalError(f"line {bad.line}: {bad.reason}; nothing was sent")
+        table.observe([row for row in batch if not isinstance(row, BadRow)])
+    guess = ["the text is not UTF-8, and is read as Windows-1252"] if reader.guessed_line else []
+    for note in (*guess, *table.notes()):
+        print(f"warning: {note}", file=sys.stderr)
+    types = {name: kind or "text" for name, kind in table.kinds().items()}
+    write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
+    reader.seek(Place())
+    for row in table.rows(reader, is_complete=True):
+        if isinstance(row, BadRow):
+            yield row.line, ValueError(row.reason)
+        else:
+            yield reader.line, {"value": write(row).encode(), "headers": headers}
+
+
+def _send_lines(lines: Iterable[_Line], producer: Producer, options: Namespace) -> int:
     """Send lines until one fails; returns the number of records."""
     failures: dict[int, Exception] = {}
     sender = LineSender(producer, options.topic, failures.__setitem__)
     number = 0
     beside = [sys.stdin] if options.file in (None, "-") else []
     progress = Progress(lambda: f"{counted(number, 'record')} sent", beside=beside)
-    for number, line in enumerate(lines, 1):
-        if options.format == "json" and not line.strip():
-            continue
-        try:
-            record = record_of(line, options.format, options.key_separator)
-        except ValueError as error:
-            failures[number] = error
+    for number, record in lines:
+        if isinstance(record, Exception):
+            failures[number] = record
             break
         if options.partition is not None:
             record["partition"] = options.partition

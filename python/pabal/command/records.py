@@ -3,53 +3,22 @@
 from __future__ import annotations
 
 import base64
-import codecs
 import json
 import re
-from collections.abc import Iterable, Iterator
-from itertools import chain
-from typing import IO, TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any
 
 from pabal.command.parser import did_you_mean
-from pabal.errors import PabalError
-from pabal.rows.json_values import ExactNumber, to_json
+from pabal.rows.file_rows import strict_json
+from pabal.rows.json_values import to_json
 
 if TYPE_CHECKING:
     from pabal.records import Record
 
-__all__ = ["json_of_bytes", "json_of_record", "lines_of", "record_of"]
+__all__ = ["json_of_bytes", "json_of_record", "record_of"]
 
 # The fields of `json_of_record`. Topic and offset are ignored when a record is sent.
 _FIELDS = ("value", "key", "headers", "partition", "timestamp", "topic", "offset")
 _STRING_OR_SEPARATOR = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[,:]')
-
-
-def lines_of(file: IO[bytes]) -> Iterator[bytes]:
-    """The lines of a file, without line endings and byte order mark.
-
-    UTF-16, which PowerShell and spreadsheets save, becomes UTF-8. All other bytes are unchanged.
-    """
-    head = [file.readline().removeprefix(codecs.BOM_UTF8)]
-    lines: Iterable[bytes] = chain(head, file)
-    if head[0].startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        head.append(file.readline())  # It may start with the second byte of the line feed.
-        # Binary data may start with the same two bytes, but has no line feed in UTF-16.
-        if "\n" in b"".join(head).decode("utf-16", "ignore"):
-            lines = _utf16_lines(lines)
-    for line in filter(None, lines):
-        yield line.removesuffix(b"\r\n").removesuffix(b"\n")
-
-
-def _utf16_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    rest, count = "", 0
-    try:
-        for text in codecs.iterdecode(chunks, "utf-16"):
-            *lines, rest = (rest + text).split("\n")
-            count += len(lines)
-            yield from (f"{line}\n".encode() for line in lines)
-    except UnicodeDecodeError as error:
-        raise PabalError(f"invalid UTF-16 after line {count}: {error.reason}") from error
-    yield rest.encode()
 
 
 def record_of(line: bytes, form: str, separator: str | None) -> dict[str, Any]:
@@ -84,20 +53,9 @@ def record_of(line: bytes, form: str, separator: str | None) -> dict[str, Any]:
             raise ValueError(f"no key separator {separator!r}")
         return {"value": value, "key": key}
     try:
-        document = json.loads(
-            line,
-            object_pairs_hook=_without_repeats,
-            parse_float=ExactNumber,
-            parse_constant=_refuse,
-        )
-    except json.JSONDecodeError as error:
-        raise ValueError(
-            f"invalid JSON at column {error.colno} ({error.msg}): expected one object per line"
-        ) from error
+        document = strict_json(line.decode())
     except UnicodeDecodeError as error:
         raise ValueError(f"byte {error.start + 1} is not UTF-8: save the file as UTF-8") from error
-    except RecursionError:
-        raise ValueError("the JSON is nested too deeply") from None
     _check_fields(document)
     record: dict[str, Any] = {"value": _bytes_of(document["value"])}
     if document.get("key") is not None:
@@ -108,19 +66,6 @@ def record_of(line: bytes, form: str, separator: str | None) -> dict[str, Any]:
         if document.get(name) not in (None, -1):  # Kafka writes -1 for none.
             record[name] = _number_of(document[name], name)
     return record
-
-
-def _refuse(constant: str) -> None:
-    raise ValueError("JSON has no NaN or infinite numbers: write null or a string")
-
-
-def _without_repeats(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    fields = {}
-    for name, value in pairs:
-        if name in fields:
-            raise ValueError(f'the field "{name}" is given twice')
-        fields[name] = value
-    return fields
 
 
 def _check_fields(document: object) -> None:

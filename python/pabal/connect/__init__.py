@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from pabal.connect.sources.postgres import PostgresSource
     from pabal.connect.sources.sqlite import SqliteSource
     from pabal.connect.sources.table import TableSource
+    from pabal.connect.sources.text_files import CsvSource, JsonLinesSource
 
 __all__ = [
     "ConfigError",
@@ -50,11 +51,13 @@ __all__ = [
     "Connectors",
     "Context",
     "CsvSink",
+    "CsvSource",
     "DeltaSink",
     "DuckdbSink",
     "HttpSink",
     "IcebergSink",
     "JsonLinesSink",
+    "JsonLinesSource",
     "KafkaConnectConfig",
     "LinesSink",
     "LinesSource",

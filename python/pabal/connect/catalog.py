@@ -9,6 +9,8 @@ from pabal.connect.kafka_config import suggestion
 ENTRY_POINT_GROUP = "pabal.connectors"
 
 BUILT_IN = {
+    "csv-source": "pabal.connect.sources.text_files:CsvSource",
+    "jsonl-source": "pabal.connect.sources.text_files:JsonLinesSource",
     "lines-source": "pabal.connect.sources.lines:LinesSource",
     "mysql-source": "pabal.connect.sources.mysql:MysqlSource",
     "postgres-source": "pabal.connect.sources.postgres:PostgresSource",

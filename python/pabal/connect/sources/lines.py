@@ -10,7 +10,8 @@ import os
 import stat
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
+from io import BufferedReader
 from pathlib import Path
 
 from pabal import real_time
@@ -18,16 +19,18 @@ from pabal.connect.api import ConfigError, Part, SourceBatch, SourceItem
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.polling import PollingSource
 from pabal.plurals import counted
+from pabal.text_lines import LineReader, Place, check_encoding
 
 FileOffset = dict[str, int]
 
 _HEAD_BYTES = 1024
 _BATCH_BYTES = 128 << 10
+_WARNING_SECONDS = 10.0  # A writer may take so long to end a line.
 
 
 @dataclass
 class LinesSource(PollingSource[FileOffset]):
-    """Sends each line of a growing file exactly once, when its line break is written.
+    """Sends each line of a growing file exactly once, when its LF, CRLF or CR is written.
 
     Parameters
     ----------
@@ -37,6 +40,11 @@ class LinesSource(PollingSource[FileOffset]):
         The topic.
     max_line_bytes : int
         A longer line stops the source.
+    encoding : str, optional
+        Lines are converted from it to UTF-8, as they are from UTF-16. Other bytes are unchanged.
+    settle_seconds : float, optional
+        A last line without a line end is sent when the file has not changed for so long. By
+        default it is held back, with a warning.
 
     Examples
     --------
@@ -47,13 +55,21 @@ class LinesSource(PollingSource[FileOffset]):
     path: str | Path
     topic: str
     max_line_bytes: int = 1_000_000
+    _: KW_ONLY
+    encoding: str | None = None
+    settle_seconds: float | None = None
 
     is_text = True
 
     def __post_init__(self) -> None:
         if self.max_line_bytes < 1:
             raise ConfigError("max_line_bytes must be 1 or more")
+        try:
+            check_encoding(self.encoding)
+        except ValueError as error:
+            raise ConfigError(str(error)) from None
         self._position = 0
+        self._is_awaited = self._is_holding_back = False
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
@@ -71,7 +87,14 @@ class LinesSource(PollingSource[FileOffset]):
         return [f"reads {self.path} ({size}) into topic {self.topic}"]
 
     def status(self) -> Mapping[str, object]:
-        return {"position": self._position}
+        if not self._is_holding_back:
+            return {"position": self._position}
+        warning = f"the last line of {self.path} is held back: end it, or set settle_seconds"
+        return {"position": self._position, "warning": warning}
+
+    def end(self) -> float:
+        self._is_awaited = True
+        return super().end()
 
     def read(self, offset: FileOffset | None) -> Iterator[SourceItem[FileOffset]]:
         offset = offset or {"position": 0}
@@ -80,8 +103,11 @@ class LinesSource(PollingSource[FileOffset]):
             raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"position": 0}}')
         while True:
             self._stat()
-            with open(self.path, "rb", buffering=0) as file:
-                yield from self._follow(file.fileno(), offset)
+            with open(self.path, "rb") as file:
+                try:
+                    yield from self._follow(file, offset)
+                except ValueError as error:
+                    raise ConfigError(f"{self.path}: {error}") from None
             self.context.log.warning("%s is a new file: reading it from its start", self.path)
             offset = {"position": 0}
 
@@ -91,40 +117,52 @@ class LinesSource(PollingSource[FileOffset]):
             raise ConfigError(f"{self.path} is not a regular file")
         return facts
 
-    def _follow(self, file: int, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
+    def _follow(self, file: BufferedReader, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
         """Yield lines until the file is truncated, or is rotated and read to its end."""
+        descriptor, settle = file.fileno(), self.settle_seconds
         while True:
             position = self._position = offset["position"]
-            now, is_rotated = real_time.monotonic(), self._is_rotated(file)
-            head = os.pread(file, _HEAD_BYTES, 0)
-            checksum = zlib.crc32(head[:position])
-            if os.fstat(file).st_size < position or offset.get("head", checksum) != checksum:
+            now, is_rotated = real_time.monotonic(), self._is_rotated(descriptor)
+            checksum = zlib.crc32(os.pread(descriptor, min(position, _HEAD_BYTES), 0))
+            facts = os.fstat(descriptor)
+            if facts.st_size < position or offset.get("head", checksum) != checksum:
                 return
-            if data := self._whole_lines(file, position, is_rotated):
-                end = position + len(data)
-                offset = {
-                    "position": end,
-                    "head": zlib.crc32(os.pread(file, min(end, _HEAD_BYTES), 0)),
-                }
-                lines = data.replace(b"\r\n", b"\n").removesuffix(b"\n").split(b"\n")
+            age = abs(real_time.since_1970() - facts.st_mtime)
+            is_complete = is_rotated or settle is not None and age >= settle
+            lines, end, has_rest = self._lines(file, position, is_complete)
+            is_overdue = self._is_awaited or age > _WARNING_SECONDS
+            self._is_holding_back = has_rest and not lines and settle is None and is_overdue
+            if lines:
+                checksum = zlib.crc32(os.pread(descriptor, min(end, _HEAD_BYTES), 0))
+                offset = {"position": end, "head": checksum}
                 yield SourceBatch(self.topic, lines, offset=offset)
             elif is_rotated:
                 return
             else:
-                self._complete_at = now
+                if not has_rest or settle is None:
+                    self._complete_at = now
                 yield None
 
-    def _whole_lines(self, file: int, position: int, is_finished: bool) -> bytes:
-        for size in (min(_BATCH_BYTES, self.max_line_bytes), self.max_line_bytes + 1):
-            data = os.pread(file, size, position)
-            if end := data.rfind(b"\n") + 1:
-                return data[:end]
-            if len(data) < size:
-                return data if is_finished else b""
-        raise ConfigError(
-            f"the line at byte {position} of {self.path} has more than {self.max_line_bytes} "
-            "bytes: raise max_line_bytes, or set the offset past it"
-        )
+    def _lines(
+        self, file: BufferedReader, position: int, is_complete: bool
+    ) -> tuple[list[bytes], int, bool]:
+        """Return a batch of lines, the position after it, and whether a part of a line is left."""
+        file.seek(0, os.SEEK_END)  # Empties the buffer, which may be out of date.
+        file.seek(0)
+        reader, lines = LineReader(file, self.encoding, self.max_line_bytes), list[bytes]()
+        is_whole = reader.seek(Place(position))
+        start = end = reader.place.position
+        try:
+            for line in reader.lines(is_complete=is_complete):
+                lines.append(reader.value(line))
+                if (end := end + len(line)) - start >= _BATCH_BYTES:
+                    break
+        except ValueError:
+            if not lines:  # Otherwise these are sent first.
+                raise
+        if lines and not is_whole:
+            self.context.log.warning("%s: the line at byte %d is sent in two", self.path, start)
+        return lines, end, reader.has_rest
 
     def _is_rotated(self, file: int) -> bool:
         """Return whether the writer has moved on to another file of this name."""

@@ -1,0 +1,411 @@
+"""`CsvSource` and `JsonLinesSource`: the rows of a file, or of the files in a folder.
+
+The offset has the `Progress` of each file by its name, and the types of the topic's columns.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+from abc import abstractmethod
+from collections import deque
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass, field, replace
+from fnmatch import fnmatchcase
+from functools import partial
+from pathlib import Path
+from typing import Any, ClassVar
+
+from pabal.connect.api import ConfigError, Offset, Part, SourceBatch, SourceItem, SourceRecord
+from pabal.connect.sources.followed_file import (
+    FollowedFile,
+    Progress,
+    Unsettled,
+    stamp_of,
+    starts_with,
+)
+from pabal.connect.sources.polling import PollingSource
+from pabal.plurals import counted
+from pabal.real_time import monotonic, since_1970
+from pabal.rows import changes
+from pabal.rows.announcements import Announcement
+from pabal.rows.file_rows import BadRow, CsvFormat, CsvRows, FileRows, JsonRows
+from pabal.rows.json_values import to_json
+from pabal.rows.type_names import is_type, widened
+from pabal.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
+
+FilesOffset = dict[str, Any]
+_Items = Iterator[SourceItem[FilesOffset]]
+
+_MAX_FILES = 2000  # The offset has to fit into a record.
+_GONE_FILES = 100  # So many are remembered, since some programs delete a file to save it.
+_RETRY_SECONDS = 30.0
+_SPREADSHEETS = (".xlsx", ".xls", ".ods")  # In a folder they are problems, not left out unnoticed.
+
+
+@dataclass
+class _Watch:
+    """What was last seen of a file."""
+
+    file: FollowedFile
+    stamp: Sequence[int] = ()
+    changed_at: float = 0.0
+    due_at: float = 0.0  # Checking a large file that grows must not take all the time.
+    failed_at: float = -math.inf  # With this stamp.
+
+
+@dataclass
+class _FileSource(PollingSource[FilesOffset]):
+    path: str | Path
+    topic: str
+    _: KW_ONLY
+    pattern: str | None = None
+    key: Sequence[str] = ()
+    types: Mapping[str, str] = field(default_factory=dict)
+    encoding: str | None = None
+    settle_seconds: float = 2.0
+    max_line_bytes: int = 1_000_000
+
+    poll_interval = 0.2
+    _suffixes: ClassVar[tuple[str, ...]]
+
+    @abstractmethod
+    def _rows_of(self, reader: LineReader) -> FileRows:
+        """Return the rows of a file."""
+
+    def _wider(self, old: str, new: str) -> str:
+        return widened(old, new)
+
+    def _check_settings(self) -> None:
+        check_encoding(self.encoding)
+        if self.max_line_bytes < 1 or not self.settle_seconds >= 0:
+            raise ValueError("max_line_bytes must be 1 or more, and settle_seconds 0 or more")
+        if self.pattern and "/" in self.pattern:
+            raise ValueError("pattern is for the names in one folder, and cannot have a slash")
+        for name, kind in self.types.items():
+            if not is_type(kind):
+                raise ValueError(f"column {name} has the unknown type {kind!r}")
+
+    def __post_init__(self) -> None:
+        try:
+            self._check_settings()
+        except ValueError as error:
+            raise ConfigError(str(error)) from None
+        self._key = [self.key] if isinstance(self.key, str) else list(self.key)
+        self._offset: FilesOffset = {"files": {}, "columns": {}}
+        self._watches: dict[str, _Watch] = {}
+        self._problems: dict[str, str] = {}
+        self._unfinished: list[str] = []
+        self._notes: deque[str] = deque(maxlen=100)
+        self._announced: Mapping[str, str] = {}
+
+    def is_local(self) -> bool:
+        return True
+
+    def partitions(self) -> Sequence[Part]:
+        return [{"path": str(self.path)}]
+
+    def topic_config(self, topic: str) -> Mapping[str, object]:
+        return changes.TOPIC_CONFIG
+
+    def status(self) -> Mapping[str, object]:
+        facts = {
+            "problems": dict(self._problems),
+            "notes": list(self._notes),
+            "unfinished_files": self._unfinished,
+        }
+        return {"files": len(self._watches), **{name: one for name, one in facts.items() if one}}
+
+    def check(self) -> Sequence[str]:
+        folder, names = self._listing()
+        lines = [f"reads {counted(len(names), 'file')} of {folder} into topic {self.topic}"]
+        for name in names[:10]:
+            try:
+                with open(folder / name, "rb") as file:
+                    reader = LineReader(unpacked(file), self.encoding, self.max_line_bytes)
+                    table = self._rows_of(reader)
+                    for _, row in zip(
+                        range(1000), table.rows(reader, is_complete=True), strict=False
+                    ):
+                        table.observe([] if isinstance(row, BadRow) else [row])
+                    if types := self._types_for(table):
+                        table.writer(types, self._key)
+            except READ_ERRORS as error:
+                raise ConfigError(f"{folder / name}: {error}") from None
+            columns = ", ".join(f"{column} {kind}" for column, kind in types.items())
+            lines += [
+                f"{name}: {one}" for one in (f"its first rows have {columns}", *table.notes())
+            ]
+        return lines
+
+    def _listing(self) -> tuple[Path, list[str]]:
+        """Return the folder, and the names of the files to read."""
+        path = Path(self.path)
+        if not path.is_dir():
+            if self.pattern:
+                raise ConfigError(f"{path} is not a folder, so it cannot have a pattern")
+            if not path.is_file() and not self._offset["files"]:
+                path.stat()  # A missing file is retried.
+                raise ConfigError(f"{path} is neither a regular file nor a folder")
+            return path.parent, [path.name]
+        with os.scandir(path) as entries:
+            return path, sorted(one.name for one in entries if self._is_wanted(one))
+
+    def _is_wanted(self, entry: os.DirEntry[str]) -> bool:
+        if entry.name.startswith((".", "~$")) or not entry.is_file():  # Such as lock files.
+            return False
+        if self.pattern:
+            return fnmatchcase(entry.name, self.pattern)
+        return entry.name.lower().removesuffix(".gz").endswith(self._suffixes)
+
+    def read(self, offset: FilesOffset | None) -> _Items:
+        self._offset = offset or {"files": {}, "columns": {}}
+        if not isinstance(self._offset, dict) or self._offset.keys() != {"files", "columns"}:
+            raise ConfigError(f"invalid offset {offset!r}: expected the fields files and columns")
+        started_at = monotonic()
+        folder, wanted = self._listing()
+        yield from self._follow_renames(folder, wanted)
+        files = self._offset["files"]
+        # A rotated file is read to its end, even if its new name is not wanted.
+        rotated = [name for name in files.keys() - wanted if files[name].get("is_rotated")]
+        stamps = {name: stamp for name in (*rotated, *wanted) if (stamp := _stamp(folder / name))}
+        self._watches = {name: self._watches.get(name) or self._watch(name) for name in stamps}
+        self._problems = {name: why for name, why in self._problems.items() if name in stamps}
+        self._report_spreadsheets(folder, wanted)
+        if len(gone := [name for name in files if name not in stamps]) > _GONE_FILES:
+            forgotten = set(gone[:-_GONE_FILES])
+            kept = {name: one for name, one in files.items() if name not in forgotten}
+            self._offset = {**self._offset, "files": kept}
+        unfinished: list[str] = []
+        # The rest of an old file comes before the files that have appeared since.
+        for name in sorted(stamps, key=lambda name: self._progress(name).inode != stamps[name][0]):
+            if list(self._progress(name).stamp) != stamps[name]:
+                yield from self._look_at(folder / name, stamps[name], unfinished)
+        self._unfinished = unfinished
+        if not unfinished:
+            self._complete_at = started_at
+
+    def _watch(self, name: str) -> _Watch:
+        return _Watch(FollowedFile(self._rows_of, bool(self._key), partial(self._note, name)))
+
+    def _note(self, name: str, text: str) -> None:
+        if (note := f"{name}: {text}") not in self._notes:
+            self._notes.append(note)
+            self.context.log.warning("%s", note)
+
+    def _report_spreadsheets(self, folder: Path, wanted: Sequence[str]) -> None:
+        if self.pattern or folder != Path(self.path):
+            return
+        stems = {name.partition(".")[0] for name in wanted}
+        for name in os.listdir(folder):
+            is_workbook = name.lower().endswith(_SPREADSHEETS) and not name.startswith((".", "~$"))
+            if is_workbook and name.partition(".")[0] not in stems:
+                self._problems[name] = "the file is a spreadsheet: save it as CSV, or set pattern"
+
+    def _progress(self, name: str) -> Progress:
+        stored = dict(self._offset["files"].get(name, {}))
+        stored.pop("is_rotated", None)
+        return Progress(**stored)
+
+    def _store(self, name: str, progress: Progress, **more: bool) -> FilesOffset:
+        files = self._offset["files"]
+        entry = {**files.get(name, {}), **vars(progress), **more}
+        self._offset = {**self._offset, "files": {**files, name: entry}}
+        return self._offset
+
+    def _follow_renames(self, folder: Path, wanted: Sequence[str]) -> _Items:
+        """Give a file that was renamed or compressed the progress of its old name."""
+        files = self._offset["files"]
+        inodes = {name: _stamp(folder / name)[:1] for name in files}
+        moved = {
+            one["inode"]: name for name, one in files.items() if inodes[name] != [one["inode"]]
+        }
+        found = {name: name[:-3] for name in wanted if name not in files and name.endswith(".gz")}
+        for name in os.listdir(folder) if moved else ():
+            if (stamp := _stamp(folder / name)) and stamp[0] in moved:
+                # A new file can get the inode of a deleted one, but not its time.
+                old = files[moved[stamp[0]]]["stamp"] or stamp
+                is_new = old[1] == stamp[1] and old[2] != stamp[2]
+                if files.get(name, {}).get("inode") != stamp[0] and not is_new:
+                    found[name] = moved[stamp[0]]
+        for name, progress in [(name, self._progress(old)) for name, old in found.items()]:
+            with suppress(*READ_ERRORS), open(folder / name, "rb") as file:
+                if progress.count and (yield from starts_with(unpacked(file), progress.place)):
+                    renamed = replace(progress, inode=os.fstat(file.fileno()).st_ino, stamp=())
+                    self._note(name, f"continues {found[name]}, whose rows are not sent again")
+                    yield Offset(self._store(name, renamed, is_rotated=name not in wanted))
+
+    def _look_at(self, path: Path, stamp: list[int], unfinished: list[str]) -> _Items:
+        """Send the new rows of a file. Add it to ``unfinished`` if more are to be waited for."""
+        name, watch, now = path.name, self._watches[path.name], monotonic()
+        if now < watch.due_at:
+            unfinished.append(name)
+            return
+        is_growing = bool(watch.stamp) and stamp != watch.stamp
+        if stamp != watch.stamp:
+            watch.stamp, watch.changed_at, watch.failed_at = stamp, now, -math.inf
+        if now < watch.failed_at + _RETRY_SECONDS:
+            return
+        age = max(since_1970() - stamp[2] / 1e9, now - watch.changed_at)
+        is_complete = age >= self.settle_seconds
+        self._problems.pop(name, None)
+        try:
+            yield from self._send(path, watch, is_complete)
+            if watch.file.is_pending and not is_complete and not is_growing:
+                raise Unsettled
+        except (Unsettled, FileNotFoundError):
+            unfinished.append(name)
+        except READ_ERRORS as error:
+            if is_complete or (is_growing and not isinstance(error, EOFError)):
+                self._problems[name], watch.failed_at = str(error), now
+                self._note(name, str(error))
+            else:
+                unfinished.append(name)
+
+    def _send(self, path: Path, watch: _Watch, is_complete: bool) -> _Items:
+        name, started_at = path.name, monotonic()
+        if name not in self._offset["files"] and len(self._offset["files"]) >= _MAX_FILES:
+            raise OSError(f"a source follows {_MAX_FILES} files: move some that were sent away")
+        with open(path, "rb") as raw:
+            if (stamp := stamp_of(os.fstat(raw.fileno()))) != watch.stamp and is_complete:
+                raise Unsettled
+            file, progress = unpacked(raw), self._progress(name)
+            reader = LineReader(file, self.encoding, self.max_line_bytes)
+            for step in watch.file.unsent(file, reader, progress, is_complete):
+                if is_complete and stamp != stamp_of(os.fstat(raw.fileno())):
+                    raise Unsettled
+                if step is None:
+                    yield Offset(self._offset)
+                    continue
+                progress = replace(step[1], inode=stamp[0], stamp=())
+                assert watch.file.table
+                yield from self._records(name, watch.file.table, step[0], progress)
+        if is_complete:
+            yield Offset(self._store(name, replace(progress, stamp=stamp)))
+        else:
+            watch.due_at = monotonic() + min(3 * (monotonic() - started_at), self.settle_seconds)
+
+    def _types_for(self, table: FileRows) -> dict[str, str]:
+        """Return the types of a file's columns, which hold those of the earlier files too."""
+        known, kinds = self._offset["columns"], table.kinds()
+        wider = {
+            name: self.types.get(name) or self._wider(known.get(name, kind), kind)
+            for name, kind in kinds.items()
+            if kind
+        }
+        self._offset = {**self._offset, "columns": {**known, **wider}}
+        return {name: wider.get(name) or known.get(name, "text") for name in kinds}
+
+    def _records(
+        self, name: str, table: FileRows, rows: Sequence[tuple[int, Any]], progress: Progress
+    ) -> _Items:
+        values: list[bytes] = []
+        keys: list[bytes] = []
+        bad: list[BadRow] = []
+        if not rows:
+            yield Offset(self._store(name, progress))
+            return
+        types = self._types_for(table)
+        write, write_key = table.writer(types), table.writer(types, self._key)
+        for line, row in rows:
+            if isinstance(row, BadRow):
+                bad.append(row)
+                continue
+            try:
+                value = write(row).encode()
+                if self._key:
+                    keys.append(write_key(row).encode())
+                values.append(value)
+            except ValueError as error:
+                bad.append(BadRow(line, to_json(row).encode(), str(error)))
+        if types != self._announced:
+            self._announced = types
+            self.context._announce({self.topic: Announcement(types, self._key)})
+        for line, data, reason in bad:
+            record: Any = SourceRecord(self.topic, data, offset=None)
+            self.context.reject(record, f"{name}, line {line}: {reason}")
+        headers = {changes.COLUMNS: changes.encode_columns(types)}
+        offset = self._store(name, progress)
+        yield SourceBatch(self.topic, values, keys or None, offset=offset, headers=headers)
+
+
+def _stamp(path: Path) -> list[int]:
+    try:
+        return stamp_of(path.stat())
+    except FileNotFoundError:
+        return []
+
+
+@dataclass
+class CsvSource(_FileSource, CsvFormat):
+    """Sends the rows of CSV files exactly once, as JSON objects with the types of their columns.
+
+    Line ends, encoding, delimiter, header and types are found out from each file. What had to be
+    guessed is logged, and is in the status as ``notes``.
+
+    Parameters
+    ----------
+    path : path
+        A file or a folder. Files may be compressed with gzip.
+    topic : str
+        The topic.
+    pattern : str, optional
+        The names to read in a folder, such as ``orders-*.txt``. By default, ``.csv`` and ``.tsv``.
+    key : list of str
+        The columns of the records' key. With one, a file that was edited is sent again.
+    types : dict
+        The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``.
+    encoding : str, optional
+        For files without a byte order mark. By default UTF-8, UTF-16, or else Windows-1252.
+    settle_seconds : float
+        A file that has not changed for so long is complete, even without a last line end.
+    max_line_bytes : int
+        A longer row stops its file.
+    delimiter : str, optional
+        By default a comma, semicolon, tab or bar, or what a first line ``sep=`` says.
+    header_line : int, optional
+        The number of the line with the names. By default, the first that is not a title.
+    columns : list of str
+        The names, for files without a header; with ``header_line``, in place of its names.
+    decimal : {".", ","}, optional
+        The decimal mark. Without it, a column with only numbers such as ``1,234`` stays text.
+    date_order : {"dmy", "mdy"}, optional
+        Without it, a column with only dates such as ``01/02/2026`` stays text.
+
+    Examples
+    --------
+    >>> CsvSource("exports", "orders", key=["id"], decimal=",").partitions()
+    [{'path': 'exports'}]
+    """
+
+    _suffixes = (".csv", ".tsv")
+
+    def _check_settings(self) -> None:
+        super()._check_settings()
+        self.check_format()
+
+    def _rows_of(self, reader: LineReader) -> FileRows:
+        return CsvRows(reader, self)
+
+
+@dataclass
+class JsonLinesSource(_FileSource):
+    """Sends the objects in files of JSON lines exactly once, with the types of their fields.
+
+    It has the settings of `CsvSource` up to ``max_line_bytes``. In a folder, it reads ``.jsonl``,
+    ``.ndjson`` and ``.json`` by default.
+
+    Examples
+    --------
+    >>> JsonLinesSource("events.jsonl", "events", key=["id"]).partitions()
+    [{'path': 'events.jsonl'}]
+    """
+
+    _suffixes = (".jsonl", ".ndjson", ".json")
+
+    def _wider(self, old: str, new: str) -> str:
+        return JsonRows.wider(old, new) or new
+
+    def _rows_of(self, reader: LineReader) -> FileRows:
+        return JsonRows(self.types)

@@ -1,0 +1,269 @@
+"""`CsvSource` and `JsonLinesSource` on files as people save, change and move them."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import pabal
+from connect.reading import ODD_TEXT, Reader
+from pabal.connect import (
+    ConfigError,
+    CsvSink,
+    CsvSource,
+    JsonLinesSink,
+    JsonLinesSource,
+    SourceBatch,
+    SqliteSink,
+    Worker,
+)
+
+CLEAN = 'id,name,price,day\n1,Käse €,1234.5,2026-01-31\n2,"a ""b""",,2026-02-01\n'
+ROWS = [
+    {"id": 1, "name": "Käse €", "price": 1234.5, "day": "2026-01-31"},
+    {"id": 2, "name": 'a "b"', "price": None, "day": "2026-02-01"},
+]
+GERMAN = 'id;name;price;day\n1;Käse €;1.234,5;31.01.2026\n2;"a ""b""";;01.02.2026\n'
+SAVED = {
+    "clean": CLEAN.encode(),
+    "crlf": CLEAN.replace("\n", "\r\n").encode(),
+    "cr": CLEAN.replace("\n", "\r").encode(),
+    "no last end": CLEAN.strip().encode(),
+    "mark": CLEAN.encode("utf-8-sig"),
+    "utf-16": CLEAN.replace(",", "\t").encode("utf-16"),
+    "utf-16 without mark": CLEAN.encode("utf-16-be"),
+    "windows": CLEAN.encode("cp1252"),
+    "bar": CLEAN.replace(",", "|").encode(),
+    "sep": ("sep=:\n" + CLEAN.replace(",", ":")).encode(),
+    "german": GERMAN.encode(),
+    "empty rows": GERMAN.replace("\n", "\n;;;\n\n").encode(),
+    "empty columns": CLEAN.replace("\n", ",,\n").encode(),
+    "title": ("Orders, May;;;\nSaved:;31.01.2026;;\n;;;\n" + GERMAN).encode(),
+    "gzip": gzip.compress(CLEAN.encode()),
+}
+
+
+@pytest.fixture
+def path(tmp_path: Path) -> Path:
+    return tmp_path / "orders.csv"
+
+
+def csv_reader(path: Path, **settings: Any) -> Reader:
+    return Reader(CsvSource(path, "orders", settle_seconds=0, **settings))
+
+
+def rows(reader: Reader) -> list[Any]:
+    return [record.value for record in reader.read()]
+
+
+def ids(reader: Reader) -> list[Any]:
+    return [row["id"] for row in rows(reader)]
+
+
+def append(path: Path, data: bytes) -> None:
+    with path.open("ab") as file:
+        file.write(data)
+
+
+@pytest.mark.parametrize("form", SAVED)
+def test_every_way_to_save_a_file_gives_the_same_rows(path: Path, form: str) -> None:
+    path.write_bytes(SAVED[form])
+    reader = csv_reader(path, key=["id"])
+    records = reader.read()
+    assert [record.value for record in records] == ROWS
+    assert [record.key for record in records] == [{"id": 1}, {"id": 2}]
+    types = {"id": "int64", "name": "text", "price": "float64", "day": "date"}
+    assert json.loads(records[0].headers["columns"]) == types
+    assert not reader.read()
+
+
+@pytest.mark.parametrize(
+    ("cells", "settings", "values", "note"),
+    [
+        (["10115", "00501"], {}, ["10115", "00501"], "because of '00501'"),
+        (["1", "9" * 20], {}, ["1", "9" * 20], ""),
+        (["0.5", "9007199254740993"], {}, ["0.5", "9007199254740993"], ""),
+        (["1.234", "5"], {}, ["1.234", "5"], "ambiguous"),
+        (["1.234", "5"], {"decimal": ","}, [1234, 5], ""),
+        (["1.234", "5"], {"decimal": "."}, [1.234, 5], ""),
+        (["192.168.100.200"], {}, ["192.168.100.200"], "ambiguous"),
+        (["1,234.5", "7"], {}, [1234.5, 7], "read as 1234.5"),
+        (["01/02/2026"], {}, ["01/02/2026"], "date_order"),
+        (["01/02/2026"], {"date_order": "mdy"}, ["2026-01-02"], ""),
+        (["01/02/2026", "13/02/2026"], {}, ["2026-02-01", "2026-02-13"], "read as"),
+        (["2026-02-30"], {}, ["2026-02-30"], "stays text"),
+        (["TRUE", ""], {}, [True, None], ""),
+        (['""', '"a\r\nb"'], {}, ["", "a\r\nb"], ""),
+        (["1"], {"types": {"x": "text"}}, ["1"], ""),
+    ],
+)
+def test_a_value_is_changed_only_if_its_meaning_is_certain(
+    path: Path, cells: list[str], settings: dict[str, Any], values: list[Any], note: str
+) -> None:
+    path.write_bytes("".join(["id;x\n", *(f"1;{cell}\n" for cell in cells)]).encode())
+    reader = csv_reader(path, **settings)
+    assert [row["x"] for row in rows(reader)] == values
+    notes = " ".join(reader.status.get("notes", []))
+    assert note in notes if note else not notes
+
+
+def test_one_column_shows_how_to_read_another(path: Path) -> None:
+    path.write_text("a; b; c\n1,5; 1,250; 192.168.100.200\n")
+    assert rows(csv_reader(path)) == [{"a": 1.5, "b": 1.25, "c": "192.168.100.200"}]
+
+
+def test_the_last_row_of_a_long_file_counts_for_the_types(path: Path) -> None:
+    path.write_text("id\n" + "".join(f"{number}\n" for number in range(5000)) + "007\n")
+    records = csv_reader(path).read_singly()
+    assert [record.value["id"] for record in records] == [*map(str, range(5000)), "007"]
+
+
+def test_columns_get_distinct_names(path: Path) -> None:
+    path.write_text(",a,A,%s\n1,2,3,4\n")
+    assert rows(csv_reader(path)) == [{"column_1": 1, "a": 2, "A_3": 3, "%s": 4}]
+
+
+def test_a_bad_row_is_rejected_with_its_line(path: Path) -> None:
+    path.write_text('id,a,b\n1,1,x\n2,2,x,y\n3,"3"x,y\n,4,x\n5,five,x\n6,6\n')
+    reader = csv_reader(path, key=["id"], types={"a": "int32"})
+    assert ids(reader) == [1, 6]
+    assert [why.partition(":")[0] for why in reader.rejected] == [
+        f"orders.csv, line {line}" for line in (3, 4, 5, 6)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b"PK\x03\x04", "spreadsheet"),
+        (b"1,tea\n2,milk\n", "line 1 has values"),
+        (b'id,a\n1,"open\n' + b"2,b\n" * 100, "line 2: a quote is not closed"),
+        (b"id,a\n1," + b"x" * 200, "more than 100 bytes"),
+        (gzip.compress(b"id,a\n")[:-9], "ended before"),
+    ],
+)
+def test_a_bad_file_stops_only_itself(tmp_path: Path, content: bytes, cause: str) -> None:
+    (tmp_path / "a.csv").write_bytes(content)
+    (tmp_path / "b.csv").write_text("id\n1\n")
+    (tmp_path / "~$b.csv").write_text("id\n2\n")
+    reader = csv_reader(tmp_path, max_line_bytes=100)
+    assert ids(reader) == [1]
+    assert list(reader.status["problems"]) == ["a.csv"]
+    assert cause in reader.status["problems"]["a.csv"]
+    (tmp_path / "a.csv").write_text("id\n3\n")
+    assert ids(reader) == [3]
+    assert "problems" not in reader.status
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_a_file_that_is_being_written_gives_each_row_once(path: Path, encoding: str) -> None:
+    text = "id,a\r\n" + "".join(f'{number},"ä\r\n{number}"\r\n' for number in range(12))
+    source = CsvSource(path, "orders", settle_seconds=3600)
+    offset, values = None, []
+    for byte in text.encode(encoding):
+        append(path, bytes([byte]))
+        for item in Reader(source).instance().read(offset):
+            offset = json.loads(json.dumps(item.offset))
+            values += item.values if isinstance(item, SourceBatch) else []
+    assert list(map(json.loads, values)) == [{"id": n, "a": f"ä\r\n{n}"} for n in range(12)]
+
+
+def test_a_last_row_that_goes_on_is_sent_again(path: Path) -> None:
+    path.write_bytes(b"id\n1")
+    reader = csv_reader(path)
+    assert ids(reader) == [1]
+    append(path, b"\r\n2")
+    assert ids(reader) == [2]
+    append(path, b"3\n")
+    assert ids(reader) == [23]
+    assert "before it was complete" in reader.status["notes"][0]
+
+
+def test_a_file_that_is_saved_in_another_way_gives_only_its_new_rows(path: Path) -> None:
+    path.write_text("id,a\n1,x\n2,y\n")
+    reader = csv_reader(path)
+    reader.read()
+    path.write_bytes('id;a\r\n1;"x"\r\n2;y\r\n3;z\r\n'.encode("utf-16"))
+    assert ids(reader) == [3]
+
+
+@pytest.mark.parametrize("key", [[], ["id"]])
+def test_an_edited_file_is_sent_again_only_with_a_key(path: Path, key: list[str]) -> None:
+    path.write_text("id,a\n1,x\n2,y\n")
+    reader = csv_reader(path, key=key)
+    reader.read()
+    path.write_text("id,a\n1,x\n2,z\n")
+    assert ids(reader) == ([1, 2] if key else [])
+    assert ("problems" in reader.status) == (not key)
+
+
+@pytest.mark.parametrize("is_folder", [False, True])
+@pytest.mark.parametrize("name", ["orders.csv.1", "yesterday.csv"])
+def test_a_rotated_file_is_read_to_its_end(path: Path, name: str, is_folder: bool) -> None:
+    path.write_text("id\n1\n")
+    reader = csv_reader(path.parent if is_folder else path)
+    assert ids(reader) == [1]
+    append(path.rename(path.with_name(name)), b"2\n")
+    path.write_text("id\n3\n")
+    assert ids(reader) == [2, 3]
+    assert ids(reader) == []
+
+
+def test_json_lines_keep_their_digits_and_reject_other_lines(tmp_path: Path) -> None:
+    line = '{"id":1,"sum":12345678901234567.89}'
+    text = f'{line}\r\r[1]\r{{"id":2,"id":3}}\r{{"id"\r{{"id":"02"}}'
+    (tmp_path / "a.jsonl").write_bytes(text.encode("utf-16"))
+    reader = Reader(JsonLinesSource(tmp_path, "orders", settle_seconds=0))
+    first, second = reader.read()
+    assert (first.raw_value, second.value) == (line.encode(), {"id": "02"})
+    assert json.loads(first.headers["columns"]) == {"id": "variant", "sum": "decimal"}
+    assert len(reader.rejected) == 3
+
+
+@pytest.mark.parametrize(
+    "settings", [{"encoding": "ebcdic"}, {"delimiter": ";;"}, {"types": {"a": "number"}}]
+)
+def test_invalid_settings_are_refused(settings: dict[str, Any]) -> None:
+    with pytest.raises(ConfigError):
+        CsvSource("orders.csv", "orders", **settings)
+
+
+@pytest.mark.parametrize(
+    ("sink", "source"), [(CsvSink, CsvSource), (JsonLinesSink, JsonLinesSource)]
+)
+def test_what_a_sink_writes_is_read_back(
+    pabal_worker: Worker,
+    pabal_cluster: pabal.Cluster,
+    pabal_topic: Any,
+    tmp_path: Path,
+    sink: Any,
+    source: Any,
+) -> None:
+    sent = [
+        {"id": 2**63 - 1, "text": ODD_TEXT, "real": 1e-07, "yes": True},
+        {"id": -1, "text": "", "real": 0.1 + 0.2, "yes": None},
+        {"id": 0, "text": None, "real": None, "yes": False},
+    ]
+    with pabal_cluster.producer() as producer:
+        for row in sent:
+            producer.send(pabal_topic.name, json.dumps(row), partition=0)
+    pabal_worker.create("out", sink(str(tmp_path)), topics=[pabal_topic.name])
+    pabal_worker.wait_until_caught_up(retries=0)
+    assert rows(Reader(source(tmp_path / pabal_topic.name, "back", settle_seconds=0))) == sent
+
+
+def test_a_table_gets_the_rows_with_their_types(pabal_worker: Worker, path: Path) -> None:
+    path.write_bytes(SAVED["title"])
+    database = path.with_suffix(".db")
+    pabal_worker.create("in", CsvSource(path, "csv-orders", key=["id"], settle_seconds=0))
+    pabal_worker.create("out", SqliteSink(database, table="orders"), topics=["csv-orders"])
+    pabal_worker.wait_until_caught_up(retries=0)
+    with closing(sqlite3.connect(database)) as copy:
+        found = copy.execute("select * from orders order by id").fetchall()
+    assert found == [tuple(row.values()) for row in ROWS]
