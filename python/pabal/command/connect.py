@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from pabal.client_config import SECURITY
+from pabal.command.connect_verify import add_verify_options, verify
 from pabal.command.connection import command_properties, security_settings, servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
 from pabal.command.parser import CommandParser, port, whole
@@ -97,6 +98,8 @@ def add_options(parser: CommandParser) -> None:
         command = _add_control(parser, action, text, _act)
         command.add_argument("name", metavar="NAME")
         command.set_defaults(action=action)
+
+    add_verify_options(_add_control(parser, "verify", "compare tables with their copies", _verify))
 
     delete = _add_control(parser, "delete", "remove a connector, but keep its offsets", _delete)
     delete.add_argument("name", metavar="NAME")
@@ -374,6 +377,11 @@ def _act(options: Namespace, setup: Setup) -> int:
 def _warn_of_holding(until: str, *facts: str) -> None:
     warning = f"pabal: warning: a database keeps the unread changes on its disk {until}"
     print(warning, *facts, sep="\n  ", file=sys.stderr)
+
+
+def _verify(options: Namespace, setup: Setup) -> int:
+    with _connect(Connectors, options, setup) as connectors:
+        return verify(connectors, options, setup.connectors)
 
 
 def _delete(options: Namespace, setup: Setup) -> int:

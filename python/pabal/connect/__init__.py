@@ -22,6 +22,7 @@ from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.options import ConnectorOptions
 from pabal.connect.status import ConnectorFailed, ConnectorStatus, TaskStatus, UnknownConnector
 from pabal.connect.transforms import ConnectRecord
+from pabal.connect.verify.report import Verification
 from pabal.connect.worker import Worker
 
 if TYPE_CHECKING:
@@ -77,6 +78,7 @@ __all__ = [
     "TableSource",
     "TaskStatus",
     "UnknownConnector",
+    "Verification",
     "Worker",
     "configured",
     "secret",

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
-from pabal.arguments import Connected, offset, topic_partition
+from pabal.arguments import Connected, offset, topic_partition, whole
 from pabal.connect.api import ConfigError, Part
 from pabal.connect.claims import Claims
 from pabal.connect.client_settings import check_settings
@@ -31,6 +31,7 @@ from pabal.connect.status import (
 )
 from pabal.connect.storage import STANDALONE, Storage
 from pabal.connect.table_topics import SnapshotRequest
+from pabal.connect.verify.report import Verification
 from pabal.duration import Duration, seconds
 from pabal.internal_topics.clients import Clients
 from pabal.real_time import attempts, monotonic, since_1970
@@ -333,6 +334,43 @@ class Connectors(Connected):
         ]
         if problems:
             raise ConnectorFailed("\n".join(problems))
+
+    def verify(
+        self,
+        *names: str,
+        repair: bool = False,
+        configs: Mapping[str, Mapping[str, Any]] | None = None,
+        max_rows: int = 20,
+        timeout: Duration = 600.0,
+        progress: Callable[[str], None] | None = None,
+    ) -> Verification:
+        """Compare the tables of database sources with their copies, while both are in use.
+
+        Parameters
+        ----------
+        *names : str
+            Only these sources, sinks and tables.
+        repair : bool
+            Have the rows that differ sent again, and compare once more.
+        configs : mapping, optional
+            The configurations of connectors by name, if the stored ones lack a secret.
+        max_rows : int
+            How many rows the result names for each table.
+        timeout : timedelta or float
+            How long a connector may take to catch up, in seconds.
+        progress : callable, optional
+            Gets a line of text for every few rows that are read.
+        """
+        from pabal.connect.verify.verifier import Verifier
+
+        limits = whole(max_rows, "max_rows"), seconds(timeout, "timeout")
+        entries = self._entries()
+        defined = {name: partial(self._define, name, entry) for name, entry in entries.items()}
+        for name, config in (configs or {}).items():
+            defined[name] = partial(define, name, config, {}, self._new_secrets())
+            defined[name]()  # A mistake in a file concerns the whole call.
+        verifier = Verifier(self, self._clients, repair, *limits, progress or (lambda _: None))
+        return verifier.run(names, defined)
 
     def _catch_up(self, names: Sequence[str], deadline: float, retries: float) -> None:
         requests = {}

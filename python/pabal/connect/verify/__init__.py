@@ -1,0 +1,1 @@
+"""The comparison of the tables of database sources with their copies in table sinks."""

@@ -1,0 +1,326 @@
+"""`Connectors.verify` and ``pabal connect verify``."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+import subprocess
+import sys
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import pabal
+from connect.databases import Mariadb
+from pabal.connect import ConfigError, Connectors, Verification, Worker
+from pabal.connect.verify import comparing, verifier
+
+pytest.importorskip("psycopg")
+
+# For each database: types, with awkward values and last an ordinary one.
+VALUES = {
+    "postgres": {
+        "boolean": ["false", "true"],
+        "bigint": ["-1", "-2", "9007199254740993"],
+        "real": ["3.4028235e38", "1e-45", "0.1"],
+        "float8": ["'-0'", "1e22", "0.30000000000000004"],
+        "numeric": ["'NaN'", "1e40", "1.234567890123456789012345"],
+        "numeric(8,2)": ["0", "-9.50"],
+        "text": ["''", "'00501'", "'NULL'", r"E'\\N\t\n'", "'é🍵 '"],
+        "char(4)": ["'a'"],
+        "bytea": ["''", r"'\x00ff'"],
+        "date": ["'0001-01-01'", "'2026-01-31'"],
+        "time": ["'24:00'", "'00:00:01.5'"],
+        "timestamp": ["'2026-01-31 10:00'", "'2026-01-31 10:00:00.12'"],
+        "timestamptz": ["'2026-01-31 10:00:00.000001+09'"],
+        "interval": ["'1 month -2 seconds'"],
+        "uuid": ["'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'"],
+        "jsonb": ["'null'", """'{"b": 1.0, "a": [1e2, "1"]}'"""],
+        "text[]": ["'{}'", """'{NULL,"NULL","a,b",""}'"""],
+        "numeric(8,2)[]": ["'{0.10,NULL}'"],
+        "timestamptz[]": ["'{2026-01-31 10:00}'"],
+        "bytea[]": [r"array['\x00'::bytea]"],
+    },
+    "mysql": {
+        "bit(1)": ["0", "1"],
+        "bit(9)": ["257"],
+        "bigint unsigned": ["18446744073709551615"],
+        "float": ["16777216", "0.1"],
+        "double": ["1e300"],
+        "decimal(30,10)": ["-1.5"],
+        "varchar(9)": ["''", "'a '"],
+        "blob": ["''", "x'00ff'"],
+        "time(6)": ["'-838:59:59'", "'-00:00:00.5'", "'10:00:00'"],
+        "datetime(3)": ["'2026-01-31 10:00:00.120'"],
+        "timestamp null": ["'2026-01-31 10:00:00'"],
+        "year": ["2026"],
+        "enum('a','b')": ["'b'"],
+        "json": ["""'{"b": 1, "a": 2}'"""],
+    },
+    "sqlite": {
+        "integer": ["-9223372036854775808"],
+        "real": ["3", "0.1"],
+        "text": ["''", "'007'"],
+        "blob": ["x''", "x'00ff'"],
+        "numeric": ["7", "1.5", "'tea'"],
+    },
+}
+
+
+@dataclass
+class Database:
+    """The settings of a connector, and a way to run statements in its database."""
+
+    config: dict[str, Any]
+    connect: Callable[[], Any]
+
+    def run(self, *statements: str) -> None:
+        with closing(self.connect()) as connection:
+            for statement in statements:
+                connection.cursor().execute(statement)
+
+
+Make = Callable[[str], Database]
+
+
+@pytest.fixture
+def make(request: pytest.FixtureRequest, tmp_path: Path, worker: Worker) -> Make:
+    def made(kind: str) -> Database:
+        if kind in ("sqlite", "duckdb"):
+            path = tmp_path / f"{len(list(tmp_path.iterdir()))}.{kind}"
+            config = {"class": kind, "path": str(path)}
+            if kind == "duckdb":
+                return Database(config, lambda: pytest.importorskip("duckdb").connect(path))
+            path.touch()
+            return Database(config, lambda: sqlite3.connect(path, isolation_level=None))
+        server = request.getfixturevalue("postgres" if kind == "postgres" else "mariadb")
+        name = server.create_database()
+        if not isinstance(server, Mariadb):
+            request.addfinalizer(lambda: release(worker))
+        return Database({"class": kind, "dsn": server.dsn(name)}, lambda: server.connect(name))
+
+    return made
+
+
+def release(worker: Worker) -> None:
+    if "shop" in worker.statuses():
+        worker.delete("shop", release=True)
+
+
+def start(worker: Worker, shop: Database, copy: Database, **settings: Any) -> None:
+    worker.create("shop", shop.config)
+    worker.create("copy", copy.config | {"table": "{table}"} | settings, topics_pattern=r"shop\..*")
+    worker.wait_until_caught_up(retries=0)
+
+
+def found(verification: Verification) -> list[str]:
+    assert not [table.error for table in verification.tables if table.error]
+    return sorted(str(one) for table in verification.tables for one in table.differences)
+
+
+def orders(make: Make, worker: Worker, kind: str = "sqlite") -> tuple[Database, Database]:
+    shop, copy = make(kind), make("sqlite")
+    shop.run(
+        "create table orders (id integer primary key, item text, note text)",
+        "insert into orders values (1, 'tea', ''), (2, 'milk', null), (3, 'a', 'b'), (4, 'c', 'd')",
+    )
+    start(worker, shop, copy)
+    return shop, copy
+
+
+@pytest.mark.parametrize("sink", ["postgres", "mysql", "sqlite", "duckdb"])
+@pytest.mark.parametrize("source", VALUES)
+def test_every_type_is_equal_until_it_is_changed(
+    make: Make, worker: Worker, source: str, sink: str
+) -> None:
+    shop, copy = make(source), make(sink)
+    columns = {f"c{at}": pair for at, pair in enumerate(VALUES[source].items())}
+    declared = ", ".join(f"{name} {kind}" for name, (kind, _) in columns.items())
+    shop.run(f"create table t (id integer primary key, {declared})")
+    for row in range(6):
+        values = (values[min(row, len(values) - 1)] for _, values in columns.values())
+        shop.run(f"insert into t values ({row}, {', '.join(values)})")
+    shop.run("insert into t (id) values (6)")
+    start(worker, shop, copy)
+    assert worker.status("copy").tasks[0].rejected == 0
+    assert (verification := worker.verify()), verification
+    copy.run(f"update t set {', '.join(f'{name} = null' for name in columns)} where id = 5")
+    (difference,) = worker.verify().tables[0].differences
+    assert (difference.kind, difference.columns) == ("different", list(columns))
+
+
+def test_documents_are_equal_in_any_spelling(make: Make, worker: Worker) -> None:
+    shop, copy = make("postgres"), make("postgres")
+    shop.run(
+        "create table t (id uuid primary key, doc json, n int)",
+        """insert into t values (gen_random_uuid(), '{"b": 1e2,"a":"1"}', 1)""",
+    )
+    start(worker, shop, copy)
+    copy.run("alter table t alter n type numeric(12,2)")
+    assert worker.verify()
+    copy.run("""update t set doc = '{"a": 1, "b": 100}'""")
+    assert worker.verify().tables[0].differences[0].columns == ["doc"]
+
+
+def test_rows_are_named(make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(comparing, "RANGE_COUNT", 1)  # Swapped values must not cancel out.
+    _, copy = orders(make, worker)
+    copy.run("update orders set note = case id when 3 then 'd' else 'b' end where id > 2")
+    assert worker.verify().tables[0].counts == {"different": 2}
+    copy.run("update orders set note = null where id = 1", "update orders set id = 9 where id = 2")
+    assert found(worker.verify("orders", "copy")) == [
+        'different in note: {"id":1}',
+        'different in note: {"id":3}',
+        'different in note: {"id":4}',
+        'extra: {"id":9}',
+        'missing: {"id":2}',
+    ]
+    assert str(worker.verify(max_rows=1)).endswith("and 4 more")
+
+
+def test_a_missing_column_or_table_is_a_difference(make: Make, worker: Worker) -> None:
+    _, copy = orders(make, worker)
+    copy.run("alter table orders drop column item")
+    (table,) = worker.verify().tables
+    assert (table.counts, table.notes) == ({"different": 4}, ["the copy has no column item"])
+    copy.run("drop table orders")
+    assert worker.verify().tables[0].counts == {"missing": 4}
+
+
+def test_many_differences_are_not_all_held(
+    make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(comparing, "HELD_VALUES", 20)
+    orders(make, worker)[1].run("delete from orders")
+    assert "at least 2 missing" in str(worker.verify())
+
+
+def test_duplicates_count_without_a_key(make: Make, worker: Worker) -> None:
+    shop, copy = make("sqlite"), make("sqlite")
+    shop.run("create table t (a text)", "insert into t values ('x'), ('x'), ('x'), (null)")
+    start(worker, shop, copy)
+    assert worker.verify()
+    copy.run("update t set a = null where rowid < 3")
+    assert found(worker.verify()) == ['extra: {"a":null}, 2 times', 'missing: {"a":"x"}, 2 times']
+
+
+def test_keys_that_the_copy_takes_for_equal(make: Make, worker: Worker) -> None:
+    shop, copy = make("sqlite"), make("mysql")
+    shop.run(
+        "create table t (a text, b integer, primary key (a, b))",
+        "insert into t values ('a', 1), ('B', 1), ('b', 1), ('é', 2)",
+    )
+    copy.run("create table t (a varchar(9) collate utf8mb4_general_ci, b int, primary key (a, b))")
+    start(worker, shop, copy)
+    assert worker.verify().tables[0].counts == {"missing": 1}
+
+
+def test_only_what_the_connectors_copy_is_compared(make: Make, worker: Worker) -> None:
+    shop, copy = make("postgres"), make("postgres")
+    shop.run(
+        """create table "T" ("Id" int primary key, "A" text, b text, c text)""",
+        """insert into "T" values (1, 'a', 'b', 'c'), (2, 'a', 'b', 'c')""",
+        """create publication some_rows for table "T" where ("Id" > 1)""",
+    )
+    shop.config |= {"publication": "some_rows", "column_pattern": r".*\.[Ab]"}
+    start(worker, shop, copy, lower_case=True, columns=["a", "c"])
+    assert str(worker.verify()) == "shop public.T -> copy t: equal (1 row)"
+    copy.run("update t set a = 'A'")
+    assert found(worker.verify()) == ['different in A: {"Id":2}']
+
+
+@pytest.mark.parametrize("form", ["row", "avro", "debezium", "debezium without schemas"])
+def test_rows_that_change_meanwhile_are_no_difference(
+    make: Make, worker: Worker, cluster: pabal.Cluster, form: str
+) -> None:
+    shop, copy, converters = make("postgres"), make("sqlite"), {}
+    shop.run(
+        "create table t (id int primary key, n int, price numeric(8,2), at timestamp)",
+        "insert into t select i, 0, 9.5, now() from generate_series(1, 3) i",
+    )
+    if form == "avro":
+        converters = {"key_converter": form, "value_converter": form}
+        converters["registry"] = cluster.registry().url
+    elif form != "row":
+        schemas = {"value.converter.schemas.enable": str(form == "debezium").lower()}
+        shop.config |= {"format": "debezium", "debezium": schemas}
+    shop.config |= converters
+    start(worker, shop, copy, **converters)
+    writes = ["delete from t where id = 3", "update t set n = n + 1 where id = 2"]
+
+    def write(line: str) -> None:
+        if line.startswith("reading public.t") and writes:
+            shop.run(writes.pop())
+
+    assert (verification := worker.verify(progress=write)), verification
+    writes += ["update t set n = n + 1 where id = 2"] * 100
+    assert worker.verify(progress=write).result == "unknown"
+    copy.run("update t set n = 7 where id = 1")
+    assert found(worker.verify(progress=write)) == [
+        'changing: {"id":2}',
+        'different in n: {"id":1}',
+    ]
+
+
+@pytest.mark.parametrize("many", [False, True])
+@pytest.mark.parametrize("source", VALUES)
+def test_a_repair_sends_the_rows_again(
+    make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch, source: str, many: bool
+) -> None:
+    if many:
+        monkeypatch.setattr(verifier, "_MAX_REPAIRED_KEYS", 1)
+    _, copy = orders(make, worker, source)
+    copy.run("update orders set note = null where id = 1", "update orders set id = 9 where id = 2")
+    verification = worker.verify(repair=True)
+    assert (verification.result, verification.tables[0].repaired) == ("equal", 3), verification
+
+
+def test_a_password_has_to_be_given_again(
+    make: Make, worker: Worker, cluster: pabal.Cluster
+) -> None:
+    shop, copy = make("sqlite"), make("postgres")
+    shop.run("create table t (id integer primary key)", "insert into t values (1)")
+    start(worker, shop, copy)
+    with Connectors(cluster.bootstrap_servers) as connectors:
+        assert "pass the worker's file" in str(connectors.verify("t"))
+        config = copy.config | {"table": "{table}", "topics": ["shop.t"]}
+        assert connectors.verify(configs={"copy": config})
+
+
+def test_what_cannot_be_compared_is_not_equal(make: Make, worker: Worker, tmp_path: Path) -> None:
+    orders(make, worker)
+    topics, config = ["shop.orders"], make("sqlite").config
+    worker.create("lake", {"class": "jsonl", "path": str(tmp_path / "lake")}, topics=topics)
+    worker.create("mapped", config, topics=topics, transforms=[lambda record: record])
+    worker.create("other", make("sqlite").config, topics=["clicks"])
+    verification = worker.verify()
+    results = {table.sink: table.result for table in verification.tables}
+    assert results == {"copy": "equal"} | dict.fromkeys(["lake", "mapped", "other"], "unknown")
+    assert not verification
+    assert worker.verify("copy")
+    with pytest.raises(ConfigError, match=r"no connector or copied table order\b.*orders"):
+        worker.verify("order")
+
+
+def test_the_exit_status_tells_the_result(
+    make: Make, worker: Worker, cluster: pabal.Cluster
+) -> None:
+    def run(*arguments: str) -> tuple[int, str]:
+        command = [sys.executable, "-m", "pabal", "connect", "verify", *arguments]
+        command += ["-b", cluster.bootstrap_servers]
+        ended = subprocess.run(command, capture_output=True, text=True, check=False)
+        return ended.returncode, ended.stdout
+
+    shop, _ = orders(make, worker)
+    assert run() == (0, "shop orders -> copy orders: equal (4 rows)\n")
+    assert run("--file", "no such file.toml") == (2, "")
+    worker.pause("copy")
+    shop.run("delete from orders where id = 1")
+    status, output = run("--json")
+    (table,) = json.loads(output)["tables"]
+    assert (status, table["differences"][0]["key"]) == (1, {"id": 1})
+    assert "connector copy is paused" in table["notes"][0]
