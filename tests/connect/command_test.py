@@ -63,6 +63,7 @@ def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: 
 def test_the_converters_of_a_worker_file_apply_to_rest(cluster: Cluster, tmp_path: Path) -> None:
     (file := tmp_path / "worker.properties").write_text(
         f"bootstrap.servers={cluster.bootstrap_servers}\n"
+        f"data.folders={tmp_path}\n"
         "value.converter=org.apache.kafka.connect.json.JsonConverter"
     )
     (lines := tmp_path / "in.txt").write_text("tea\n")

@@ -77,6 +77,11 @@ def add_options(parser: CommandParser) -> None:
         metavar="NAME",
         help="a name of this machine that REST clients may use",
     )
+    for flag, metavar, text in (
+        ("--data-folder", "FOLDER", "a folder whose files the connectors of REST clients may use"),
+        ("--plugin-module", "NAME", "a module that REST clients and the group's topic may name"),
+    ):
+        run.add_argument(flag, action="append", default=[], metavar=metavar, help=text)
     run.add_argument(
         "--resnapshot",
         action="append",
@@ -195,7 +200,7 @@ def _protection(options: Namespace, setup: Setup) -> dict[str, Any]:
         return rest_settings(resolve(setup.rest | more), resolve(in_toml) | given)
 
 
-def _connect(kind: type[C], options: Namespace, setup: Setup) -> C:
+def _connect(kind: type[C], options: Namespace, setup: Setup, **more: Any) -> C:
     with user_errors():
         return kind(
             setup.bootstrap_servers or "",
@@ -204,6 +209,7 @@ def _connect(kind: type[C], options: Namespace, setup: Setup) -> C:
             secret_variables=setup.secret_variables,
             offsets_topic=setup.offsets_topic,
             timeout=options.timeout,
+            **more,
             **setup.client,
         )
 
@@ -227,7 +233,13 @@ def _run(options: Namespace, setup: Setup) -> int:
     with (
         contextlib.suppress(KeyboardInterrupt),
         interrupted_by_sigterm(),
-        _connect(Worker, options, setup) as worker,
+        _connect(
+            Worker,
+            options,
+            setup,
+            data_folders=setup.data_folders + options.data_folder,
+            plugin_modules=setup.plugin_modules + options.plugin_module,
+        ) as worker,
     ):
         if options.rest:
             protection |= {"allowed_hosts": options.allow_host, "converters": setup.converters}

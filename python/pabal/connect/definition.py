@@ -18,6 +18,7 @@ from pabal.connect.calls import Caller
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.kafka_transforms import KafkaTransforms, from_table
 from pabal.connect.options import MAX_TASKS, Options, take_options
+from pabal.connect.permissions import Permissions
 from pabal.connect.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
 from pabal.connect.sources.rows import topic_name
 from pabal.properties import property_text
@@ -66,6 +67,11 @@ class Definition:
         """Let a source remove what it keeps in the other system."""
         with _explained(self.name, self.secrets), Caller() as call:
             call(self.instance(**context).release())
+
+    def check_files(self, permissions: Permissions) -> None:
+        """Raise a `ConfigError` if the connector would use a file that is not allowed."""
+        with _explained(self.name, self.secrets):
+            permissions.check_files(self.connector)
 
     def check_shareable(self) -> None:
         """Raise a `ConfigError` unless other workers can run the connector from `properties`."""

@@ -11,6 +11,8 @@ import sys
 import types
 from collections import abc
 from collections.abc import Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
@@ -21,6 +23,7 @@ from pabal.connect.kafka_config import comma_separated, suggestion
 T = TypeVar("T")
 
 _COLLECTIONS = (list, tuple, set, frozenset, abc.Sequence, abc.Collection, abc.Iterable, abc.Set)
+_import_check: ContextVar[abc.Callable[[str], None]] = ContextVar("check", default=lambda _: None)
 
 
 def settings_of(kind: type) -> dict[str, dataclasses.Field[Any]]:
@@ -150,12 +153,23 @@ def _convert_single(value: Any, kind: Any) -> Any:
     return value
 
 
+@contextmanager
+def checking_imports(check: abc.Callable[[str], None]) -> abc.Iterator[None]:
+    """Within this, `imported` first passes each name to ``check``, wherever in a setting it is."""
+    token = _import_check.set(check)
+    try:
+        yield
+    finally:
+        _import_check.reset(token)
+
+
 def imported(name: str) -> Any:
     """Return the class or function that is named as ``module:name``."""
     module, _, attributes = name.partition(":")
     if not all(word.isidentifier() for word in (*module.split("."), *attributes.split("."))):
         raise ConfigError(f"invalid name {name!r}: expected module:name")
     try:
+        _import_check.get()(name)
         found = importlib.import_module(module)
         for attribute in attributes.split("."):
             found = getattr(found, attribute)

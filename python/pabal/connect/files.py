@@ -24,6 +24,8 @@ class Setup:
     offsets_topic: str | None = None
     secret_folders: list[str] = field(default_factory=list)
     secret_variables: str | None = None
+    data_folders: list[str] = field(default_factory=list)
+    plugin_modules: list[str] = field(default_factory=list)
     http: dict[str, Any] = field(default_factory=dict, repr=False)  # HttpSettings without http_.
     client: dict[str, Any] = field(default_factory=dict, repr=False)
     connectors: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)

@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from pabal import prometheus
 from pabal.connect import catalog, fields
-from pabal.connect.api import ConfigError, Sink
+from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.control import Connectors
 from pabal.connect.definition import Definition
 from pabal.connect.options import Options
@@ -39,9 +39,10 @@ _STATUS_OF_ERROR: dict[type[Exception], int] = {
 class Editing(NamedTuple):
     """The methods with which a worker checks and stores a connector, and recalls its secrets."""
 
-    checked: Callable[[str, Mapping[str, Any], Mapping[str, Any]], Definition]
+    checked: Callable[[str, Mapping[str, Any]], Definition]
     store: Callable[..., None]
     given_config: Callable[[str], Mapping[str, Any]]
+    find_class: Callable[[str], type[Connector]]
 
 
 class RestInterface:
@@ -84,7 +85,7 @@ class RestInterface:
             ("PATCH", f"{one}/offsets", self._set_offsets),
             ("DELETE", f"{one}/offsets", self._reset_offsets),
             ("GET", "/connector-plugins", self._plugins),
-            ("GET", "/connector-plugins/{plugin}/config", lambda _, plugin: _definitions(plugin)),
+            ("GET", "/connector-plugins/{plugin}/config", self._definitions),
             ("PUT", "/connector-plugins/{plugin}/config/validate", self._validate),
             ("GET", "/admin/loggers", self._loggers),
             ("GET", "/admin/loggers/{name}", self._logger),
@@ -141,7 +142,7 @@ class RestInterface:
         if config.get("name", name) != name:
             raise HttpError(400, f"the configuration has the name {config['name']}, not {name}")
         config = with_converters(config, self._converters)
-        self._editing.store(self._editing.checked(name, config, {}), **how)
+        self._editing.store(self._editing.checked(name, config), **how)
         return self._info(self._worker.status(name))
 
     def _create(self, request: Request) -> Response:
@@ -212,13 +213,22 @@ class RestInterface:
             listed.append({"class": name, "type": kind, "version": __version__})
         return listed
 
+    def _definitions(self, _: Request, plugin: str) -> list[dict[str, Any]]:
+        try:
+            kind = self._editing.find_class(plugin)
+        except ConfigError as error:
+            raise HttpError(404, str(error)) from None
+        if catalog.is_java(plugin):
+            return [_definition("connector.class", required=True)]
+        return _definitions_of(kind)
+
     def _validate(self, request: Request, plugin: str) -> object:
         config = with_converters({"connector.class": plugin, **request.json()}, self._converters)
         definitions = {name: _definition(name) for name in config}
-        definitions |= {one["name"]: one for one in _definitions(plugin)}
+        definitions |= {one["name"]: one for one in self._definitions(request, plugin)}
         problems, shown = {}, {}
         try:
-            checked = self._editing.checked(config.get("name", "unnamed"), config, {})
+            checked = self._editing.checked(config.get("name", "unnamed"), config)
             shown = {name: _text(value) for name, value in checked.properties.items()}
             checked.check()
         except ConfigError as error:
@@ -308,13 +318,7 @@ def _text(value: object) -> str:
     return value if isinstance(value, str) else json.dumps(value)
 
 
-def _definitions(plugin: str) -> list[dict[str, Any]]:
-    try:
-        kind = catalog.find(plugin)
-    except ConfigError as error:
-        raise HttpError(404, str(error)) from None
-    if catalog.is_java(plugin):
-        return [_definition("connector.class", required=True)]
+def _definitions_of(kind: type) -> list[dict[str, Any]]:
     return [
         _definition(
             name,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import dataclasses
 import os
 import socket
 import threading
@@ -14,11 +15,13 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
+from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.control import Connectors
 from pabal.connect.definition import Definition, define
 from pabal.connect.entries import Entry, plan
 from pabal.connect.offsets import sink_group
+from pabal.connect.permissions import Permissions
 from pabal.connect.status import ConnectorExists, ConnectorFailed, State, TaskStatus
 from pabal.connect.supervisor import Supervisor
 from pabal.connect.task import Host
@@ -44,6 +47,11 @@ class Worker(Connectors):
     group : str, optional
         Workers of one group share all its connectors. Without a group, the worker runs only those
         that are created on it.
+    data_folders : iterable of path
+        The folders whose files the connectors of REST clients may read and write.
+    plugin_modules : iterable of str
+        The modules whose classes and functions they may name, and so may the group's topic. By
+        default these are the program's own modules; for REST, only those that it has imported.
     secret_folders, secret_variables, offsets_topic, timeout, **settings
         As for `Connectors`.
 
@@ -66,12 +74,15 @@ class Worker(Connectors):
         bootstrap_servers: str | Sequence[str] = "localhost:9092",
         *,
         group: str | None = None,
+        data_folders: Iterable[str | os.PathLike[str]] = (),
+        plugin_modules: Iterable[str] = (),
         secret_folders: Iterable[str | os.PathLike[str]] = (),
         secret_variables: str | None = None,
         offsets_topic: str | None = None,
         timeout: Duration = 30.0,
         **settings: Any,
     ) -> None:
+        self._permissions = Permissions.of(data_folders, plugin_modules)
         super().__init__(
             bootstrap_servers,
             group=group,
@@ -85,6 +96,7 @@ class Worker(Connectors):
         self.id = f"{socket.gethostname()}-{self._pid}-{uuid.uuid4().hex[:4]}"
         self._owner = self.id if group is None else None
         self._definitions: dict[str, Definition] = {}  # Only of a worker alone.
+        self._vouched: dict[str, object] = {}  # The properties that this worker has stored.
         self._creating = threading.Lock()  # Keeps a definition and its entry together.
         self._servers: list[HttpServer] = []
         self._serves_rest = False
@@ -144,7 +156,7 @@ class Worker(Connectors):
     ) -> str:
         """Serve Kafka Connect's REST interface and ``/metrics``, and return the URL.
 
-        Its clients can run code and read files as this process. The `pabal.http.HttpSettings`,
+        ``data_folders`` and ``plugin_modules`` limit its clients. The `pabal.http.HttpSettings`,
         such as ``http_token``, demand a login and turn on TLS. Clients may use ``allowed_hosts``
         as names of this machine; with a login or TLS, any name will do unless some are given.
         ``converters`` are the settings ``key.converter*`` and ``value.converter*`` of a Kafka
@@ -211,7 +223,7 @@ class Worker(Connectors):
         from pabal.connect.rest import Editing, RestInterface
 
         self._check_open()
-        editing = Editing(self._checked, self._store, self._given_config)
+        editing = Editing(self._permitted, self._store, self._given_config, self._find_class)
         return RestInterface(self, self.id, editing, converters)
 
     def _has_work(self) -> bool:
@@ -229,6 +241,20 @@ class Worker(Connectors):
             definition.check_shareable()
             define(name, definition.properties, {}, self._new_secrets())
         return definition
+
+    def _permitted(
+        self, name: str, config: Mapping[str, Any], permissions: Permissions | None = None
+    ) -> Definition:
+        """Like `_checked`, for a configuration that does not come from the worker's owner."""
+        permissions = permissions or self._permissions
+        with fields.checking_imports(permissions.check_import):
+            definition = self._checked(name, config, {})
+        definition.check_files(permissions)
+        return definition
+
+    def _find_class(self, name: str) -> type[Connector]:
+        with fields.checking_imports(self._permissions.check_import):
+            return catalog.find(name)
 
     def _store(
         self, definition: Definition, *, target: State | None = None, must_be_new: bool = False
@@ -261,6 +287,7 @@ class Worker(Connectors):
             plan(entries, name, [None] if entry.has_parts else [{}] * definition.options.tasks)
 
         with self._creating:
+            self._vouched[name] = definition.properties
             super()._change(put)
             if self.group is None:
                 self._definitions[name] = definition
@@ -290,10 +317,14 @@ class Worker(Connectors):
         self._supervisor.settle()
 
     def _define(self, name: str, entry: Entry) -> Definition:
-        if entry.owner != self.id:
+        if entry.owner == self.id:
+            with self._creating:
+                return self._definitions[name]
+        if self.group is None or entry.properties == self._vouched.get(name):
             return super()._define(name, entry)
-        with self._creating:
-            return self._definitions[name]
+        # A worker that is started with only its group has imported nothing yet.
+        permissions = dataclasses.replace(self._permissions, imports_own_modules=True)
+        return self._permitted(name, entry.properties, permissions)
 
     def _local_reports(self) -> dict[str, TaskStatus]:
         return self._supervisor.statuses()

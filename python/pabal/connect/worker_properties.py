@@ -77,6 +77,8 @@ def worker_settings(properties: Mapping[str, str]) -> dict[str, Any]:
         "offsets_topic": config.take("offset.storage.topic", "").strip(),
         "secret_folders": config.take_list("config.providers.file.param.allowed.paths"),
         "secret_variables": _allowed_variables(properties),
+        "data_folders": config.take_list("data.folders"),
+        "plugin_modules": config.take_list("plugin.modules"),
         "client": _take_client(config),
     }
     config.refuse_the_rest()

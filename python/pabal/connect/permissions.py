@@ -1,0 +1,134 @@
+"""The files and the code that a connector may use if it comes from REST or from a group's topic."""
+
+from __future__ import annotations
+
+import importlib.util
+import os
+import re
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote
+
+from pabal.connect import catalog, fields
+from pabal.connect.api import ConfigError, Connector
+
+__all__ = ["Permissions"]
+
+# Drivers for `TableSource` that only talk to a server.
+_DRIVERS = re.compile(
+    r"psycopg2?|pg8000|pymysql|MySQLdb|mysql\.connector|mariadb|oracledb|cx_Oracle|pymssql"
+    r"|mssql_python|firebird\.driver"
+)
+# Options with which libraries read or write a file of the client's choice, or import a class.
+_LOADING = re.compile(
+    r"\b(passfile|sslkeylogfile|\w*local_infile\w*|read_default_file|option_files|plugin_dir"
+    r"|[\w.-]+[.-]impl)['\"]?\s*[:=]"
+)
+_PLACES = ("path", "uri", "warehouse")
+
+
+@dataclass(frozen=True)
+class Permissions:
+    """What the owner of a worker allows others."""
+
+    data_folders: tuple[Path, ...] = ()
+    plugin_modules: tuple[str, ...] = ()
+    imports_own_modules: bool = False  # Those that are not installed, such as the owner's scripts.
+
+    @classmethod
+    def of(
+        cls, data_folders: Iterable[str | os.PathLike[str]], plugin_modules: Iterable[str]
+    ) -> Permissions:
+        """Return the permissions for the arguments of a worker."""
+        if isinstance(data_folders, str | os.PathLike) or isinstance(plugin_modules, str):
+            raise TypeError("data_folders and plugin_modules must be lists")
+        return cls(tuple(Path(one).resolve() for one in data_folders), tuple(plugin_modules))
+
+    def check_import(self, name: str) -> None:
+        """Raise a `ConfigError` unless ``module:name`` may be used. A refused one is not run."""
+        module, _, attribute = name.partition(":")
+        if name in catalog.BUILT_IN.values() or name in catalog.plugins().values():
+            return
+        if f"{module}.".startswith("pabal.connect."):
+            found = getattr(importlib.import_module(module), attribute, None)
+            if isinstance(found, type) and issubclass(found, Connector):
+                return
+        elif self._is_listed(module) or self._is_own(module):
+            # A module also offers all that it has imported, such as os.system.
+            found = importlib.import_module(module)
+            for word in attribute.split("."):
+                found = getattr(found, word, None)
+            origin = getattr(found, "__module__", None) or ""
+            if found is None or self._is_listed(origin) or self._is_own(origin):
+                return
+        raise _not_listed(name)
+
+    def check_files(self, connector: Connector) -> None:
+        """Raise a `ConfigError` if a connector would use a file that is not allowed."""
+        settings = fields.given_settings(connector)
+        if found := _LOADING.search(unquote(str(settings))):
+            raise ConfigError(f"{found[1]} is allowed only in the worker's own files or program")
+        driver = settings.get("driver") if catalog.name_of(type(connector)) else None
+        if driver == "sqlite3" and settings.get("dsn") and not settings.get("options"):
+            self._check_path(settings["dsn"])
+        elif driver and not (_DRIVERS.fullmatch(driver) or self._is_listed(driver)):
+            raise _not_listed(driver)
+        is_local = connector.is_local()
+        for name, value in _named_values(settings):
+            if is_local and ".." in re.split(r"[/\\]", str(value)):
+                raise ConfigError(f"{name} must not contain the folder ..")
+            # Iceberg takes a warehouse without a scheme as a folder if its catalog is a database.
+            is_place = name in _PLACES and (is_local or _has_sql_catalog(settings))
+            if is_place or isinstance(value, os.PathLike):
+                self._check_path(value, may_be_remote=not is_local or name != "path")
+
+    def _check_path(self, given: Any, *, may_be_remote: bool = False) -> None:
+        text = os.fspath(given)
+        if may_be_remote:
+            text = re.sub(r"^(sqlite(\+\w+)?:///|file:(//)?)", "", text)
+            if re.match(r"[a-z][a-z0-9+]+://", text):
+                return
+        # Libraries expand these, each in its own way.
+        is_plain = not re.match(r"~|\w\w+:", text) and "?" not in text and "%" not in text
+        if not is_plain or not any(map(Path(text).resolve().is_relative_to, self.data_folders)):
+            raise ConfigError(
+                f"{given} is not a plain path in an allowed folder: name its folder in the "
+                "worker's data_folders, or with --data-folder"
+            )
+
+    def _is_listed(self, module: str) -> bool:
+        return any(f"{module}.".startswith(f"{listed}.") for listed in self.plugin_modules)
+
+    def _is_own(self, module: str) -> bool:
+        package = module.partition(".")[0]
+        if self.plugin_modules or package in ("", "pabal", *sys.stdlib_module_names):
+            return False
+        if module not in sys.modules and not self.imports_own_modules:
+            return False
+        if package == "__main__" or (spec := importlib.util.find_spec(package)) is None:
+            return True  # For a missing one, importing gives the better error.
+        places = [spec.origin or "", *(spec.submodule_search_locations or ())]
+        return not any(re.search(r"(site|dist)-packages", place) for place in places)
+
+
+def _named_values(settings: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    for name, value in settings.items():
+        if isinstance(value, Mapping):
+            yield from _named_values(value)
+        elif isinstance(value, str | os.PathLike):
+            yield name, value
+
+
+def _has_sql_catalog(settings: Mapping[str, Any]) -> bool:
+    properties = settings.get("catalog")
+    return isinstance(properties, Mapping) and not str(properties.get("uri")).startswith("http")
+
+
+def _not_listed(name: str) -> ConfigError:
+    return ConfigError(
+        f"this worker does not load {name} for others: name the module that defines it in the "
+        "worker's plugin_modules, or with --plugin-module"
+    )

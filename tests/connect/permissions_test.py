@@ -1,0 +1,76 @@
+"""Which files and code the clients of REST, and the writers of a group's topic, may use."""
+
+from __future__ import annotations
+
+import re
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from connect.rest_test import CONFIG, Client
+from pabal import Cluster
+from pabal.connect import ConnectorFailed
+
+PUT = "PUT /connectors/one/config"
+
+
+def test_rest_uses_only_files_in_the_data_folders(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (data := tmp_path / "data").mkdir()
+    (outside := tmp_path / "outside").write_text("tea\n")
+    (data / "link").symlink_to(outside)
+    rest = Client(cluster.worker(data_folders=[data]))
+    table = {"class": "table", "tables": "t", "dsn": str(outside)}
+    iceberg = {"class": "iceberg", "topics": "t", "table": "a.b"}
+    refused: list[dict[str, Any]] = [
+        {"connector.class": "FileStreamSource", "file": str(outside), "topic": "t"},
+        {"class": "lines", "path": str(data / "link"), "topic": "t"},
+        {"class": "lines", "path": f"{data}/../outside", "topics": "t"},
+        {"class": "sqlite", "path": str(outside)},
+        {"class": "csv", "path": str(tmp_path), "topics": "t"},
+        {**table, "driver": "sqlite3"},
+        {**table, "driver": "sqlite3.dbapi2"},
+        {**table, "driver": "psycopg", "dsn": f"host=db.invalid passfile={outside}"},
+        {**iceberg, "catalog": {"uri": f"sqlite:///{data}/c", "warehouse": f"file://{tmp_path}"}},
+    ]
+    for config in refused:
+        assert re.search("worker's|folder", rest(PUT, config, 400)["message"])
+    monkeypatch.setenv("TILL_SECRET", "s3cr3t")
+    assert "s3cr3t" not in str(rest(PUT, {"class": "sqlite", "path": "${env:TILL_SECRET}"}, 400))
+    validated = rest("PUT /connector-plugins/FileStreamSource/config/validate", refused[0])
+    assert validated["error_count"] == 1
+    rest(PUT, {"class": "lines", "path": str(data / "out"), "topics": "t"}, 201)
+    rest("PATCH /connectors/one/config", {"path": str(outside)}, 400)
+
+
+def test_rest_loads_only_allowed_code(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "till.py").write_text("from copy import copy\ndef keep(record): return record")
+    monkeypatch.syspath_prepend(tmp_path)
+    rest = Client(cluster.worker())
+    for name in ("till:keep", "copy:copy", "pytest:fail", "pabal.connect.fields:imported"):
+        assert "plugin_modules" in rest(PUT, {**CONFIG, "transforms": [name]}, 400)["message"]
+    rest("GET /connector-plugins/till:keep/config", status=404)
+    assert "till" not in sys.modules
+    rest = Client(cluster.worker(plugin_modules=["till", "connect.samples"]))
+    rest(PUT, {**CONFIG, "transforms": ["till:copy"]}, 400)
+    rest(PUT, {**CONFIG, "transforms": ["till:keep"]}, 201)
+
+
+def test_the_topic_of_a_group_is_limited_too(cluster: Cluster, tmp_path: Path) -> None:
+    worker = cluster.worker(group="shop")
+    worker.create("one", {**CONFIG, "transforms": ["copy:copy"]})
+    worker.wait_until_caught_up(retries=0)
+    for change, reason in (
+        ({"transforms": ["copy:deepcopy"]}, "plugin_modules"),
+        ({"class": "lines", "path": str(tmp_path / "in"), "topic": "t"}, "local files"),
+    ):
+        properties = change if "class" in change else {**CONFIG, **change}
+        worker._change(lambda entries, new=properties: setattr(entries["one"], "properties", new))
+        worker.restart("one")
+        with pytest.raises(ConnectorFailed, match=reason):
+            worker.wait_until_caught_up(retries=0)
