@@ -16,6 +16,8 @@ from connect.databases import PASSWORD, Mariadb, Postgres
 from connect.reading import ODD_NAME, Reader, Sent
 from ecosystem import kafka_connect
 from pabal.connect import ConfigError, configured
+from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.sources.debezium.options import Options
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 STRING = "org.apache.kafka.connect.storage.StringConverter"
@@ -301,3 +303,18 @@ def test_debezium_writes_the_same_records(database: Any, config: Any, tmp_path: 
                     (theirs,) = consumer.poll(120, 1)
                     assert comparable(record.raw_key) == comparable(theirs.key)
                     assert comparable(record.raw_value) == comparable(theirs.value)
+
+
+@pytest.mark.parametrize(
+    ("mode", "field", "schema"),
+    [
+        ("none", "1st_unit price", "my-shop.orders"),
+        ("avro", "_1st_unit_price", "my_shop.orders"),
+        ("avro_unicode", "_u0031st_u005funit_u0020price", "my_u002dshop.orders"),
+    ],
+)
+def test_names_are_adjusted(mode: str, field: str, schema: str) -> None:
+    settings = {f"{kind}.name.adjustment.mode": mode for kind in ("field", "schema")}
+    options = Options(KafkaConnectConfig(settings))
+    assert options.field_name("1st_unit price") == field
+    assert options.schema_name("my-shop.orders") == schema

@@ -16,7 +16,8 @@ from pabal.connect.sources.debezium.outbox import EventRouter
 _FORMAT = """
     decimal.handling.mode time.precision.mode binary.handling.mode interval.handling.mode
     bigint.unsigned.handling.mode tombstones.on.delete topic.delimiter skipped.operations
-    unavailable.value.placeholder message.key.columns
+    unavailable.value.placeholder message.key.columns field.name.adjustment.mode
+    schema.name.adjustment.mode
 """.split()  # noqa: SIM905
 # Settings that do not change the records of a table. They tune Debezium's machinery, or serve a
 # need that pabal does not have: it keeps no history of schemas, and needs no heartbeats.
@@ -30,7 +31,7 @@ _WITHOUT_EFFECT = """
     connect.keep.alive* database.tcpKeepAlive database.allowPublicKeyRetrieval database.server.id
     database.connectionTimeZone database.serverTimezone database.characterEncoding
     database.protocol database.jdbc.driver connector.adapter plugin.name include.unknown.datatypes
-    event.*.failure.handling.mode inconsistent.schema.handling.mode schema.name.adjustment.mode
+    event.*.failure.handling.mode inconsistent.schema.handling.mode
     custom.metric.tags internal.advanced.metrics.enable
 """.split()  # noqa: SIM905
 # Settings of which only the default is supported.
@@ -44,7 +45,6 @@ _FIXED = {
     "flush.lsn.source": "true",
     "table.ignore.builtin": "true",
     "hstore.handling.mode": "json",
-    "field.name.adjustment.mode": "none",
 }
 _WITH_SNAPSHOT = ("initial", "exported", "when_needed")
 _WITHOUT_SNAPSHOT = ("no_data", "never", "schema_only")

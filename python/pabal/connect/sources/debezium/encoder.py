@@ -23,6 +23,7 @@ from pabal.connect.sources.rows import (
     Messages,
     Row,
     Table,
+    ToJson,
     Transaction,
     base64_json,
     keys_and_values,
@@ -65,9 +66,10 @@ class DebeziumEncoder:
         self._table = table
         self._origin = origin
         self._options = options
-        self._name = self.topic = legal_topic(
+        self.topic = legal_topic(
             options.delimiter.join((server, table.schema, table.name))
         )
+        self._name = options.schema_name(self.topic)
         self._key_additions: dict[str, str] = {}
         for pattern, replacement, key_field in options.routes:
             if match := pattern.fullmatch(self.topic):
@@ -186,11 +188,11 @@ class DebeziumEncoder:
             if pattern.fullmatch(str(self._table)):
                 names = columns
         if names and (field := self._options.key_field):
-            if field not in names:
+            names = [name for name in names if self._options.field_name(name) == field]
+            if not names:
                 raise ConfigError(
                     f"ExtractField$Key: the key of {self._table} has no field {field}"
                 )
-            names = [field]
         by_name = {column.name: column for column in self._table.columns}
         if missing := [name for name in names if name not in by_name]:
             raise ConfigError(f"message.key.columns: {self._table} has no column {missing[0]}")
@@ -212,11 +214,18 @@ class DebeziumEncoder:
         return _with_schema(self._key_schema, key)
 
     def _object(self, columns: Sequence[Column]) -> tuple[JsonObject, list[Schema]]:
-        fields, schemas = [], []
+        fields: list[tuple[int, str, ToJson]] = []
+        schemas = []
         for column in columns:
             schema, convert = representation(column, self._options)
-            fields.append((self._table.columns.index(column), column.name, convert))
-            schemas.append(schema | {"optional": column.nullable, "field": column.name})
+            name = self._options.field_name(column.name)
+            if any(name == other for _, other, _ in fields):
+                raise ConfigError(
+                    f"two columns of {self._table} get the name {name}: use "
+                    "field.name.adjustment.mode=none or avro_unicode"
+                )
+            fields.append((self._table.columns.index(column), name, convert))
+            schemas.append(schema | {"optional": column.nullable, "field": name})
         return JsonObject(fields), schemas
 
     def _describe_key(self, fields: list[Schema]) -> Schema:

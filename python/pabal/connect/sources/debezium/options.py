@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from pabal.connect.api import ConfigError
 from pabal.connect.kafka_config import KafkaConnectConfig, comma_separated
+from pabal.rows.avro import escaped
 
 # The fields of an envelope's `source`, with their types. Each database has some of them.
 SOURCE_FIELDS = {
@@ -22,6 +23,7 @@ ENVELOPE_FIELDS = {"op": "string", "ts_ms": "int64", "ts_us": "int64", "ts_ns": 
 UNWRAPS = ("ExtractNewRecordState", "UnwrapFromEnvelope")
 # The transforms that the encoder applies once for each table, which is faster than for each record.
 BUILT_IN = (*UNWRAPS, "ExtractField$Key", "RegexRouter", "ByLogicalTableRouter")
+_ADJUSTMENTS = ("none", "avro", "avro_unicode")
 # For each delete.tombstone.handling.mode: what a delete becomes, and whether its tombstone stays.
 _DELETE_MODES = {
     "tombstone": ("none", False),
@@ -71,6 +73,8 @@ class Options:
         self.binaries = choice("binary.handling.mode", "bytes", "base64", "base64-url-safe", "hex")
         self.intervals = choice("interval.handling.mode", "numeric", "string")
         self.unsigned_bigints = choice("bigint.unsigned.handling.mode", "long", "precise")
+        self._field_names = choice("field.name.adjustment.mode", *_ADJUSTMENTS)
+        self._schema_names = choice("schema.name.adjustment.mode", *_ADJUSTMENTS)
         self.tombstones = config.take_flag("tombstones.on.delete", True)
         self.delimiter = config.take("topic.delimiter", ".")
         self.placeholder = config.take(
@@ -94,6 +98,14 @@ class Options:
         for alias in config.take_list("transforms"):
             self._take_transform(config, f"transforms.{alias}.")
 
+    def field_name(self, column: str) -> str:
+        """Return the name of a column in records."""
+        return _adjusted(column, self._field_names, "")
+
+    def schema_name(self, topic: str) -> str:
+        """Return what the names of a table's schemas start with."""
+        return _adjusted(topic, self._schema_names, ".")
+
     def _take_transform(self, config: KafkaConnectConfig, prefix: str) -> None:
         class_name = config.require(f"{prefix}type").strip()
         match class_name.rpartition(".")[2]:
@@ -113,6 +125,14 @@ class Options:
                     f"{prefix}type={class_name} is not supported: use ExtractNewRecordState, "
                     "ExtractField$Key, RegexRouter, ByLogicalTableRouter or EventRouter"
                 )
+
+
+def _adjusted(name: str, mode: str, also_legal: str) -> str:
+    if mode == "avro_unicode":
+        return re.sub(rf"^[^A-Za-z]|[^A-Za-z0-9{also_legal}]", escaped, name)
+    if mode == "avro":
+        return re.sub(rf"^(?=[0-9])|[^A-Za-z0-9_{also_legal}]", "_", name)
+    return name
 
 
 def take_route(config: KafkaConnectConfig, prefix: str) -> tuple[re.Pattern[str], str]:
