@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import sqlite3
 from contextlib import closing
 from http.client import HTTPConnection
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
@@ -12,7 +14,7 @@ import pytest
 
 from connect.samples import values_of
 from pabal import Cluster
-from pabal.connect import Worker
+from pabal.connect import ConnectorFailed, SqliteSource, Worker
 
 CLASS = "connect.samples:Numbers"
 CONFIG = {"connector.class": CLASS, "tasks.max": "1", "limit": "2"}
@@ -129,3 +131,23 @@ def test_names_may_have_any_characters(cluster: Cluster, worker: Worker, rest: C
     topics = {worker._definitions[name].dead_letter_topic for name in names}
     assert len(topics) == len(names) and all(topic.isascii() for topic in topics)
     rest("POST /connectors", {"name": "a\nb", "config": CONFIG}, 400)
+
+
+def test_snapshots_and_problems(
+    cluster: Cluster, worker: Worker, rest: Client, tmp_path: Path
+) -> None:
+    with closing(sqlite3.connect(tmp_path / "db")) as database:
+        database.executescript(
+            """create table orders (id integer primary key); insert into orders values (1), (2);
+            create table nulls (id text primary key); insert into nulls values (null), (null)"""
+        )
+    worker.create("shop", SqliteSource(tmp_path / "db"))
+    for body, count in ((None, 2), ({"keys": [{"id": 2}]}, 3), ({}, 5)):
+        if body is not None:
+            rest("POST /connectors/shop/snapshots", {"table": "orders", **body}, 202)
+        with pytest.raises(ConnectorFailed, match="does not copy nulls"):
+            worker.wait_until_caught_up()
+        assert len(values_of(cluster, "shop.orders")) == count
+    assert "nulls is not copied" in rest("GET /connectors/shop/status")["tasks"][0]["trace"]
+    for body in ({}, {"table": "order"}, {"table": "orders", "keys": [{"number": 1}]}):
+        rest("POST /connectors/shop/snapshots", body, 400)

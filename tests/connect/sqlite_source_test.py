@@ -12,7 +12,9 @@ from pathlib import Path
 import pytest
 
 from connect.reading import Reader, summary
-from pabal.connect import ConfigError, SqliteSink, SqliteSource, Worker
+from connect.samples import values_of
+from pabal import Cluster
+from pabal.connect import ConfigError, ConnectorFailed, SqliteSink, SqliteSource, Worker
 
 
 @pytest.fixture
@@ -97,3 +99,52 @@ def test_a_missing_file_is_retried_and_a_foreign_one_refused(reader: Reader) -> 
     reader.source.path.write_text("This is a letter, not a database.")
     with pytest.raises(ConfigError, match="shop.db: file is not a database"):
         reader.read()
+
+
+@pytest.mark.parametrize("key", ["primary key", ""])
+def test_a_copy_is_equal_after_each_migration(
+    database: sqlite3.Connection, worker: Worker, tmp_path: Path, key: str
+) -> None:
+    database.execute(f"create table t (id integer {key}, a integer, b integer)")
+    database.execute("insert into t values (1, 1, 1), (2, 2, 2), (3, 3, 3), (4, 4, 4), (5, 5, 5)")
+    worker.create("shop", SqliteSource(tmp_path / "shop.db", tables=["t"]))
+    worker.create("copy", SqliteSink(tmp_path / "copy.db", table="t"), topics=["shop.t"])
+    for migration in (
+        "alter table t add c integer default 7; delete from t where id = 1",
+        "alter table t rename a to d; update t set d = 0 where id = 2",
+        "alter table t drop b; delete from t where id = 2",
+        f"""begin; create table new (id integer {key}, c integer, d integer);
+        insert into new select id, c * 2, d from t where id > 3;
+        drop table t; alter table new rename to t; commit""",
+        None,
+    ):
+        worker.wait_until_caught_up(retries=0)
+        if migration is None:
+            worker.stop("shop")
+            database.execute("delete from t where id = 4")
+            worker.reset_offsets("shop")
+            worker.resume("shop")
+        else:
+            database.executescript(migration)
+        worker.wait_until_caught_up(retries=0)
+        names = ", ".join(one[0] for one in database.execute("select * from t").description)
+        query = f"select {names} from t order by id"
+        with closing(sqlite3.connect(tmp_path / "copy.db")) as copy:
+            assert copy.execute(query).fetchall() == database.execute(query).fetchall(), migration
+
+
+def test_a_refused_topic_stops_only_its_table(
+    database: sqlite3.Connection, cluster: Cluster, worker: Worker, tmp_path: Path
+) -> None:
+    database.executescript("create table t (id integer primary key); insert into t values (1)")
+    add(database, "tea" * 2000)
+    with cluster.admin() as admin:
+        admin.create_topic("shop.orders", config={"max.message.bytes": 2000})
+        worker.create("shop", SqliteSource(tmp_path / "shop.db"), dead_letters=False)
+        with pytest.raises(ConnectorFailed, match="does not copy orders.*max.message.bytes"):
+            worker.wait_until_caught_up()
+        assert len(values_of(cluster, "shop.t")) == 1
+        admin.alter_configs("topic", "shop.orders", {"max.message.bytes": 100_000})
+    worker.restart("shop")
+    worker.wait_until_caught_up()
+    assert len(values_of(cluster, "shop.orders")) == 1

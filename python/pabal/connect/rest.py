@@ -26,6 +26,7 @@ from pabal.version import __version__
 # Log4j's levels, from the highest.
 _LEVELS = {"OFF": 60, "FATAL": 50, "ERROR": 40, "WARN": 30, "INFO": 20, "DEBUG": 10, "TRACE": 1}
 _TYPES = {bool: "BOOLEAN", int: "LONG", float: "DOUBLE"}
+_SNAPSHOT = {"table", "keys"}
 _STATUS_OF_ERROR: dict[type[Exception], int] = {
     UnknownConnector: 404,
     ConnectorExists: 409,
@@ -58,7 +59,7 @@ class RestInterface:
         self._logger_changes: dict[str, int] = {}  # In milliseconds since 1970.
 
     def routes(self) -> list[Route]:
-        """Return the routes of Kafka Connect 4.3, and ``/metrics``."""
+        """Return the routes of Kafka Connect 4.3, ``/metrics``, and that for snapshots."""
         worker, one = self._worker, "/connectors/{name}"
         table: list[tuple[str, str, Callable[..., object]]] = [
             ("GET", "/", self._version),
@@ -81,6 +82,7 @@ class RestInterface:
             ("PUT", f"{one}/resume", _action(worker.resume, 202)),
             ("PUT", f"{one}/stop", _action(worker.stop, 204)),
             ("POST", f"{one}/restart", self._restart),
+            ("POST", f"{one}/snapshots", self._snapshot),
             ("GET", f"{one}/offsets", lambda _, name: {"offsets": worker.offsets(name)}),
             ("PATCH", f"{one}/offsets", self._set_offsets),
             ("DELETE", f"{one}/offsets", self._reset_offsets),
@@ -188,6 +190,15 @@ class RestInterface:
         if with_tasks or only_failed:
             return Response(self._status(self._worker.status(name)), 202)
         return Response(status=204)
+
+    def _snapshot(self, request: Request, name: str) -> Response:
+        body = request.json()
+        table, keys = body.get("table"), body.get("keys")
+        are_keys = isinstance(keys, list) and all(isinstance(key, dict) for key in keys)
+        if not isinstance(table, str) or not (keys is None or are_keys) or body.keys() - _SNAPSHOT:
+            raise HttpError(400, 'expected {"table": "orders"}, perhaps with "keys": [{"id": 7}]')
+        self._worker.snapshot(name, table, keys)
+        return Response(status=202)
 
     def _topics(self, _: Request, name: str) -> object:
         tasks = self._worker.status(name).tasks
@@ -308,8 +319,12 @@ def _tasks_of(status: ConnectorStatus) -> list[TaskStatus]:
 
 def _task_status(task: TaskStatus) -> object:
     state = {"RETRYING": "RESTARTING", "STOPPED": "UNASSIGNED"}.get(task.state, task.state)
-    trace = {"trace": task.trace} if task.state in ("FAILED", "RETRYING") else {}
-    return {"id": task.id, "state": state, "worker_id": task.worker_id, **trace}
+    lines = [task.trace or ""] if task.state in ("FAILED", "RETRYING") else []
+    lines += [f"{name} is not copied: {reason}" for name, reason in task.problems.items()]
+    lines += [f"waiting for {task.waiting_for}"] if task.waiting_for else []
+    facts = {"trace": "\n".join(lines), "problems": task.problems, "waiting_for": task.waiting_for}
+    known = {name: value for name, value in facts.items() if value}
+    return {"id": task.id, "state": state, "worker_id": task.worker_id, **known}
 
 
 def _text(value: object) -> str:

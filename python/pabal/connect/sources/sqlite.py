@@ -3,6 +3,9 @@
 A row of ``_pabal_changes`` is one record. Its columns ``v0``, ``v1``... have no type, so they hold
 the values exactly; a row of ``_pabal_layouts`` gives them names. The offset is a change's id and
 its time. That change stays in the table: if it is missing, the file was replaced or restored.
+
+A snapshot stands between the changes ``begin`` and ``end``. While it is compared with the topic,
+the offset stays before it. An ``end`` that answers a request puts its id into the offset.
 """
 
 from __future__ import annotations
@@ -15,17 +18,18 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import KW_ONLY, asdict, dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from pabal import real_time
-from pabal.connect.api import ConfigError, Offset, SourceItem, SourceRecord
+from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.drivers import quoted
 from pabal.connect.kafka_config import suggestion
 from pabal.connect.sources.log_source import RESNAPSHOT
 from pabal.connect.sources.polling import PollingSource
-from pabal.connect.sources.rows import HeaderList, topic_name
+from pabal.connect.sources.rows import HeaderList, signature, topic_name
 from pabal.connect.sources.sqlite_tables import SqliteTable, describe, table_names
 from pabal.connect.sources.sqlite_triggers import CONFLICT_INDEX, NOW, Triggers
+from pabal.connect.table_topics import Origin, Replacement
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 from pabal.rows.json_values import to_json
@@ -40,11 +44,12 @@ _SCHEMA = (
         id integer primary key autoincrement, connector text not null, layout text not null)""",
     f"""create table if not exists _pabal_changes (
         id integer primary key autoincrement, layout integer not null, operation text not null,
-        time integer default ({NOW}))""",
+        time integer default ({NOW}), v0)""",
     CONFLICT_INDEX,
 )
 _OWN = "layout in (select id from _pabal_layouts where connector = ?)"
 _START = "start"  # The operation of a connector's first change.
+_BEGIN, _END = "begin", "end"  # Their first value is the id of a request, or 0.
 
 
 @dataclass
@@ -99,6 +104,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
     topic: str | None = None
     topic_prefix: str | None = None
 
+    _takes_snapshot_requests: ClassVar[bool] = True
+
     def __post_init__(self) -> None:
         if isinstance(self.tables, str):
             raise ConfigError(f"tables must be a list: write [{self.tables!r}]")
@@ -109,6 +116,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._with_null_keys: set[int] = set()  # The layouts whose keys have to be checked.
         self._schema_version: int | None = None  # For which the triggers are right.
         self._position = 0  # The id up to which changes are read.
+        self._request = 0  # The id of the last request whose snapshot is among the changes.
 
     def is_local(self) -> bool:
         return True
@@ -164,30 +172,38 @@ class SqliteSource(PollingSource[ChangeOffset]):
         return changes.TOPIC_CONFIG
 
     def read(self, offset: ChangeOffset | None) -> Iterator[SourceItem[ChangeOffset]]:
-        while True:
-            now = real_time.monotonic()
-            if Path(self.path).stat().st_ino != self._inode:
-                raise OSError(f"{self.path} was replaced by another file")
-            if self._query("pragma schema_version")[0][0] != self._schema_version:
-                self._install(offset)
-            last = self._last_id()
-            rows = self._query(
-                f"select * from _pabal_changes where id > ? and {_OWN} order by id limit ?",
-                max(self._position, offset["id"] if offset else 0),
-                self.context.name,
-                _PAGE_ROWS,
-            )
-            for number, layout, operation, time, *values in rows:
-                self._position, offset = number, {"id": number, "time": time}
-                if operation in _OPERATIONS:
-                    yield self._record(layout, operation.encode(), values, offset)
-                else:
-                    yield Offset(offset)
-            if len(rows) < _PAGE_ROWS:
-                while self._with_null_keys:
-                    self._check_keys(self._with_null_keys.pop())
-                self._position, self._complete_at = max(self._position, last), now
-                return
+        sent: ChangeOffset = offset or {}
+        replacement = Replacement()  # The rest of an interrupted first snapshot is sent as it is.
+        try:
+            for at, layout, operation, values in self._changes(offset):
+                after = sent | at
+                topic = self._topics[layout]
+                if topic in self.context._topics.refused or operation == _START:
+                    pass
+                elif operation == _BEGIN:
+                    yield None  # The comparison has to find the earlier changes in the topic.
+                    replacement = self._replacement(layout, values[0])
+                    continue
+                elif operation == _END:
+                    for item in replacement.finish(str(at["id"])):
+                        if item is not None:
+                            item.offset = sent
+                        yield item
+                    replacement.close()
+                    replacement = Replacement()
+                elif operation in _OPERATIONS:
+                    record = self._record(layout, operation.encode(), values, after)
+                    if operation == "snapshot" and not _passes(record, replacement):
+                        yield Offset(sent)
+                        continue
+                    self._position, sent = at["id"], after
+                    yield record
+                    continue
+                self._position = at["id"]
+                sent = after | {"request": values[0]} if operation == _END and values[0] else after
+                yield Offset(sent)
+        finally:
+            replacement.close()
 
     def committed(self, offset: ChangeOffset) -> None:
         self._query("pragma busy_timeout = 0")
@@ -203,11 +219,64 @@ class SqliteSource(PollingSource[ChangeOffset]):
     def _query(self, statement: str, *parameters: object) -> list[Any]:
         return self._database.execute(statement, parameters).fetchall()
 
+    def _changes(
+        self, offset: ChangeOffset | None
+    ) -> Iterator[tuple[ChangeOffset, int, str, list[Any]]]:
+        """Yield place, layout, operation and values of each change that follows an offset."""
+        if Path(self.path).stat().st_ino != self._inode:
+            raise OSError(f"{self.path} was replaced by another file")
+        now = real_time.monotonic()
+        if self._query("pragma schema_version")[0][0] != self._schema_version:
+            self._install(offset)
+        self._take_requests(offset.get("request", 0) if offset else 0)
+        position, last = max(self._position, offset["id"] if offset else 0), self._last_id()
+        select = f"select * from _pabal_changes where id > ? and id <= ? and {_OWN} order by id"
+        while rows := self._query(f"{select} limit ?", position, last, self.context.name, _PAGE_ROWS):
+            for position, layout, operation, time, *values in rows:
+                yield {"id": position, "time": time}, layout, operation, values
+        while self._with_null_keys:
+            self._check_keys(self._with_null_keys.pop())
+        self._position, self._complete_at = max(self._position, last), now
+
+    def _replacement(self, number: int, request_id: int) -> Replacement:
+        topics = self.context._topics
+        request = next((one for one in topics.requests() if one.id == request_id), None)
+        origin = Origin(self._layouts[number].table, self._topics[number])
+        return topics.replacement(origin, is_live=False, request=request)
+
+    def _take_requests(self, done: int) -> None:
+        topics = self.context._topics
+        for request in topics.requests():
+            if request.id <= max(done, self._request):
+                continue
+            with self._transaction():
+                names = {
+                    layout.table.lower(): number
+                    for number, layout in self._layouts.items()
+                    if self._triggers(number)
+                }
+                error = None
+                if (number := names.get(request.table.lower().removeprefix("main."))) is None:
+                    error = f"it does not copy {request.table}{suggestion(request.table, names)}"
+                elif any(set(one) != set(self._layouts[number].key) for one in request.keys or ()):
+                    key = ", ".join(self._layouts[number].key) or "missing"
+                    error = f"the key of {request.table} is {key}"
+                if number is None or error:
+                    self._mark(min(self._layouts), _END, request.id)
+                else:
+                    table = describe(self._database, self._layouts[number].table)
+                    if not self._is_current(number, table):
+                        return  # The next read renews the triggers first.
+                    self._log_snapshot(number, table, request.id)
+            self._request = request.id
+            topics.answer(request, error)
+
     def _last_id(self) -> int:
         return int(self._query("select coalesce(max(id), 0) from _pabal_changes")[0][0])
 
     def _topic(self, table: str) -> str:
-        return self.topic or topic_name(self.topic_prefix or self.context.name, table)
+        prefix = self.topic_prefix or self.context.name
+        return self.topic or self.context._topics.free_name(topic_name(prefix, table))
 
     def _record(
         self, number: int, operation: bytes, values: list[object], offset: ChangeOffset
@@ -223,6 +292,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
             (changes.COLUMNS, layout.columns_header(row)),
             (changes.POSITION, str(offset["id"])),
             (changes.TIME, str(offset["time"])),
+            *signature(self.context.name, self._topics[number]),
         ]
         value = None if operation == changes.DELETE else to_json(row)
         if key is None and value is None:
@@ -263,7 +333,10 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 raise ConfigError(problem)
             self._problems[name] = f"{problem}: create it, or remove it from tables"
         for table in tables.values():
-            if table.early_writers and not table.key:
+            # Without triggers meanwhile, it gets a new snapshot after the restart.
+            if reason := self.context._topics.refused.get(self._topic(table.name)):
+                self._problems[table.name] = reason
+            elif table.early_writers and not table.key:
                 self._problems[table.name] = (
                     f"the BEFORE trigger {table.early_writers[0]} updates this table without a "
                     "key, so old rows are not known: use AFTER, or add a primary key"
@@ -295,7 +368,13 @@ class SqliteSource(PollingSource[ChangeOffset]):
                     wanted.remove(table)
             for table in wanted:
                 self._capture(table)
-            self._topics = {number: self._topic(one.table) for number, one in self._layouts.items()}
+            self._topics = {
+                number: self._topic(layout.table) if layout.types else ""
+                for number, layout in self._layouts.items()
+            }
+            for number, layout in self._layouts.items():
+                has_key = bool(layout.key) and not self.topic  # Other tables may have none.
+                self.context._topics.watch(self._topics[number], has_key=has_key)
             self._with_null_keys = set(self._layouts)
             announcements = {  # The newest layout of a table is the last.
                 self._topic(layout.table): Announcement(layout.types, layout.key)
@@ -330,8 +409,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
             first = f"select operation from _pabal_changes where {_OWN} order by id limit 1"
             if self._query(first, name) != [(_START,)]:
                 self._forget()
-                insert = "insert into _pabal_changes (layout, operation) values (?, ?)"
-                self._query(insert, self._add(_Layout("", {}, [])), _START)
+                self._mark(self._add(_Layout("", {}, [])), _START)
         elif not isinstance(offset, dict) or not self._query(
             f"select 1 from _pabal_changes where id = ? and time = coalesce(?, time) and {_OWN}",
             offset.get("id"),
@@ -367,8 +445,25 @@ class SqliteSource(PollingSource[ChangeOffset]):
         for slot in triggers.slots:
             if (slot,) not in present:
                 self._query(f"alter table _pabal_changes add column {slot}")
-        for statement in (*triggers.definitions().values(), triggers.snapshot()):
+        for statement in triggers.definitions().values():
             self._query(statement)
+        self._log_snapshot(number, table)
+
+    def _log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
+        self._mark(number, _BEGIN, request)
+        self._query(Triggers(table, number).snapshot())
+        self._mark(number, _END, request)
+
+    def _mark(self, number: int, operation: str, request: int = 0) -> None:
+        insert = "insert into _pabal_changes (layout, operation, v0) values (?, ?, ?)"
+        self._query(insert, number, operation, request)
+
+
+def _passes(record: SourceRecord[ChangeOffset], replacement: Replacement) -> bool:
+    """Give a replacement a row of its snapshot, and return whether it is to be sent now."""
+    keys = None if record.key is None else [record.key]
+    batch = SourceBatch(record.topic, [record.value], keys, offset=None, headers=record.headers)
+    return replacement.add(batch) is not None
 
 
 def _text_or_bytes(data: bytes) -> str | bytes:
