@@ -1,0 +1,53 @@
+"""A few seeds on each server. ``python -m connect.seeded`` runs more, and shortens failures."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+
+from connect.databases import Postgres
+from connect.seeded.comparison import compare
+from connect.seeded.postgres import PostgresApplication
+from connect.seeded.script import Fault, Script
+from connect.seeded.sqlite import Sqlite
+from connect.seeded.trial import run, script_of
+
+SEEDS = {"postgres": [1, 2, 3], "mariadb": [1, 2, 3], "sqlite": [1, 2]}
+
+
+@pytest.fixture
+def sqlite() -> Iterator[Sqlite]:
+    with Sqlite() as folder:
+        yield folder
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "seed"), [(kind, n) for kind in SEEDS for n in SEEDS[kind]])
+def test_each_copy_is_equal_or_reported(
+    kind: str, seed: int, request: pytest.FixtureRequest
+) -> None:
+    server = request.getfixturevalue(kind)
+    script = script_of(server, seed)
+    fault = run(server, script)
+    assert fault is None, f"{fault}\nafter {fault.step_count} steps of\n{script}\n{fault.log}"
+
+
+def test_a_seed_gives_the_same_script_again(sqlite: Sqlite) -> None:
+    assert Script.parse(str(script_of(sqlite, 7))) == script_of(sqlite, 7)
+
+
+def test_a_difference_and_a_report_without_a_reason_are_faults(postgres: Postgres) -> None:
+    with PostgresApplication(postgres, is_rehearsal=True) as application, Sqlite() as folder:
+        application.query("create table ant (id integer primary key); insert into ant values (1)")
+        with closing(folder.connect(folder.create_database())) as copy:
+            copy.executescript("create table ant (id); insert into ant values (1)")
+            compare(application, copy, {})
+            with pytest.raises(Fault, match="a sound table is not copied"):
+                compare(application, copy, {"ant": "something may be wrong"})
+            copy.execute("insert into ant values (1)")
+            with pytest.raises(Fault, match="a copy differs"):
+                compare(application, copy, {})
+            application.query("alter table ant set unlogged")
+            compare(application, copy, {"ant": "it is unlogged"})
