@@ -181,8 +181,8 @@ class Connectors(Connected):
         if self._entry(name).type != "source":
             raise ConfigError(f"connector {name} is a sink: name the source of table {table}")
         listed = None if keys is None else to_json([dict(key) for key in keys])
-        offsets = [offset for _, _, offset in self._storage.offsets(name) if isinstance(offset, dict)]
-        done = max((offset.get("request", 0) for offset in offsets), default=0)
+        offsets = [one for *_, one in self._storage.offsets(name) if isinstance(one, dict)]
+        done = max((one.get("request", 0) for one in offsets), default=0)
         number = 0
 
         def request(entries: dict[str, Entry]) -> None:

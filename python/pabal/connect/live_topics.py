@@ -90,8 +90,8 @@ class LiveTopics(TableTopics):
         return [each for each in (topic, *routed) if self._clients.has_topic(each)]
 
     def _offsets(self, topic: str, at: Literal["earliest", "latest"]) -> list[int | None]:
-        list_offsets = self._clients.admin.list_offsets
-        return [one for each in self._destinations(topic) for one in list_offsets(each, at).values()]
+        found = [self._clients.admin.list_offsets(each, at) for each in self._destinations(topic)]
+        return [offset for by_partition in found for offset in by_partition.values()]
 
     @cached_property
     def _routes(self) -> set[tuple[str, str]]:

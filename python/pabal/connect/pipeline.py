@@ -17,7 +17,7 @@ __all__ = ["Converted", "Pipeline", "records_of"]
 
 @dataclass(slots=True)
 class Converted(Offset[Any]):
-    """Records that have passed the pipeline on their way to ``topic``, and the offset after them."""
+    """Records for ``topic`` that have passed the pipeline, and the offset after them."""
 
     topic: str
     records: Sequence[ConnectRecord]
@@ -84,7 +84,8 @@ class Pipeline:
 
     def with_converted_value(self, record: ConnectRecord) -> ConnectRecord:
         """Convert only the value of a record."""
-        return transformed(record, [self._encoders["value"]] if "value" in self._encoders else [])[0]
+        encoder = self._encoders.get("value")
+        return transformed(record, [encoder])[0] if encoder else record
 
 
 def records_of(item: SourceRecord[Any] | SourceBatch[Any]) -> Iterator[ConnectRecord]:

@@ -54,6 +54,7 @@ _COUNT_ROW = """
     insert into old values (?, ?, ?, ?, ?, ?, ?, ?) on conflict (topic, name) do update
     set copies = copies + excluded.copies
 """
+_UNCOUNT_ROW = "update old set copies = copies - 1 where (topic, name) = (?, ?) and copies > 0"
 _IS_CHOSEN = """
     not exists (select 1 from spared where (topic, name) = (side.topic, side.name))
     and (not :is_partial or side.name in (select name from asked))
@@ -199,12 +200,12 @@ class Comparison(Replacement):
         if not row.has_key and owner != "mine":
             place = (record.topic, owner.encode() + row.name)
         if not row.has_key and row.is_delete:
-            update = "update old set copies = copies - 1 where (topic, name) = (?, ?) and copies > 0"
-            # What a sink has made of a delete that matches no row is unknown.
-            self._resends |= not self._file.execute(update, place).rowcount and owner == "mine"
+            if not self._file.execute(_UNCOUNT_ROW, place).rowcount and owner == "mine":
+                self._resends = True  # What sinks have made of a delete without a row is unknown.
             return
         packed = _packed(record if row.change else replace(record, value=None))
-        facts = (row.digest, int(not row.is_delete), owner, found.partition, found.timestamp, packed)
+        copies = 0 if row.is_delete else 1
+        facts = (row.digest, copies, owner, found.partition, found.timestamp, packed)
         self._file.execute(_REMEMBER_KEY if row.has_key else _COUNT_ROW, place + facts)
 
     def _row_of(self, record: ConnectRecord) -> _Row | None:
@@ -245,7 +246,7 @@ class Comparison(Replacement):
         return "mine" if record.topic.startswith(f"{own_name}.") else "unknown"
 
     def _pages(self, query: str) -> Iterator[list[ConnectRecord]]:
-        """Yield the records that a query finds. It starts anew for each page, as rows are spared."""
+        """Yield the records that a query finds. Each page is a new query, as rows are spared."""
         parameters = {"after": 0, "resends": self._resends, "is_partial": self._keys is not None}
         while True:
             page: list[ConnectRecord] = []
@@ -308,7 +309,7 @@ def _as_delete(value: bytes, now: int) -> bytes | None:
 
 
 def _name_of(key: object) -> bytes:
-    """Return what is equal for keys that differ only in their schema or in the order of their fields."""
+    """Return the same bytes for keys that differ only in their schema or the order of fields."""
     fields = key if isinstance(key, dict) else {"": key}
     return to_json(sorted(fields.items())).encode()
 

@@ -235,7 +235,8 @@ class Task(ABC):
         """Merge the facts of the task and its connector into the status, and log what is new."""
         parts = self._secrets.scrub_all(json.loads(json.dumps(facts, default=str)))
         problems = {name: why for part in parts for name, why in part.pop("problems", {}).items()}
-        waiting_for = "; ".join(filter(None, [part.pop("waiting_for", "") for part in parts])) or None
+        waits = [part.pop("waiting_for", "") for part in parts]
+        waiting_for = "; ".join(filter(None, waits)) or None
         warnings = [part.pop("warning", "") for part in parts]
         details = {name: value for part in parts for name, value in part.items()}
         if warning := "; ".join(filter(None, warnings + list(self._warnings)[-_SHOWN_WARNINGS:])):

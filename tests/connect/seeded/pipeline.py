@@ -133,8 +133,7 @@ class Pipeline:
         return {
             subject.rpartition(".")[2]: problem
             for status in self._connectors.statuses().values()
-            for task in status.tasks
-            for subject, problem in task.details.get("problems", {}).items()
+            for subject, problem in status.problems.items()
         }
 
     def log(self) -> str:

@@ -20,17 +20,16 @@ from __future__ import annotations
 
 from collections.abc import Generator, Mapping
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
-from pabal.connect.config_error import TopicRefused
 from pabal.connect.kafka_config import suggestion
 from pabal.connect.sources.agenda import Agenda, Postponed
 from pabal.connect.sources.held import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
 from pabal.connect.sources.shapes import Shape
-from pabal.connect.table_topics import Replacement, SnapshotRequest
+from pabal.connect.table_topics import Replacement, SnapshotRequest, TableTopics
 from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
@@ -72,7 +71,6 @@ class Copier:
     def __init__(self, source: LogSource) -> None:
         self.next_turn = 0.0
         self._source = source
-        self._topics = source.context._topics
         self._agenda = Agenda()
         self._tables: Mapping[TableId, Table] = {}  # As of the last discovery.
         self._next_discovery = 0.0  # 0 while one is owed.
@@ -84,6 +82,10 @@ class Copier:
     @property
     def _offset(self) -> dict[str, Any]:
         return self._source._offset
+
+    @property
+    def _topics(self) -> TableTopics:
+        return self._source.context._topics
 
     def _store(self, **fields: object) -> None:
         """Change the offset. Its lists are never changed in place, as records share them."""
@@ -157,7 +159,9 @@ class Copier:
                 self._mute(each)
                 return Route(table)
         encoder = self._source._change_encoder(table)
-        return Route(table, encoder, copy and copy.held, bool(copy and copy.live))
+        if copy is None:
+            return Route(table, encoder)
+        return Route(table, encoder, copy.held, needs_whole_rows=copy.live is not None)
 
     def follows(self, table: TableId) -> bool:
         """Return whether the changes of a table may be needed."""
@@ -253,7 +257,9 @@ class Copier:
             shape, known = Shape.of(table), self._shape(each)
             if each not in followed or known is None or shape.name != known.name:
                 if each not in self._agenda:
-                    self._agenda.add(each, shape.difference(known) if known else "is not copied yet")
+                    self._agenda.add(
+                        each, shape.difference(known) if known else "is not copied yet"
+                    )
             elif shape != known and not self._agenda.is_waiting(each):
                 self.mark_stale(each, shape.difference(known))
                 if not self._agenda.is_waiting(each):  # It cannot be repaired, and that was said.
@@ -269,20 +275,15 @@ class Copier:
         for request in self._topics.requests():
             if request.id <= self._offset.get("request", 0):
                 continue
-            names = {str(table): each for each, table in self._tables.items()}
-            found = [each for each, table in self._tables.items() if table.name == request.table]
-            found = [names[request.table]] if request.table in names else found
-            if len(found) == 1:
-                has_key = self._tables[found[0]].key
-                whole = SnapshotRequest(request.id, request.table)
-                self._agenda.add(found[0], "was asked for", request if has_key else whole)
+            try:
+                each = _named(self._tables, request.table)
+            except ConfigError as error:
+                self._topics.answer(request, str(error))
+            else:
+                keys = request.keys if self._tables[each].key else None
+                self._agenda.add(each, "was asked for", replace(request, keys=keys))
                 self._agenda.hurry()
                 self._topics.answer(request, None)
-            elif found:
-                self._topics.answer(request, f"several tables are named {request.table}: add the schema")
-            else:
-                hint = suggestion(request.table, [*names, *(t.name for t in self._tables.values())])
-                self._topics.answer(request, f"it copies no table {request.table}{hint}")
             self._store(request=request.id)
 
     # Snapshots.
@@ -306,7 +307,7 @@ class Copier:
             for each in tables:
                 try:
                     yield from self._send(snapshot, each)
-                except (Postponed, TopicRefused) as error:
+                except (Postponed, ConfigError) as error:
                     self._agenda.fail(each, error, monotonic())
                     break
         yield Offset(self._offset.copy())
@@ -333,7 +334,7 @@ class Copier:
                 for each in wanted:
                     current = [each]
                     yield from self._send(snapshot, each)
-            except Exception as error:  # noqa: BLE001 - the other tables go on
+            except Exception as error:
                 source.context.log.info("a snapshot is put off: %s", error)
                 for each in current:
                     self._agenda.fail(each, error, monotonic())
@@ -393,7 +394,10 @@ class Copier:
         yield Offset(self._offset.copy())
 
     def _records(self, snapshot: Snapshot, each: TableId, copy: _Copy) -> Items:
-        encoder, position = self._source._encoder(snapshot.tables[each]), snapshot.transaction.position
+        encoder, position = (
+            self._source._encoder(snapshot.tables[each]),
+            snapshot.transaction.position,
+        )
         replacement = copy.live or self._topics.replacement(
             encoder.origin, is_live=False, request=copy.request
         )
@@ -416,3 +420,15 @@ class Copier:
                 for key, value, headers in messages:
                     offset = self._offset.copy()
                     yield SourceRecord(encoder.topic, value, key, offset=offset, headers=headers)
+
+
+def _named(tables: Mapping[TableId, Table], name: str) -> TableId:
+    """Return the table that a person means by a name, with or without its schema."""
+    found = [each for each, table in tables.items() if str(table) == name]
+    found = found or [each for each, table in tables.items() if table.name == name]
+    if len(found) > 1:
+        raise ConfigError(f"several tables are named {name}: add the schema")
+    if not found:
+        names = [spelling for table in tables.values() for spelling in (str(table), table.name)]
+        raise ConfigError(f"it copies no table {name}{suggestion(name, names)}")
+    return found[0]

@@ -1,7 +1,7 @@
 """What the sources share that copy tables once and then follow the database's log.
 
-The first snapshot is taken at the position where the log is then followed, so there is neither a gap
-nor an overlap. `Copier` takes that one and all later ones.
+The first snapshot is taken at the position where the log is then followed, so there is neither a
+gap nor an overlap. `Copier` takes that one and all later ones.
 """
 
 from __future__ import annotations
@@ -60,8 +60,8 @@ class Snapshot(Protocol):
 class LogSource(Source[LogOffset]):
     """The base of `PostgresSource` and `MysqlSource`, which describe the settings.
 
-    Besides a position in the log and the fields of `Copier`, an offset has ``row``, how many rows of
-    the last transaction are sent, and ``record``, how many records of the next row are.
+    Besides a position in the log and the fields of `Copier`, an offset has ``row``, how many rows
+    of the last transaction are sent, and ``record``, how many records of the next row are.
     """
 
     dsn: str = field(repr=False)
@@ -93,7 +93,7 @@ class LogSource(Source[LogOffset]):
         self._next_report = 0.0
         self._awaited: Any = None  # The latest mark of `end`, until it is reached.
         self._repairs = self.snapshot if self.repair is None else self.repair
-        self._copier: Copier  # While `read` runs, and after it.
+        self._copier = Copier(self)  # Each call of `read` makes a new one.
         self._problems: dict[str, str] = {}  # Why tables are left out, as of the last search.
         self._announced: Mapping[TableId, Table] = {}
         self._topic_names: dict[Table, str] = {}
@@ -161,8 +161,7 @@ class LogSource(Source[LogOffset]):
                     previous = item
 
     def end(self) -> str:
-        if hasattr(self, "_copier"):
-            self._copier.hurry()
+        self._copier.hurry()
         self._awaited = end = self._log_end()
         return end
 
@@ -305,16 +304,15 @@ class LogSource(Source[LogOffset]):
 
     def _status(self, facts: dict[str, object], *warnings: str) -> dict[str, object]:
         facts["tables"] = len(self._offset.get("tables", ()))
-        own = self._copier.facts() if hasattr(self, "_copier") else {"phase": "snapshot"}
-        own["problems"] = own.get("problems", {}) | self._problems
-        facts = own | facts
+        own = self._copier.facts()
+        facts = own | {"problems": own["problems"] | self._problems} | facts
         if warning := "; ".join([*warnings, *list(self._warnings)[-5:]]):
             facts["warning"] = warning
         return facts
 
 
 class _Dropping:
-    """The `Encoder` for a table whose topic has refused a record. A snapshot will make up for it."""
+    """The `Encoder` for a table whose topic has refused a record. A snapshot makes up for it."""
 
     def __init__(self, encoder: Encoder) -> None:
         self.topic = encoder.topic

@@ -59,7 +59,8 @@ _TYPE_VERSIONS = """
 """
 _OLDEST_WRITER = """
     select format('the end of a transaction of process %s in database %s, open since %s',
-        pid, datname, coalesce(date_trunc('second', xact_start)::text, 'an unknown time')), age(backend_xid)
+        pid, datname, coalesce(date_trunc('second', xact_start)::text, 'an unknown time')),
+        age(backend_xid)
     from pg_stat_activity where backend_xid is not null
     union all select format('the end of prepared transaction %L', gid), age(transaction)
     from pg_prepared_xacts order by 2 desc limit 1
@@ -114,7 +115,7 @@ class Catalog:
         versions = {oid: [listing.version] for oid, listing in by_oid.items()}
         rows = self.connection.execute(_COLUMNS, [list(by_oid)]).fetchall()
         own_types = list({row[2] for row in rows if row[2] >= _FIRST_USER_OID})
-        type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types])) if own_types else {}
+        type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
         for oid, name, type_oid, modifier, nullable, place, number in rows:
             if name not in by_oid[oid].unsent_columns:
                 columns[oid].append(self._column(name, type_oid, modifier, nullable))

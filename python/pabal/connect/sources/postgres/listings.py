@@ -78,6 +78,9 @@ class _Relation(NamedTuple):
     def quoted(self) -> str:
         return quoted(self.schema, self.name)
 
+    def set_identity(self, identity: str) -> str:
+        return f"ALTER TABLE {self.quoted} REPLICA IDENTITY {identity}"
+
     @property
     def has_identity(self) -> bool:
         is_default = self.identity == "d" and bool(self.key)
@@ -182,14 +185,14 @@ def _harms(
         if leaf.kind == "r" and not leaf.has_identity:
             yield (
                 f"has no primary key that identifies its rows, {refusal}: add one, or run "
-                f"ALTER TABLE {leaf.quoted} REPLICA IDENTITY FULL"
+                f"{leaf.set_identity('FULL')}"
             )
         for name in sorted(unsent if leaf.identity == "f" else unsent.intersection(leaf.key)):
             generated = table.special_columns[name][1]
             if generated and publication.has_generated is None:
                 continue
             remedy = {
-                "v": f"give it a primary key, and run ALTER TABLE {leaf.quoted} REPLICA IDENTITY DEFAULT",
+                "v": f"give it a primary key, and run {leaf.set_identity('DEFAULT')}",
                 "s": "run ALTER PUBLICATION … SET (publish_generated_columns = stored)",
             }.get(generated, "add it to the publication's columns")
             yield f"has the unpublished column {name} in its replica identity, {refusal}: {remedy}"
@@ -200,8 +203,8 @@ def _flaws(table: _Relation, leaves: Sequence[_Relation], unsent: set[str]) -> I
         yield "hides rows from this role by row-level security: run ALTER ROLE … BYPASSRLS"
     for name in sorted(unsent.intersection(table.key)):
         yield (
-            f"has the generated column {name} in its key, which the log lacks before PostgreSQL 18: "
-            f"run ALTER TABLE {table.quoted} REPLICA IDENTITY USING INDEX with another unique index"
+            f"has the column {name} in its key, which is not in the log (a generated one is only "
+            f"from PostgreSQL 18 on): run {table.set_identity('USING INDEX')} with another index"
         )
     for leaf in leaves:
         if leaf.kind == "f":
@@ -210,6 +213,6 @@ def _flaws(table: _Relation, leaves: Sequence[_Relation], unsent: set[str]) -> I
             yield f"is not logged: run ALTER TABLE {leaf.quoted} SET LOGGED"
         elif leaf.identity != "f" and leaf.key != table.key:
             yield (
-                f"has another key than its partition {leaf.name}: give it that primary key, or run "
-                f"ALTER TABLE {leaf.quoted} REPLICA IDENTITY FULL, and the same for its other partitions"
+                f"has another key than its partition {leaf.name}: give it that primary key, or "
+                f"run {leaf.set_identity('FULL')}, and the same for its other partitions"
             )
