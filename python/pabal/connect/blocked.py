@@ -47,15 +47,14 @@ class Blocks:
     def __contains__(self, partition: TopicPartition) -> bool:
         return partition in self._blocks
 
-    def add(self, partitions: Iterable[TopicPartition], reason: str, is_waiting: bool) -> bool:
-        """Put partitions aside for a growing pause, and return whether the reason is new."""
-        is_new = all(block.reason != reason for block in self._blocks.values())
-        longest, now = _LONGEST_WAIT_SECONDS if is_waiting else _LONGEST_PAUSE_SECONDS, monotonic()
-        partitions = list(partitions)
+    def add(self, blocked: Blocked) -> None:
+        """Put partitions aside for a growing pause."""
+        partitions, is_waiting = blocked.partitions, blocked.is_waiting
+        longest = _LONGEST_WAIT_SECONDS if is_waiting else _LONGEST_PAUSE_SECONDS
         failures = max(self._blocks[at].failures if at in self else 0 for at in partitions) + 1
-        pause = backoff(failures, _FIRST_PAUSE_SECONDS, longest)
-        self._blocks |= dict.fromkeys(partitions, _Block(reason, is_waiting, failures, now + pause))
-        return is_new
+        retry_at = monotonic() + backoff(failures, _FIRST_PAUSE_SECONDS, longest)
+        block = _Block(str(blocked), is_waiting, failures, retry_at)
+        self._blocks |= dict.fromkeys(partitions, block)
 
     def keep_only(self, partitions: Iterable[TopicPartition]) -> None:
         """Forget the blocks of all other partitions."""

@@ -156,13 +156,7 @@ class _Feeder:
 
     def _put_aside(self, blocked: Blocked) -> None:
         """Drop the batch, of which a part may be written, and go on where the target stands."""
-        task = self._task
-        if task.blocks.add(blocked.partitions, str(blocked), blocked.is_waiting):
-            topics = ", ".join(sorted({at.topic for at in blocked.partitions}))
-            if blocked.is_waiting:
-                task.log.info("%s waits for %s", topics, blocked)
-            else:
-                task.log.warning("%s is not being written: %s", topics, blocked)
+        self._task.blocks.add(blocked)
         self._writer.clear()
         self._aside, self._written, self._next_discovery = self._aside | self._written, {}, 0.0
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import uuid
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -22,10 +21,6 @@ def send(cluster: Cluster, topic: str, *values: str) -> None:
             producer.send(topic, value)
 
 
-def details(worker: Worker) -> dict[str, Any]:
-    return dict(worker.status("copy").tasks[0].details)
-
-
 @pytest.mark.parametrize("kind", ["postgres", "mysql", "sqlite"])
 def test_a_missing_table_stops_only_its_topic(
     cluster: Cluster, worker: Worker, target: SqlTarget
@@ -34,13 +29,13 @@ def test_a_missing_table_stops_only_its_topic(
     for topic in ("bills", "orders"):
         send(cluster, topic, '{"id": 1}', '{"id": 2}')
     worker.create("copy", {**target.config, "topics": ["bills", "orders"], "create_tables": False})
-    cluster.wait_until(lambda: "problems" in details(worker) and target.ids() == [1, 2])
-    assert "table bills does not exist" in details(worker)["problems"]["bills"]
+    cluster.wait_until(lambda: worker.status("copy").problems and target.ids() == [1, 2])
+    assert "table bills does not exist" in worker.status("copy").problems["bills"]
     assert worker.status("copy").lag == 2
     target.execute("create table bills (id int)")
     worker.wait_until_caught_up(retries=0)
     assert target.ids("bills") == target.ids() == [1, 2]
-    assert details(worker) == {}
+    assert worker.status("copy").problems == {}
 
 
 @pytest.mark.parametrize("kind", ["jsonl"])
@@ -52,7 +47,7 @@ def test_a_bad_folder_stops_only_its_topic(
     for topic in ("bills", "orders"):
         send(cluster, topic, '{"id": 1}')
     worker.create("copy", {**target.config, "topics": ["bills", "orders"], "batch_seconds": 0})
-    cluster.wait_until(lambda: "problems" in details(worker) and worker.status("copy").records)
+    cluster.wait_until(lambda: worker.status("copy").problems and worker.status("copy").records)
     obstacle.unlink()
     worker.wait_until_caught_up(retries=0)
     assert target.ids("bills") == target.ids() == [1]
@@ -71,8 +66,8 @@ def test_a_lock_is_named_while_other_tables_go_on(
         is_mysql = target.kind == "mysql"
         holder.cursor().execute("lock table bills read" if is_mysql else "begin; lock table bills")
         worker.create("copy", {**target.config, "topics": ["bills", "orders"]})
-        cluster.wait_until(lambda: "waiting_for" in details(worker) and target.ids() == [1])
-        assert details(worker)["waiting_for"].startswith("a lock on table bills, held by")
+        cluster.wait_until(lambda: worker.status("copy").waiting_for and target.ids() == [1])
+        assert "a lock on table bills, held by" in str(worker.status("copy").waiting_for)
     worker.wait_until_caught_up(retries=0)
     assert target.ids("bills") == [1]
 
@@ -85,7 +80,7 @@ def test_a_child_waits_for_its_parent_but_an_orphan_is_rejected(
     target.execute("create table items (id int, foreign key (id) references shops (id))")
     send(cluster, "items", '{"id": 1}')
     worker.create("copy", {**target.config, "topics": ["items", "shops"]})
-    cluster.wait_until(lambda: "foreign key" in details(worker).get("waiting_for", ""))
+    cluster.wait_until(lambda: "foreign key" in str(worker.status("copy").waiting_for))
     send(cluster, "shops", '{"id": 1}')
     worker.wait_until_caught_up(retries=0)
     monkeypatch.setattr(patience, "_QUIET_SECONDS", 0)

@@ -50,7 +50,7 @@ class IcebergSink(LakeSink):
     catalog: Mapping[str, str] = field(default_factory=dict, repr=False)
     catalog_name: str = "default"
 
-    widens_decimals = True
+    _widens_decimals = True
 
     def __post_init__(self) -> None:
         super().__post_init__()

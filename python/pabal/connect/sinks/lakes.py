@@ -42,7 +42,7 @@ class LakeSink(Sink, ABC):
     batch_bytes: int = 64 << 20
     batch_seconds: float = 60.0
 
-    widens_decimals: ClassVar[bool] = False  # Whether `append` can give a column more digits.
+    _widens_decimals: ClassVar[bool] = False  # Whether `append` can give a column more digits.
 
     def __post_init__(self) -> None:
         check_types(self.types)
@@ -138,7 +138,7 @@ class LakeSink(Sink, ABC):
                     raise Fenced(partition)
             schema = () if table is None else self.schema_of(table)
             reader = RowReader(
-                self.types, self.context.reject, schema, widens_decimals=self.widens_decimals
+                self.types, self.context.reject, schema, widens_decimals=self._widens_decimals
             )
             if (rows := reader.read(records)) is None:
                 return
