@@ -13,6 +13,13 @@ _PARTITIONS = (
     "partition by range ({}) (partition p0 values less than (20), "
     "partition p1 values less than (40), partition p2 values less than maxvalue)"
 )
+_LOGGING = [
+    ("binlog_format", "statement"),
+    ("binlog_format", "mixed"),
+    ("binlog_row_image", "minimal"),
+    ("binlog_row_image", "noblob"),
+    ("binlog_transaction_compression", "on"),
+]
 
 
 class MysqlApplication(Application):
@@ -39,11 +46,16 @@ class MysqlApplication(Application):
             cursor.execute(f"drop database {name}")
 
     def excuses(self) -> dict[str, str]:
-        children = self.query("""
-            select table_name from information_schema.referential_constraints
-            where constraint_schema = database()
+        keyless = {t.name for t in self.tables() if not any(c.is_key for c in t.columns)}
+        storages = self.query("""
+            select table_name, cast(table_type as char), engine from information_schema.tables
+            where table_schema = database()
         """)
-        return {name: "the log lacks the rows that its foreign key changes" for (name,) in children}
+        return {
+            name: "it has system versioning, or neither transactions nor a key"
+            for name, kind, engine in storages
+            if kind == "SYSTEM VERSIONED" or (engine == "MyISAM" and name in keyless)
+        }
 
 
 class MysqlAuthor(Author):
@@ -55,7 +67,8 @@ class MysqlAuthor(Author):
 
     def create(self, name: str) -> Statements:
         key = self.either("id", "id", "id", "id, a", "")
-        kind = self.either("", "", "", " engine = MyISAM", " " + _PARTITIONS.format("id"))
+        # A first start refuses MyISAM without a key. Later, a table may lose its key.
+        kind = self.either("", "", "", key and " engine = MyISAM", " " + _PARTITIONS.format("id"))
         yield f"create table {name} ({self.definition()}{key and f', primary key ({key})'}){kind}"
 
     @action(5)
@@ -153,3 +166,69 @@ class MysqlAuthor(Author):
             yield f"create table {other} like {table.name}"
             yield f"alter table {other} remove partitioning"
             yield f"{alter} exchange partition {partition} with table {other}"
+
+    @action(1)
+    def repartition(self, table: Table) -> Statements:
+        change = self.either(
+            "reorganize partition p1, p2 into (partition p2 values less than maxvalue)",
+            f"partition by hash ({table.columns[0].name}) partitions 3",
+            "coalesce partition 1",
+            "remove partitioning",
+            f"convert partition p0 to table {self.new_table_name()}",
+        )
+        yield f"alter table {table.name} {change}"
+
+    @action(1)
+    def change_online(self, table: Table) -> Statements:
+        """As gh-ost and pt-online-schema-change do, with tables that the source also selects."""
+        name, columns = table.name, [c.name for c in table.columns if not c.is_generated]
+        names, values = ", ".join(columns), ", ".join(f"new.{column}" for column in columns)
+        yield f"create table _{name}_new like {name}"
+        yield from self.add_column(Table(f"_{name}_new", table.columns))
+        mirror = f"replace into _{name}_new ({names}) values ({values})"
+        yield f"create trigger {name}_mirror after insert on {name} for each row {mirror}"
+        yield from self.insert(table)
+        yield f"insert ignore into _{name}_new ({names}) select {names} from {name}"
+        yield f"rename /* online */ table {name} to _{name}_old, _{name}_new to {name}"
+        yield from self.change_rows(table)
+        yield f"drop table _{name}_old"
+
+    @action(0.5)
+    def create_or_replace(self, table: Table) -> Statements:
+        yield f"create or replace table {table.name} (primary key (id)) select 1 id, 'tea' a"
+
+    @action(1.5)
+    def log_differently(self, table: Table) -> Statements:
+        setting, value = self.random.choice(_LOGGING)
+        yield f"set {setting} = {value}"
+        yield from self.change_rows(table)
+        yield f"set {setting} = default"
+
+    @action(0.5)
+    def rotate_log(self, _: Table) -> Statements:
+        yield "flush binary logs"
+
+    @action(0.7)
+    def convert_text(self, table: Table) -> Statements:
+        charset = self.either("latin1", "euckr", "utf16", "utf8mb4 collate utf8mb4_bin")
+        yield "set sql_mode = ''"
+        yield f"alter table {table.name} convert to character set {charset}"
+        yield "set sql_mode = default"
+
+    @action(0.5)
+    def drop_duplicates(self, table: Table) -> Statements:
+        yield f"alter ignore table {table.name} add unique ({self.new_key(table)})"
+
+    @action(0.7)
+    def stand_in_for_key(self, table: Table) -> Statements:
+        """A unique index is the key of a table that has no primary one."""
+        yield f"create unique index stand_in on {table.name} ({table.columns[0].name})"
+        yield from self.change_rows(table)
+        yield f"drop index stand_in on {table.name}"
+
+    @action(0.5)
+    def keep_history(self, table: Table) -> Statements:
+        yield f"alter table {table.name} add system versioning"
+        yield from self.change_rows(table)
+        if self.random.random() < 0.7:
+            yield f"alter table {table.name} drop system versioning"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import re
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -13,7 +12,6 @@ from typing_extensions import Self
 
 from connect.seeded.application import Application, Table
 from connect.seeded.author import Author, Statements, action
-from connect.seeded.script import Step
 
 
 class Sqlite:
@@ -51,23 +49,10 @@ class SqliteApplication(Application):
 
     def session_settings(self, lock_timeout: int) -> list[str]:
         settings = [f"busy_timeout = {lock_timeout * 1000}", "synchronous = off"]
-        settings += ["foreign_keys = on", "recursive_triggers = on"]
-        return [f"pragma {setting}" for setting in settings]
+        return [f"pragma {setting}" for setting in (*settings, "foreign_keys = on")]
 
     def drop_database(self, name: str) -> None:
         Path(name).unlink()
-
-    def execute(self, step: Step) -> None:
-        """SQLite drops no column that a trigger uses, so the manual says to drop the source's."""
-        if not (match := re.match(r"alter table (\w+) drop column", step.text)):
-            super().execute(step)
-            return
-        triggers = "select name from sqlite_master where type = 'trigger' and tbl_name = ?"
-        self.query("begin immediate", step.actor)
-        with self._sessions[step.actor] as connection:  # Commits, or rolls back.
-            for (name,) in connection.execute(triggers, [match[1]]).fetchall():
-                connection.execute(f"drop trigger {name}")
-            super().execute(step)
 
     def excuses(self) -> dict[str, str]:
         return {}
@@ -87,7 +72,9 @@ class SqliteAuthor(Author):
     @action(5)
     def transaction(self, _: Table) -> Statements:
         yield "begin immediate"
-        yield from self.transaction_body(self.add_column, self.rename_column, self.rebuild)
+        yield from self.transaction_body(
+            self.add_column, self.drop_column, self.rename_column, self.rebuild, self.swap_tables
+        )
         yield self.either("commit", "commit", "rollback")
 
     @action(1)
@@ -96,8 +83,44 @@ class SqliteAuthor(Author):
 
     @action(1)
     def replace_rows(self, table: Table) -> Statements:
+        yield f"pragma recursive_triggers = {self.either('on', 'off', 'off')}"
         for insert in self.insert(table):
             yield insert.replace("or ignore", "or replace", 1)
+        for update in self.random.choice([self.update, self.move])(table):
+            yield update.replace("update", "update or replace", 1)
+
+    def _add(self, table: Table, name: str, type_: str) -> str:
+        """The manual says that the source misses a column that returns with the same text."""
+        added = super()._add(table, name, type_)
+        return f"{added} constraint added{self.random.randrange(10**6)} null"
+
+    @action(1)
+    def add_foreign_key(self, table: Table) -> Statements:
+        parent = self.random.choice(self.application.tables(self.session))
+        key = [column for column in parent.columns if column.is_key]
+        if len(key) == 1:
+            name, target = self.new_column_name(table), key[0].name
+            rule = f"on update cascade on delete {self.either('cascade', 'set null')}"
+            yield f"alter table {table.name} add {name} {key[0].type} references {parent.name} {rule}"
+            yield f"update {table.name} set {name} = (select min({target}) from {parent.name})"
+            yield from self.random.choice([self.move, self.delete])(parent)
+
+    @action(1)
+    def add_trigger(self, table: Table) -> Statements:
+        """It changes its own table again, as a trigger for ``updated_at`` does."""
+        name, event = f"own{self.random.randrange(3)}", self.either("insert", "update", "delete")
+        (body,) = self.random.choice([self.update, self.update, self.delete])(table)
+        yield f"drop trigger if exists {name}"
+        yield f"create trigger {name} after {event} on {table.name} begin {body}; end"
+        yield from self.change_rows(table)
+
+    @action(1)
+    def constrain(self, table: Table) -> Statements:
+        term = self.either("{}", "{} collate nocase", "length({})").format(self.column(table).name)
+        condition = self.either("", f" where {self.condition(table)}")
+        yield "drop index if exists single"
+        yield f"create unique index single on {table.name} ({term}){condition}"
+        yield from self.replace_rows(table)
 
     @action(0.7)
     def add_generated_column(self, table: Table) -> Statements:
