@@ -145,15 +145,17 @@ def test_the_application_can_migrate_while_the_source_is_stopped(
         database.execute(f"delete from {name}")
 
 
-@pytest.mark.parametrize("key", ["primary key", ""])
-def test_a_wide_table_can_be_written(
-    database: sqlite3.Connection, reader: Reader, key: str
-) -> None:
-    columns = ", ".join(f"c{number}" for number in range(1500))
-    database.execute(f"create table t (id {key}, a unique, {columns})")
+@pytest.mark.slow
+def test_a_wide_table_can_be_written(database: sqlite3.Connection, reader: Reader) -> None:
+    tables = {"keyed": ("primary key", 1001), "keyless": ("", 1001), "too_wide": ("", 1998)}
+    for name, (key, count) in tables.items():
+        columns = ", ".join(f"c{number}" for number in range(count))
+        database.execute(f"create table {name} (id {key}, a unique, {columns})")
     reader.read()
-    database.execute("insert into t (id, c1499) values (1, 7)")
-    assert reader.read()[0].value["c1499"] == 7
+    for name in tables:
+        database.execute(f"insert into {name} (id, c1000) values (1, 7)")
+    assert [record.value["c1000"] for record in reader.read()] == [7, 7]
+    assert reader.status["problems"].keys() == {"too_wide"}
 
 
 def test_what_cannot_be_followed_is_a_problem(database: sqlite3.Connection, reader: Reader) -> None:
@@ -177,3 +179,19 @@ def test_a_table_named_like_a_virtual_one_is_copied(
         create table search_history (query); insert into search_history values ('tea')"""
     )
     assert [record.topic for record in reader.read()] == ["shop.search_history"]
+
+
+def test_code_of_the_application_stops_only_the_tables_that_need_it(
+    database: sqlite3.Connection, reader: Reader
+) -> None:
+    database.create_function("own", 1, str.upper, deterministic=True)
+    database.create_collation("own", lambda a, b: (a > b) - (a < b))
+    database.executescript(
+        """create table computed (a, b as (own(a)));
+        create table sorted (a collate own primary key) without rowid;
+        create table t (a collate own primary key, b); create unique index i on t (own(b))"""
+    )
+    reader.read()
+    database.execute("replace into t values ('x', 'tea'), ('y', 'Tea')")
+    assert replayed(reader.read()) == [("y", "Tea")]
+    assert reader.status["problems"].keys() == {"computed", "sorted"}

@@ -1,0 +1,213 @@
+"""The tables and triggers that `SqliteSource` adds to a database.
+
+A row of ``_pabal_changes`` is one change. Its columns ``v0``, ``v1``... have no type, so they hold
+the values exactly; a row of ``_pabal_layouts`` gives them names and an owner. The rows of a
+snapshot are changes too, between a ``begin`` and an ``end``.
+"""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass
+from typing import Any, NamedTuple
+
+from pabal.connect.drivers import quoted
+from pabal.connect.sources.sqlite.catalog import SqliteTable
+from pabal.connect.sources.sqlite.triggers import CONFLICT_INDEX, NOW, Triggers
+
+__all__ = ["BEGIN", "BUSY_MILLISECONDS", "END", "Change", "ChangeLog", "Layout"]
+
+BUSY_MILLISECONDS = 5000
+BEGIN, END = "begin", "end"  # Their first value is the id of a request, or 0.
+_START = "start"  # The operation of a connector's first change.
+_PAGE_ROWS = 500
+_SCHEMA = (
+    """create table if not exists _pabal_layouts (
+        id integer primary key autoincrement, connector text not null, layout text not null)""",
+    f"""create table if not exists _pabal_changes (
+        id integer primary key autoincrement, layout integer not null, operation text not null,
+        time integer default ({NOW}), v0)""",
+    CONFLICT_INDEX,
+)
+_OWN = "layout in (select id from _pabal_layouts where connector = ?)"
+
+
+@dataclass
+class Layout:
+    """A table as it was when its triggers were created."""
+
+    table: str
+    types: dict[str, str]  # Empty for the layout of the first change, which has no table.
+    key: list[str]
+    definition: str = ""
+
+    @classmethod
+    def of(cls, table: SqliteTable) -> Layout:
+        """Return the layout of a table as it is now."""
+        return cls(table.name, table.types, table.key, table.definition)
+
+
+class Change(NamedTuple):
+    """A row of ``_pabal_changes``."""
+
+    id: int
+    layout: int
+    operation: str
+    time: int
+    values: list[Any]
+
+
+class ChangeLog:
+    """The changes of one connector. Except for `discard_before`, writing needs a `transaction`.
+
+    Attributes
+    ----------
+    layouts : dict of int to Layout
+        By their numbers, oldest first; as of the last transaction.
+    """
+
+    def __init__(self, database: sqlite3.Connection, connector: str) -> None:
+        self.layouts: dict[int, Layout] = {}
+        self._database = database
+        self._connector = connector
+
+    def last_id(self) -> int:
+        """Return the id of the newest change, of any connector."""
+        return int(self._query("select coalesce(max(id), 0) from _pabal_changes")[0][0])
+
+    def between(self, after: int, last: int) -> Iterator[Change]:
+        """Yield changes, without holding a lock while the caller works."""
+        select = f"select * from _pabal_changes where id > ? and id <= ? and {_OWN} order by id"
+        while rows := self._query(f"{select} limit {_PAGE_ROWS}", after, last, self._connector):
+            for after, layout, operation, time, *values in rows:
+                yield Change(after, layout, operation, time, values)
+
+    def has(self, change_id: object, time: object) -> bool:
+        """Return whether a change is there. Its time tells it from one in a restored file."""
+        where = f"id = ? and time = coalesce(?, time) and {_OWN}"
+        select = f"select 1 from _pabal_changes where {where}"
+        return bool(self._query(select, change_id, time, self._connector))
+
+    def discard_before(self, change_id: int) -> None:
+        """Delete older changes, unless that has to wait for a writer."""
+        self._query("pragma busy_timeout = 0")
+        try:
+            delete = f"delete from _pabal_changes where id < ? and {_OWN}"
+            self._query(delete, change_id, self._connector)
+        except sqlite3.OperationalError as error:
+            if "locked" not in str(error):
+                raise
+        finally:
+            self._query(f"pragma busy_timeout = {BUSY_MILLISECONDS}")
+
+    @contextmanager
+    def transaction(self) -> Iterator[None]:
+        """Keep all writers out, with the tables in place and the layouts loaded."""
+        with self._database:
+            self._query("begin immediate")
+            for statement in _SCHEMA:
+                self._query(statement)
+            select = "select id, layout from _pabal_layouts where connector = ? order by id"
+            rows = self._query(select, self._connector)
+            self.layouts = {number: Layout(**json.loads(text)) for number, text in rows}
+            yield
+
+    def rewind(self) -> None:
+        """Start anew, unless all changes since the start are still there."""
+        first = f"select operation from _pabal_changes where {_OWN} order by id limit 1"
+        if self._query(first, self._connector) != [(_START,)]:
+            self._forget()
+            self._mark(self._add(Layout("", {}, [])), _START)
+
+    def remove(self) -> None:
+        """Drop the triggers and changes, and the tables if no other connector uses them."""
+        self._forget()
+        if not self._query("select 1 from _pabal_layouts"):
+            self._query("drop table _pabal_changes")
+            self._query("drop table _pabal_layouts")
+
+    def follow(self, tables: Iterable[SqliteTable]) -> dict[int, SqliteTable]:
+        """Have triggers on just these tables, and return them by the numbers of their layouts.
+
+        A table whose triggers may have missed something gets new ones, and a snapshot.
+        """
+        unfollowed, followed = {table.name: table for table in tables}, {}
+        for number, layout in self.layouts.items():
+            if layout.table in unfollowed and self._is_current(number, unfollowed[layout.table]):
+                followed[number] = unfollowed.pop(layout.table)
+            else:
+                self._drop_triggers(number)
+        for table in unfollowed.values():  # First, as each new column has all triggers parsed.
+            self._widen(Triggers(table, 0).slots)
+        return followed | {self._capture(table): table for table in unfollowed.values()}
+
+    def log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
+        """Add all rows of a table, whose layout has this ``number``."""
+        self._mark(number, BEGIN, request)
+        self._query(Triggers(table, number).snapshot())
+        self._mark(number, END, request)
+
+    def log_refusal(self, request: int) -> None:
+        """Add the end of a request that gets no snapshot."""
+        self._mark(min(self.layouts), END, request)
+
+    def _query(self, statement: str, *parameters: object) -> list[Any]:
+        return self._database.execute(statement, parameters).fetchall()
+
+    def _is_current(self, number: int, table: SqliteTable) -> bool:
+        if self.layouts[number] != Layout.of(table):
+            return False
+        # The newest trigger fires first, and RAISE(IGNORE) in one skips all that follow.
+        newest = self._query(
+            "select name from sqlite_master where type = 'trigger' and tbl_name = ? collate nocase "
+            "and (name glob ? or name not glob '_pabal_*') order by rowid desc limit 1",
+            table.name,
+            _trigger_names(number),
+        )
+        triggers = self._triggers(number)
+        return triggers == Triggers(table, number).definitions() and newest[0][0] in triggers
+
+    def _triggers(self, number: int) -> dict[str, str]:
+        select = "select name, sql from sqlite_master where type = 'trigger' and name glob ?"
+        return dict(self._query(select, _trigger_names(number)))
+
+    def _drop_triggers(self, number: int) -> None:
+        for name in self._triggers(number):
+            self._query(f"drop trigger {quoted(name)}")
+
+    def _forget(self) -> None:
+        while self.layouts:
+            self._drop_triggers(self.layouts.popitem()[0])
+        self._query(f"delete from _pabal_changes where {_OWN}", self._connector)
+        self._query("delete from _pabal_layouts where connector = ?", self._connector)
+
+    def _add(self, layout: Layout) -> int:
+        insert = "insert into _pabal_layouts (connector, layout) values (?, ?)"
+        self._query(insert, self._connector, json.dumps(asdict(layout)))
+        number: int = self._query("select last_insert_rowid()")[0][0]
+        self.layouts[number] = layout
+        return number
+
+    def _widen(self, slots: Iterable[str]) -> None:
+        present = set(self._query("select name from pragma_table_info('_pabal_changes')"))
+        for slot in slots:
+            if (slot,) not in present:
+                self._query(f"alter table _pabal_changes add column {slot}")
+
+    def _capture(self, table: SqliteTable) -> int:
+        number = self._add(Layout.of(table))
+        for statement in Triggers(table, number).definitions().values():
+            self._query(statement)
+        self.log_snapshot(number, table)
+        return number
+
+    def _mark(self, number: int, operation: str, request: int = 0) -> None:
+        insert = "insert into _pabal_changes (layout, operation, v0) values (?, ?, ?)"
+        self._query(insert, number, operation, request)
+
+
+def _trigger_names(layout: int) -> str:
+    return f"_pabal_{layout}_*"

@@ -1,0 +1,316 @@
+"""`SqliteSource`: the way from the `ChangeLog` to records.
+
+The offset is a change's ``id`` and ``time``. That change stays in the log: if it is missing, the
+file was replaced or restored. While a snapshot is compared with the topic, the offset stays before
+it. ``request`` is the last `SnapshotRequest` that was met.
+"""
+
+from __future__ import annotations
+
+import math
+import sqlite3
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import KW_ONLY, dataclass
+from pathlib import Path
+from typing import ClassVar
+
+from pabal import real_time
+from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
+from pabal.connect.kafka_config import suggestion
+from pabal.connect.sources.log_source import RESNAPSHOT
+from pabal.connect.sources.polling import PollingSource
+from pabal.connect.sources.rows import HeaderList, signature, topic_name
+from pabal.connect.sources.sqlite import catalog
+from pabal.connect.sources.sqlite.catalog import SqliteTable
+from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
+from pabal.connect.table_topics import Origin, SnapshotRequest
+from pabal.rows import changes
+from pabal.rows.announcements import Announcement
+from pabal.rows.json_values import to_json
+
+ChangeOffset = dict[str, int]
+
+_OPERATIONS = ("snapshot", "insert", "update", "delete")  # The others only provide an offset.
+
+
+@dataclass
+class SqliteSource(PollingSource[ChangeOffset]):
+    """Sends the rows of tables in a SQLite file, and then each change, exactly once.
+
+    Parameters
+    ----------
+    path : path
+        The database. The source adds triggers and two tables to it.
+    tables : sequence of str
+        By default, all tables.
+    topic : str, optional
+        One topic for all tables.
+    topic_prefix : str, optional
+        Otherwise topics are named ``prefix.table``. The default is the connector's name.
+
+    Examples
+    --------
+    >>> SqliteSource("shop.db", tables=["orders"]).tables
+    ['orders']
+    """
+
+    path: str | Path
+    tables: Sequence[str] = ()
+    _: KW_ONLY
+    topic: str | None = None
+    topic_prefix: str | None = None
+
+    _takes_snapshot_requests: ClassVar[bool] = True
+
+    def __post_init__(self) -> None:
+        if isinstance(self.tables, str):
+            raise ConfigError(f"tables must be a list: write [{self.tables!r}]")
+        self._resources = ExitStack()
+        self._followed: dict[int, SqliteTable] = {}  # By the numbers of their layouts.
+        self._followed_version: int | None = None  # Of the schema for which the triggers are right.
+        self._destinations: dict[int, tuple[str, bytes]] = {}  # Each layout's topic and columns.
+        self._problems: dict[str, str] = {}  # By table.
+        self._with_null_keys: set[int] = set()  # The layouts whose keys have to be checked.
+        self._offset: ChangeOffset = {}
+        self._position = 0  # The id up to which changes are read.
+        self._request = 0  # The id of the last request that is in the log.
+
+    def is_local(self) -> bool:
+        return True
+
+    def open(self) -> None:
+        path = Path(self.path).absolute()
+        self._inode = path.stat().st_ino
+        if not path.is_file():
+            raise ConfigError(f"{self.path} is not a file")
+        database = sqlite3.connect(
+            f"{path.as_uri()}?mode=rw",
+            uri=True,
+            isolation_level=None,
+            timeout=BUSY_MILLISECONDS / 1000,
+        )
+        self._database = self._resources.enter_context(closing(database))
+        database.text_factory = _text_or_bytes
+        self._log = ChangeLog(database, self.context.name)
+        try:
+            self._schema_version()
+        except sqlite3.OperationalError:  # E.g. it is locked.
+            raise
+        except sqlite3.DatabaseError as error:
+            raise ConfigError(f"cannot read {self.path}: {error}") from None
+
+    def close(self) -> None:
+        self._resources.close()
+
+    def check(self) -> Sequence[str]:
+        with closing(self):
+            self.open()
+            return [
+                f"adds triggers to {table.name}, and reads it into topic {self._topic(table.name)}"
+                for table in self._find_tables(is_first=True)
+            ]
+
+    def status(self) -> Mapping[str, object]:
+        if self._followed_version is None:
+            return {}
+        problems = {"problems": dict(self._problems)} if self._problems else {}
+        return {"pending_changes": max(0, self._log.last_id() - self._position), **problems}
+
+    def release(self) -> None:
+        """Drop this connector's triggers and changes."""
+        with closing(self):
+            self.open()
+            with self._log.transaction():
+                self._log.remove()
+
+    def topic_config(self, topic: str) -> Mapping[str, object]:
+        return changes.TOPIC_CONFIG
+
+    def read(self, offset: ChangeOffset | None) -> Iterator[SourceItem[ChangeOffset]]:
+        if Path(self.path).stat().st_ino != self._inode:
+            raise OSError(f"{self.path} was replaced by another file")
+        now, topics = real_time.monotonic(), self.context._topics
+        if self._schema_version() != self._followed_version:
+            self._install(offset)
+        self._offset = offset or {}
+        self._take_requests()
+        last = self._log.last_id()
+        unread = self._log.between(max(self._position, self._offset.get("id", 0)), last)
+        for change in unread:
+            topic, _ = self._destinations[change.layout]
+            if change.operation == BEGIN and topic not in topics.refused:
+                yield from self._snapshot(change, unread)
+            elif change.operation in _OPERATIONS and topic not in topics.refused:
+                record = self._record(change)
+                record.offset = self._advance(change)
+                yield record
+            else:
+                yield Offset(self._advance(change))
+        while self._with_null_keys:
+            self._check_keys(self._with_null_keys.pop())
+        self._position, self._complete_at = max(self._position, last), now
+
+    def committed(self, offset: ChangeOffset) -> None:
+        self._log.discard_before(offset["id"])
+
+    def _schema_version(self) -> int:
+        return int(self._database.execute("pragma schema_version").fetchall()[0][0])
+
+    def _topic(self, table: str) -> str:
+        prefix = self.topic_prefix or self.context.name
+        return self.topic or self.context._topics.free_name(topic_name(prefix, table))
+
+    def _advance(self, change: Change) -> ChangeOffset:
+        """Return the offset after a change, which counts as read from now on."""
+        self._position = change.id
+        self._offset = self._offset | {"id": change.id, "time": change.time}
+        if change.operation == END and change.values[0]:
+            self._offset["request"] = change.values[0]
+        return self._offset
+
+    def _snapshot(
+        self, begin: Change, unread: Iterator[Change]
+    ) -> Iterator[SourceItem[ChangeOffset]]:
+        """Take the changes up to the end of a snapshot, and yield what its topic lacks of them."""
+        yield None  # The comparison has to find the earlier changes in the topic.
+        topics, (topic, _) = self.context._topics, self._destinations[begin.layout]
+        request = next((one for one in topics.requests() if one.id == begin.values[0]), None)
+        origin = Origin(self._log.layouts[begin.layout].table, topic)
+        with closing(topics.replacement(origin, is_live=False, request=request)) as replacement:
+            while (change := next(unread)).operation != END:
+                record = self._record(change)
+                keys = None if record.key is None else [record.key]
+                batch = SourceBatch(topic, [record.value], keys, offset=None, headers=record.headers)
+                if replacement.add(batch) is None:
+                    yield Offset(self._offset)
+                else:  # The topic is new. After a stop, the other rows follow as plain changes.
+                    record.offset = self._advance(change)
+                    yield record
+            for item in replacement.finish(str(change.id)):
+                if item is not None:
+                    item.offset = self._offset
+                yield item
+        yield Offset(self._advance(change))
+
+    def _record(self, change: Change) -> SourceRecord[ChangeOffset]:
+        layout, (topic, columns) = self._log.layouts[change.layout], self._destinations[change.layout]
+        row = dict(zip(layout.types, change.values))
+        key = to_json({name: row[name] for name in layout.key}) if layout.key else None
+        if layout.table in self._problems or any(row[name] is None for name in layout.key):
+            self._with_null_keys.add(change.layout)
+        if other := _other_types(layout.types, row):
+            columns = changes.encode_columns(layout.types | other)
+        headers: HeaderList = [
+            (changes.OPERATION, change.operation),
+            (changes.TABLE, layout.table),
+            (changes.COLUMNS, columns),
+            (changes.POSITION, str(change.id)),
+            (changes.TIME, str(change.time)),
+            *signature(self.context.name, topic),
+        ]
+        value = None if change.operation == "delete" else to_json(row)
+        if key is None and value is None:
+            headers.append((changes.BEFORE, to_json(row)))
+        return SourceRecord(topic, value, key, offset=self._offset, headers=headers)
+
+    def _take_requests(self) -> None:
+        topics = self.context._topics
+        for request in topics.requests():
+            if request.id <= max(self._offset.get("request", 0), self._request):
+                continue
+            with self._log.transaction():
+                if self._schema_version() != self._followed_version:
+                    return  # The next read renews the triggers first.
+                error = self._take(request)
+                if error:
+                    self._log.log_refusal(request.id)
+            self._request = request.id
+            topics.answer(request, error)
+
+    def _take(self, request: SnapshotRequest) -> str | None:
+        """Log the snapshot for a request, or return why there is none."""
+        numbers = {table.name.lower(): number for number, table in self._followed.items()}
+        if (number := numbers.get(request.table.lower().removeprefix("main."))) is None:
+            return f"it does not copy {request.table}{suggestion(request.table, numbers)}"
+        table = self._followed[number]
+        if any(set(key) != set(table.key) for key in request.keys or ()):
+            return f"the key of {request.table} is {', '.join(table.key) or 'missing'}"
+        self._log.log_snapshot(number, table, request.id)
+        return None
+
+    def _check_keys(self, number: int) -> None:
+        table = self._followed.get(number)
+        if table is None or self._schema_version() != self._followed_version:
+            return  # The next read checks all tables.
+        if catalog.has_equal_keys(self._database, table):
+            self._problems[table.name] = (
+                "several rows have the same primary key with null in it, and overwrite each "
+                f"other in a copy: give them values for {', '.join(table.key)}"
+            )
+        else:
+            self._problems.pop(table.name, None)
+
+    def _find_tables(self, *, is_first: bool) -> list[SqliteTable]:
+        plain, virtual = catalog.table_names(self._database)
+        if virtual and not self.tables:
+            self.context.log.warning("virtual tables are not copied: %s", ", ".join(virtual))
+        names = {name.lower(): name for name in plain}
+        tables, self._problems = {}, {}
+        for name in self.tables or plain:
+            if name.lower() in names:
+                tables[name.lower()] = catalog.describe(self._database, names[name.lower()])
+                continue
+            problem = f"{self.path} has no table {name}{suggestion(name, plain)}"
+            if name in virtual:
+                problem = f"{name} belongs to a virtual table, which cannot have triggers"
+            if is_first:
+                raise ConfigError(problem)
+            self._problems[name] = f"{problem}: create it, or remove it from tables"
+        for table in tables.values():
+            # Without triggers meanwhile, it gets a new snapshot when its problem is over.
+            refusal = self.context._topics.refused.get(self._topic(table.name))
+            if problem := refusal or catalog.obstacle(self._database, table):
+                self._problems[table.name] = problem
+        return [table for table in tables.values() if table.name not in self._problems]
+
+    def _install(self, offset: ChangeOffset | None) -> None:
+        """Follow the tables as they are now, after checking that the log goes on from an offset."""
+        log = self._log
+        with log.transaction():
+            tables = self._find_tables(is_first=offset is None)
+            if offset is None:
+                log.rewind()
+            elif not (isinstance(offset, dict) and log.has(offset.get("id"), offset.get("time"))):
+                raise ConfigError(
+                    f"{self.path} lacks the change at offset {offset}: the file was replaced or "
+                    f"restored, or another connector named {self.context.name} reads it; "
+                    f"{RESNAPSHOT}"
+                )
+            self._followed = log.follow(tables)
+            version = self._schema_version()
+        self._followed_version, self._with_null_keys = version, set(self._followed)
+        for number, layout in log.layouts.items():
+            topic = self._topic(layout.table) if layout.types else ""
+            self._destinations[number] = topic, changes.encode_columns(layout.types)
+            # In a topic for all tables, the records of another one may have no key.
+            self.context._topics.watch(topic, has_key=bool(layout.key) and not self.topic)
+        self.context._announce({self._topic(t.name): Announcement(t.types, t.key) for t in tables})
+
+
+def _other_types(types: Mapping[str, str], row: changes.Row) -> dict[str, str]:
+    """Any column can hold any value. Return the types of those that JSON does not show."""
+    other = {}
+    for name, value in row.items():
+        if value in (math.inf, -math.inf):
+            other[name] = "float64"
+        elif isinstance(value, bytes) != (types[name] == "bytes") and value is not None:
+            other[name] = "any" if types[name] == "bytes" else "bytes"
+    return other
+
+
+def _text_or_bytes(data: bytes) -> str | bytes:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return data
