@@ -60,8 +60,8 @@ def test_a_lower_id_that_commits_later_is_sent_and_no_row_twice(polled: Polled) 
     polled.add(2)
     assert polled.ids() == [2]
     assert polled.ids(delay=0) == []
-    floor = [["id", "int", "3"]]
-    assert polled.reader.offset == {"floor": floor, "sent": [], "columns": ["id", "at"]}
+    offset = polled.reader.offset
+    assert (offset["floor"], offset["sent"]) == ([["id", "int", "3"]], [])
 
 
 def test_pages_may_end_among_equal_times(polled: Polled, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -109,6 +109,15 @@ def test_a_table_that_is_made_anew_or_altered_is_read_again(polled: Polled) -> N
     polled.cursor.execute(f"alter table {NAME} add cups integer default 2")
     assert [record.value["cups"] for record in polled.reader.read()] == [2]
     assert polled.ids() == []
+
+
+def test_a_deleted_last_row_repeats_nothing_and_its_id_may_return(polled: Polled) -> None:
+    polled.add(1, 2, 3)
+    assert polled.ids(delay=0) == [1, 2, 3]
+    polled.cursor.execute(f"delete from {NAME} where id = 3")
+    assert polled.ids() == []
+    polled.add(3)
+    assert polled.ids() == [3]
 
 
 def test_null_in_the_polled_column_is_a_problem(polled: Polled) -> None:

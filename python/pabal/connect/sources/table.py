@@ -4,13 +4,16 @@ Rows do not appear in the order of their ids or times, because a transaction tha
 may commit later. So the offset has a ``floor`` that only passes values which were already in the
 table ``delay`` seconds ago. The rows above it are read again at each poll, and ``sent`` has a
 digest of those that are sent. If they are too many to list, they wait for the floor.
-A table is read from its start again when its ``columns`` change, or its numbers start anew.
+
+A table is read from its start again when its ``columns`` change, or when it has lost both its
+highest number and its ``first`` row, as after a truncation.
 """
 
 from __future__ import annotations
 
 import hashlib
 import importlib
+import math
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
@@ -167,18 +170,15 @@ class TableSource(PollingSource[PollOffset]):
         table = self.context.part["table"]
         current: PollOffset = {"floor": [], "sent": [], **(offset or {})}
         while True:
-            columns = self._check_columns(table)
-            if reason := self._why_to_start_over(table, current, columns):
-                self.context.log.warning("%s is read from its start again: %s", table, reason)
-                self._maxima.clear()
-                current = {"floor": [], "sent": [], "columns": columns}
+            if (revised := self._revised(table, current)) != current:
+                current = revised
                 yield Offset(current)
-            current = {**current, "columns": columns}
             self._look_for_nulls(table)
             observed, settled = self._settled(table)
             while settled is not None and (rows := self._page(table, current, settled)):
-                floor = [_stored(name, rows[-1][name]) for name in self._order]
-                item = self._unsent(table, rows, current, floor)
+                item = self._unsent(table, rows, current, self._floor(rows[-1]))
+                if not current["floor"]:
+                    item.offset["first"] = [_digest(to_json(rows[0], unknown=str))]
                 current = item.offset
                 yield item
             self._complete_at = max(self._complete_at, observed)
@@ -195,14 +195,31 @@ class TableSource(PollingSource[PollOffset]):
     def _topic(self, table: str) -> str:
         return topic_name(self.topic_prefix or self.context.name, table)
 
-    def _why_to_start_over(self, table: str, offset: PollOffset, columns: list[str]) -> str | None:
-        if offset.get("columns", columns) != columns:
-            return "its columns have changed"
-        if offset["floor"] and offset["floor"][0][:2] == [self._order[0], "int"]:
-            highest, floor = self._maximum(table), int(offset["floor"][0][2])
-            if highest is None or (isinstance(highest, int) and highest < floor):
-                return f"it has no {self._order[0]} of {floor} any more, and may use it again"
-        return None
+    def _revised(self, table: str, offset: PollOffset) -> PollOffset:
+        """Return an offset that fits the table as it is now. Deleted numbers may be used again."""
+        marks = {"columns": self._check_columns(table), "first": []}
+        if offset.get("columns", marks["columns"]) != marks["columns"]:
+            return self._start_over(table, "its columns have changed") | marks
+        if not offset["floor"] or offset["floor"][0][:2] != [self._order[0], "int"]:
+            return offset | marks
+        where = " and ".join(f"{self._quoted(name)} is not null" for name in self._order)
+        first, last = (self._select(table, where, [], 1, way) for way in ("asc", "desc"))
+        marks["first"] = [_digest(to_json(row, unknown=str)) for row in first]
+        highest = last[0][self._order[0]] if last else -math.inf
+        if not isinstance(highest, int | float) or highest >= int(offset["floor"][0][2]):
+            return offset | marks
+        if last and offset.get("first", marks["first"]) != marks["first"]:
+            return self._start_over(table, "it has lost its first and its last row") | marks
+        self._maxima.clear()
+        return offset | marks | {"floor": self._floor(last[0]) if last else []}
+
+    def _start_over(self, table: str, reason: str) -> PollOffset:
+        self.context.log.warning("%s is read from its start again: %s", table, reason)
+        self._maxima.clear()
+        return {"floor": [], "sent": []}
+
+    def _floor(self, row: Mapping[str, object]) -> list[list[str]]:
+        return [_stored(name, row[name]) for name in self._order]
 
     def _look_for_nulls(self, table: str) -> None:
         if (now := real_time.monotonic()) < self._nulls_due:
@@ -237,7 +254,7 @@ class TableSource(PollingSource[PollOffset]):
         sent, digests, keys, values = set(old["sent"]), set(), [], []
         for row in rows:
             value = to_json(dict(row), unknown=str)
-            digest = hashlib.blake2b(value.encode(), digest_size=8).hexdigest()
+            digest = _digest(value)
             digests.add(digest)
             if digest not in sent:
                 keys.append(to_json({name: row[name] for name in self.key}, unknown=str))
@@ -280,12 +297,18 @@ class TableSource(PollingSource[PollOffset]):
                 raise ConfigError("the offset belongs to another column or key: reset the offsets")
             values = [_PARSERS[kind](text) for _, kind, text in floor]
             where += f" and {above(list(zip(order, values, strict=True)))}"
+        return self._select(table, where, parameters, PAGE_ROWS, "asc")
+
+    def _select(
+        self, table: str, where: str, parameters: Sequence[object], count: int, direction: str
+    ) -> list[dict[str, Any]]:
+        order = ", ".join(f"{self._quoted(name)} {direction}" for name in self._order)
         first = (
             "offset 0 rows fetch next {} rows only" if self.driver in _WITHOUT_LIMIT else "limit {}"
         )
         columns, rows = self._query(
             f"select * from {self._quoted(*table.split('.'))} where {where} "
-            f"order by {', '.join(order)} {first.format(PAGE_ROWS)}",
+            f"order by {order} {first.format(count)}",
             *parameters,
         )
         self._note_types(columns, rows)
@@ -344,6 +367,10 @@ def _type_of(values: Sequence[object]) -> str | None:
     if len(kinds) > 1:
         return "variant" if "variant" in kinds else "any"
     return next(iter(kinds), None)
+
+
+def _digest(text: str) -> str:
+    return hashlib.blake2b(text.encode(), digest_size=8).hexdigest()
 
 
 def _stored(column: str, value: object) -> list[str]:
