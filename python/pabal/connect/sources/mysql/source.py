@@ -10,6 +10,7 @@ sent when it commits, so they are read again from there.
 from __future__ import annotations
 
 import functools
+import itertools
 import secrets
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
@@ -230,7 +231,7 @@ class MysqlSource(LogSource):
         started = {offset["transaction"]: (offset["row"], offset["record"])}
         transaction = Transaction("", 0, {})
         with closing(self._events()) as events:
-            for event in events:
+            for event in itertools.chain([None], events):  # The copier has the first turn.
                 match event:
                     case Transaction(gtid):
                         transaction, self._row, offset["transaction"] = event, 0, gtid
