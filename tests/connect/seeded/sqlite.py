@@ -101,7 +101,8 @@ class SqliteAuthor(Author):
         if len(key) == 1:
             name, target = self.new_column_name(table), key[0].name
             rule = f"on update cascade on delete {self.either('cascade', 'set null')}"
-            yield f"alter table {table.name} add {name} {key[0].type} references {parent.name} {rule}"
+            reference = f"references {parent.name} {rule}"
+            yield f"alter table {table.name} add {name} {key[0].type} {reference}"
             yield f"update {table.name} set {name} = (select min({target}) from {parent.name})"
             yield from self.random.choice([self.move, self.delete])(parent)
 

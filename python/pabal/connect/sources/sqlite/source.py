@@ -181,7 +181,9 @@ class SqliteSource(PollingSource[ChangeOffset]):
             while (change := next(unread)).operation != END:
                 record = self._record(change)
                 keys = None if record.key is None else [record.key]
-                batch = SourceBatch(topic, [record.value], keys, offset=None, headers=record.headers)
+                batch = SourceBatch(
+                    topic, [record.value], keys, offset=None, headers=record.headers
+                )
                 if replacement.add(batch) is None:
                     yield Offset(self._offset)
                 else:  # The topic is new. After a stop, the other rows follow as plain changes.
@@ -194,8 +196,9 @@ class SqliteSource(PollingSource[ChangeOffset]):
         yield Offset(self._advance(change))
 
     def _record(self, change: Change) -> SourceRecord[ChangeOffset]:
-        layout, (topic, columns) = self._log.layouts[change.layout], self._destinations[change.layout]
-        row = dict(zip(layout.types, change.values))
+        layout = self._log.layouts[change.layout]
+        topic, columns = self._destinations[change.layout]
+        row = dict(zip(layout.types, change.values, strict=False))
         key = to_json({name: row[name] for name in layout.key}) if layout.key else None
         if layout.table in self._problems or any(row[name] is None for name in layout.key):
             self._with_null_keys.add(change.layout)
