@@ -10,7 +10,7 @@ from urllib.parse import unquote, urlsplit
 import pytest
 
 from connect.databases import Postgres
-from connect.samples import Collect, Values, send, values_of
+from connect.samples import Collect, Values, records_of, send, values_of
 from pabal import Cluster
 from pabal.connect import ConnectorFailed, PostgresSink, Worker
 from pabal.connect.definition import configured
@@ -46,6 +46,19 @@ def test_a_change_keeps_its_nulls_and_its_unchanged_columns(worker: Worker, avro
         return record.replace(headers=[("columns", columns), *unchanged])
 
     assert copied(worker, Values(rows), {**avro, "transforms": [mark]}) == rows
+
+
+def test_a_new_key_of_a_table_has_only_its_own_fields(
+    cluster: Cluster, worker: Worker, avro: dict
+) -> None:
+    def as_key(record):
+        return record.replace(key=record.value, headers=[("columns", '{"a":"text","b":"text"}')])
+
+    keys = [{"a": "x", "b": "y"}, {"a": "x"}]
+    worker.create("in", Values(keys), **avro, key_converter="avro", transforms=[as_key])
+    worker.wait_until_caught_up(retries=0)
+    read = AvroDeserializer(registry=avro["registry"])
+    assert [read(record.key) for record in records_of(cluster, "orders")] == keys
 
 
 def test_debeziums_types_survive(cluster: Cluster, worker: Worker, avro: dict) -> None:

@@ -47,7 +47,7 @@ class Encoder:
         self._side = side
         self._is_avro = converter == "avro"
         self._registry = registry
-        self._subjects: dict[tuple[str, bytes | None], _Subject] = {}  # By topic and columns.
+        self._subjects: dict[object, _Subject] = {}  # By topic, columns and a table's key.
         self._given: dict[str, tuple[object, AvroSerializer]] = {}  # The last schema by topic.
 
     def __call__(self, record: ConnectRecord) -> ConnectRecord:
@@ -87,17 +87,20 @@ class Encoder:
         topic, headers = record.topic, dict(record.headers)
         header = headers.get(changes.COLUMNS)
         columns = types_in_header(header) if header else {}
-        if (topic, header) not in self._subjects:
-            self._subjects[topic, header] = self._subject(topic, columns)
+        # A table's key must not keep the fields of an earlier one, as a schema that grows would.
+        is_table_key = self._side == "key" and header and isinstance(document, dict)
+        layout = topic, header, tuple(document) if is_table_key else ()
+        if layout not in self._subjects:
+            self._subjects[layout] = self._subject(topic, columns)
         if self._side == "value" and changes.UNCHANGED in headers and isinstance(document, dict):
             document = dict.fromkeys(columns) | document  # The schema keeps all columns.
         try:
-            return self._write(topic, self._subjects[topic, header], document)
+            return self._write(topic, self._subjects[layout], document)
         except UnfitSchema:
             if self._is_avro or not columns:
                 raise
         # JsonConverter has no unions for values such as infinity, but a schema in each record.
-        del self._subjects[topic, header]
+        del self._subjects[layout]
         kept = {key: kind for key, kind in columns.items() if self._holds(kind, document.get(key))}
         return self._write(topic, self._subject(topic, kept), document)
 
