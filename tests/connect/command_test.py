@@ -45,7 +45,7 @@ def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: 
         "in.properties": "name=in\nconnector.class=FileStreamSource\nfile=in.txt\ntopic=lines",
         "out.json": '{"connector.class": "FileStreamSink", "file": "out.txt", "topics": "lines"}',
     }
-    for name, text in {**files, "in.txt": "tea\n"}.items():
+    for name, text in {**files, "in.txt": "tea"}.items():
         (tmp_path / name).write_text(text)
     names = " ".join(files)
     assert "in: ok" in run(f"check {names}")
@@ -63,7 +63,6 @@ def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: 
 def test_the_converters_of_a_worker_file_apply_to_rest(cluster: Cluster, tmp_path: Path) -> None:
     (file := tmp_path / "worker.properties").write_text(
         f"bootstrap.servers={cluster.bootstrap_servers}\n"
-        f"data.folders={tmp_path}\n"
         "value.converter=org.apache.kafka.connect.json.JsonConverter"
     )
     (lines := tmp_path / "in.txt").write_text("tea\n")

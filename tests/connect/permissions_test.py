@@ -16,6 +16,18 @@ from pabal.connect import ConnectorFailed
 PUT = "PUT /connectors/one/config"
 
 
+def test_a_worker_is_open_with_a_warning_unless_it_has_a_limit(
+    cluster: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    config = {"connector.class": "FileStreamSource", "file": str(tmp_path / "in"), "topic": "t"}
+    Client(cluster.worker(secret_folders=[tmp_path]))(PUT, config, 400)
+    assert "any file" not in caplog.text
+    rest = Client(cluster.worker())
+    assert "any file" in caplog.text
+    rest(PUT, config, 201)
+    rest(PUT, {**CONFIG, "transforms": ["copy:copy"]})
+
+
 def test_rest_uses_only_files_in_the_data_folders(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -51,7 +63,7 @@ def test_rest_loads_only_allowed_code(
 ) -> None:
     (tmp_path / "till.py").write_text("from copy import copy\ndef keep(record): return record")
     monkeypatch.syspath_prepend(tmp_path)
-    rest = Client(cluster.worker())
+    rest = Client(cluster.worker(data_folders=[tmp_path]))
     for name in ("till:keep", "copy:copy", "pytest:fail", "pabal.connect.fields:imported"):
         assert "plugin_modules" in rest(PUT, {**CONFIG, "transforms": [name]}, 400)["message"]
     rest("GET /connector-plugins/till:keep/config", status=404)
@@ -62,7 +74,7 @@ def test_rest_loads_only_allowed_code(
 
 
 def test_the_topic_of_a_group_is_limited_too(cluster: Cluster, tmp_path: Path) -> None:
-    worker = cluster.worker(group="shop")
+    worker = cluster.worker(group="shop", secret_variables="SHOP_.*")
     worker.create("one", {**CONFIG, "transforms": ["copy:copy"]})
     worker.wait_until_caught_up(retries=0)
     for change, reason in (

@@ -51,7 +51,7 @@ def connect_lines(cluster: pabal.Cluster) -> Iterator[str]:
     yield from (
         f"python pabal.connect.Rejected.{name}" for name in vars(connect.Rejected(None, ""))
     )
-    with tempfile.TemporaryDirectory() as folder, cluster.worker(data_folders=[folder]) as worker:
+    with tempfile.TemporaryDirectory() as folder, cluster.worker() as worker:
         public = (name for name in vars(worker) if not name.startswith("_"))
         yield from (f"python pabal.connect.Worker.{name}" for name in public)
         yield from _reports(cluster, worker, Path(folder))

@@ -227,6 +227,7 @@ def _run(options: Namespace, setup: Setup) -> int:
     for name in set(options.resnapshot) - set(setup.connectors):
         raise PabalError(f"--resnapshot: the files have no connector {name}")
     definitions = [_defined(name, setup) for name in setup.connectors]  # All, before one starts.
+    definitions = [one.for_one_run() if options.once else one for one in definitions]
     protection = _protection(options, setup)
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("pabal").setLevel(logging.DEBUG if options.verbose else logging.INFO)
@@ -242,13 +243,15 @@ def _run(options: Namespace, setup: Setup) -> int:
         ) as worker,
     ):
         if options.rest:
-            protection |= {"allowed_hosts": options.allow_host, "converters": setup.converters}
+            host, number = options.rest
             with user_errors():
-                url = worker.serve(*options.rest, **protection)
+                url = worker._serve(host, number, options.allow_host, setup.converters, protection)
             print(f"REST interface at {url}", file=sys.stderr, flush=True)
         if options.metrics:
             url = worker.serve_metrics(*options.metrics)
             print(f"metrics at {url}/metrics", file=sys.stderr, flush=True)
+        if options.rest:
+            worker._warn_if_open()  # Scripts take the URLs from the first lines.
         for definition in definitions:
             _start(worker, definition, from_beginning=definition.name in options.resnapshot)
             if options.once and worker.group is not None:

@@ -68,6 +68,11 @@ class Definition:
         with _explained(self.name, self.secrets), Caller() as call:
             call(self.instance(**context).release())
 
+    def for_one_run(self) -> Definition:
+        """Return the definition for ``--once``, after which no input can be completed."""
+        adapt = getattr(self.connector, "_for_one_run", None)
+        return dataclasses.replace(self, connector=adapt()) if adapt else self
+
     def check_files(self, permissions: Permissions) -> None:
         """Raise a `ConfigError` if the connector would use a file that is not allowed."""
         with _explained(self.name, self.secrets):

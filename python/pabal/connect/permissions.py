@@ -34,22 +34,29 @@ _PLACES = ("path", "uri", "warehouse")
 class Permissions:
     """What the owner of a worker allows others."""
 
+    is_confined: bool = False  # Otherwise everything is allowed.
     data_folders: tuple[Path, ...] = ()
     plugin_modules: tuple[str, ...] = ()
     imports_own_modules: bool = False  # Those that are not installed, such as the owner's scripts.
 
     @classmethod
     def of(
-        cls, data_folders: Iterable[str | os.PathLike[str]], plugin_modules: Iterable[str]
+        cls,
+        data_folders: Iterable[str | os.PathLike[str]],
+        plugin_modules: Iterable[str],
+        guards_secrets: bool,
     ) -> Permissions:
         """Return the permissions for the arguments of a worker."""
         if isinstance(data_folders, str | os.PathLike) or isinstance(plugin_modules, str):
             raise TypeError("data_folders and plugin_modules must be lists")
-        return cls(tuple(Path(one).resolve() for one in data_folders), tuple(plugin_modules))
+        folders, modules = tuple(Path(one).resolve() for one in data_folders), tuple(plugin_modules)
+        return cls(bool(folders or modules or guards_secrets), folders, modules)
 
     def check_import(self, name: str) -> None:
         """Raise a `ConfigError` unless ``module:name`` may be used. A refused one is not run."""
         module, _, attribute = name.partition(":")
+        if not self.is_confined:
+            return
         if name in catalog.BUILT_IN.values() or name in catalog.plugins().values():
             return
         if f"{module}.".startswith("pabal.connect."):
@@ -68,6 +75,8 @@ class Permissions:
 
     def check_files(self, connector: Connector) -> None:
         """Raise a `ConfigError` if a connector would use a file that is not allowed."""
+        if not self.is_confined:
+            return
         settings = fields.given_settings(connector)
         if found := _LOADING.search(unquote(str(settings))):
             raise ConfigError(f"{found[1]} is allowed only in the worker's own files or program")

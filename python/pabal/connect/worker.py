@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import dataclasses
+import logging
 import os
 import socket
 import threading
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
     from pabal.http.server import HttpServer
     from pabal.http.settings import HttpSettings
 
+_log = logging.getLogger("pabal.connect")
+
 
 class Worker(Connectors):
     """Runs connectors in the background until it is closed. It has all methods of `Connectors`.
@@ -52,6 +55,7 @@ class Worker(Connectors):
     plugin_modules : iterable of str
         The modules whose classes and functions they may name, and so may the group's topic. By
         default these are the program's own modules; for REST, only those that it has imported.
+        Without any of these two and the next two settings, all files and modules are allowed.
     secret_folders, secret_variables, offsets_topic, timeout, **settings
         As for `Connectors`.
 
@@ -82,7 +86,11 @@ class Worker(Connectors):
         timeout: Duration = 30.0,
         **settings: Any,
     ) -> None:
-        self._permissions = Permissions.of(data_folders, plugin_modules)
+        if not isinstance(secret_folders, str | os.PathLike):
+            secret_folders = list(secret_folders)
+        # A limit on secrets would be void if others could read any file, or run any code.
+        guards_secrets = bool(secret_folders) or secret_variables is not None
+        self._permissions = Permissions.of(data_folders, plugin_modules, guards_secrets)
         super().__init__(
             bootstrap_servers,
             group=group,
@@ -168,10 +176,22 @@ class Worker(Connectors):
         ...     worker.serve()
         'http://127.0.0.1:...'
         """
+        url = self._serve(host, port, allowed_hosts, converters or {}, settings)
+        self._warn_if_open()
+        return url
+
+    def _serve(
+        self,
+        host: str,
+        port: int,
+        allowed_hosts: Iterable[str],
+        converters: Mapping[str, str],
+        settings: Mapping[str, Any],
+    ) -> str:
         from pabal.http.server import HttpServer
         from pabal.http.settings import of_server
 
-        routes, protection = self._rest(converters or {}).routes(), of_server(settings)
+        routes, protection = self._rest(converters).routes(), of_server(settings)
         self._servers.append(
             HttpServer(
                 routes, host=host, port=port, allowed_hosts=allowed_hosts, settings=protection
@@ -218,6 +238,13 @@ class Worker(Connectors):
             self._supervisor.close()
         finally:
             super().close()
+
+    def _warn_if_open(self) -> None:
+        if not self._permissions.is_confined:
+            _log.warning(
+                "clients of the REST interface can use any file and run any code as this worker: "
+                "limit them with data_folders (--data-folder) or plugin_modules (--plugin-module)"
+            )
 
     def _rest(self, converters: Mapping[str, str]) -> RestInterface:
         from pabal.connect.rest import Editing, RestInterface
@@ -320,7 +347,8 @@ class Worker(Connectors):
         if entry.owner == self.id:
             with self._creating:
                 return self._definitions[name]
-        if self.group is None or entry.properties == self._vouched.get(name):
+        is_trusted = not self._permissions.is_confined or self.group is None
+        if is_trusted or entry.properties == self._vouched.get(name):
             return super()._define(name, entry)
         # A worker that is started with only its group has imported nothing yet.
         permissions = dataclasses.replace(self._permissions, imports_own_modules=True)

@@ -6,11 +6,12 @@ reveals a new file under the old name.
 
 from __future__ import annotations
 
+import math
 import os
 import stat
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from io import BufferedReader
 from pathlib import Path
 
@@ -44,7 +45,7 @@ class LinesSource(PollingSource[FileOffset]):
         Lines are converted from it to UTF-8, as they are from UTF-16. Other bytes are unchanged.
     settle_seconds : float, optional
         A last line without a line end is sent when the file has not changed for so long. By
-        default it is held back, with a warning.
+        default that is 2 for ``--once``; otherwise the line is held back, with a warning.
 
     Examples
     --------
@@ -64,6 +65,8 @@ class LinesSource(PollingSource[FileOffset]):
     def __post_init__(self) -> None:
         if self.max_line_bytes < 1:
             raise ConfigError("max_line_bytes must be 1 or more")
+        if not (self.settle_seconds or 0) >= 0:
+            raise ConfigError("settle_seconds must be 0 or more")
         try:
             check_encoding(self.encoding)
         except ValueError as error:
@@ -75,6 +78,9 @@ class LinesSource(PollingSource[FileOffset]):
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
         config.ignore("batch.size")
         return {"path": config.require("file"), "topic": config.require("topic")}
+
+    def _for_one_run(self) -> LinesSource:
+        return replace(self, settle_seconds=2.0) if self.settle_seconds is None else self
 
     def is_local(self) -> bool:
         return True
@@ -119,7 +125,9 @@ class LinesSource(PollingSource[FileOffset]):
 
     def _follow(self, file: BufferedReader, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
         """Yield lines until the file is truncated, or is rotated and read to its end."""
-        descriptor, settle = file.fileno(), self.settle_seconds
+        descriptor = file.fileno()
+        settle = None if self.settle_seconds == math.inf else self.settle_seconds
+        unfinished_at = 0.0  # When only a line without an end was left.
         while True:
             position = self._position = offset["position"]
             now, is_rotated = real_time.monotonic(), self._is_rotated(descriptor)
@@ -136,11 +144,15 @@ class LinesSource(PollingSource[FileOffset]):
                 checksum = zlib.crc32(os.pread(descriptor, min(end, _HEAD_BYTES), 0))
                 offset = {"position": end, "head": checksum}
                 yield SourceBatch(self.topic, lines, offset=offset)
+                # A writer that never rests may always have such a line.
+                self._complete_at = max(self._complete_at, unfinished_at)
             elif is_rotated:
                 return
             else:
                 if not has_rest or settle is None:
                     self._complete_at = now
+                else:
+                    unfinished_at = now
                 yield None
 
     def _lines(
