@@ -11,8 +11,11 @@ import gzip
 import re
 import zlib
 from collections.abc import Iterator
+from contextlib import suppress
 from io import BufferedIOBase, BufferedReader
 from typing import NamedTuple
+
+from pabal.western_text import NAMES, western_encoding
 
 __all__ = ["READ_ERRORS", "LineReader", "Place", "UnreadableText", "check_encoding", "unpacked"]
 
@@ -109,9 +112,10 @@ class LineReader:
                 raise UnreadableText(f"the file is {what}")
         self.encoding, mark = _encoding_of(head, encoding)
         self.max_line_bytes = max_line_bytes
-        self.guessed_line = 0  # The first one that `text` took for Windows-1252.
+        self.guess: str | None = None  # The encoding of the lines that are not UTF-8.
         self.is_line_open = False  # Whether the last line that was given has no line end.
         self._file = file
+        self._block: list[bytes] = []  # The lines around the current one.
         self._rest = head[len(mark) :]
         self._start = Place(len(mark), 0, zlib.crc32(mark))
         self._position, self.line, self._checksum = self._start
@@ -157,6 +161,7 @@ class LineReader:
             last = lines[-1] if lines else b""
             is_whole = not len(last) % len(self._lf) and last.endswith(ends[: 2 - has_more])
             self._rest = b"" if is_whole or not lines else lines.pop()
+            self._block = lines
             for line in lines:
                 yield self._passed(line)
             self._check_size(self._rest)
@@ -184,15 +189,29 @@ class LineReader:
             )
 
     def text(self, line: bytes) -> str:
-        """Decode a line, or raise a `ValueError`. The default is UTF-8, or else Windows-1252."""
+        """Decode a line, or raise a `ValueError`. The default is UTF-8, or else a guess."""
         try:
             return line.decode(self.encoding or "utf-8")
         except UnicodeDecodeError as error:
-            if not self.encoding and not re.search(b"[\x81\x8d\x8f\x90\x9d]", line):
-                self.guessed_line = self.guessed_line or self.line
-                return line.decode("cp1252")
-            name = (self.encoding or "utf-8").upper()
-            raise ValueError(f"byte {error.start + 1} is not {name}: name the encoding") from None
+            start = error.start
+        if not self.encoding:
+            try:
+                self.guess = self.guess or western_encoding([line, *self._block])
+            except LookupError:
+                raise UnreadableText(
+                    f"line {self.line} is neither UTF-8 nor Western text of Windows or the Mac: "
+                    "save the file as UTF-8, or set encoding, e.g. to cp1250, cp1251 or cp932"
+                ) from None
+            with suppress(UnicodeDecodeError):
+                return line.decode(self.guess or "utf-8")
+        name = (self.encoding or "utf-8").upper()
+        raise ValueError(f"byte {start + 1} is not {name}: name the encoding")
+
+    def notes(self) -> list[str]:
+        """Return what was guessed."""
+        name = NAMES.get(self.guess or "")
+        note = f"is not UTF-8, and is read as {name}: set encoding if that is wrong"
+        return [note] if name else []
 
     def value(self, line: bytes) -> bytes:
         """Return a line without its end: in UTF-8 if its encoding is known, and else unchanged."""

@@ -45,6 +45,16 @@ SAVED = {
     "empty rows": GERMAN.replace("\n", "\n;;;\n\n").encode(),
     "empty columns": CLEAN.replace("\n", ",,\n").encode(),
     "title": ("Orders, May;;;\nSaved:;31.01.2026;;\n;;;\n" + GERMAN).encode(),
+    "title as wide": ("Orders of May, June, July, August\n\n" + CLEAN).encode(),
+    "titles with commas": ("Orders, May\nSaved, 1\n" + GERMAN).encode(),
+    "title with a quote": ('"Best orders\n' + CLEAN).encode(),
+    "facts above": ("Report,Orders,May,\n" + CLEAN).encode(),
+    "many empty rows": (",,,\n" * 300 + CLEAN).encode(),
+    "empty first column": "".join(f",{line}" for line in CLEAN.splitlines(True)).encode(),
+    "total": (CLEAN + "Total,,1234.5,\n").encode(),
+    "mac": CLEAN.replace("\n", "\r").encode("mac_roman"),
+    "formulas": CLEAN.replace("Käse €", '="Käse €"').encode(),
+    "two marks": ("\N{BYTE ORDER MARK}" + CLEAN).encode("utf-8-sig"),
     "gzip": gzip.compress(CLEAN.encode()),
 }
 
@@ -101,6 +111,23 @@ def test_every_way_to_save_a_file_gives_the_same_rows(path: Path, form: str) -> 
         (["TRUE", ""], {}, [True, None], ""),
         (['""', '"a\r\nb"'], {}, ["", "a\r\nb"], ""),
         (["1"], {"types": {"x": "text"}}, ["1"], ""),
+        (["WAHR", "FALSCH"], {}, [True, False], ""),
+        (["1,200,000", "45,000"], {}, [1200000, 45000], "read as"),
+        (["612 345 678"], {}, ["612 345 678"], "ambiguous"),
+        (["4.00638E+12"], {}, [4006380000000], "dropped digits"),
+        (["1/31/2026 12:05 AM"], {}, ["2026-01-31T00:05:00"], "read as"),
+        (["31 Jan 2026", "2026.02.01"], {}, ["2026-01-31", "2026-02-01"], ""),
+        (["2026-01-31 14:05:00+09"], {}, ["2026-01-31T14:05:00+09:00"], ""),
+        (["1/31/26"], {}, ["1/31/26"], "set its type"),
+        (["1/31/26"], {"types": {"x": "date"}}, ["2026-01-31"], "read as"),
+        (["$5.00", "12%"], {}, ["$5.00", "12%"], "set its type"),
+        (
+            ["($1,234.50)", " $-  ", "7.5-", "12%", ".5"],
+            {"types": {"x": "decimal(8,2)"}, "decimal": "."},
+            ["-1234.50", "0", "-7.5", "0.12", "0.5"],
+            "",
+        ),
+        (["7 €", "007", "+7"], {"types": {"x": "int16"}}, [7, 7, 7], "read as"),
     ],
 )
 def test_a_value_is_changed_only_if_its_meaning_is_certain(
@@ -118,6 +145,52 @@ def test_one_column_shows_how_to_read_another(path: Path) -> None:
     assert rows(csv_reader(path)) == [{"a": 1.5, "b": 1.25, "c": "192.168.100.200"}]
 
 
+@pytest.mark.parametrize(
+    ("text", "values", "note"),
+    [
+        ("price\n1,5\n2,25\n", [[1.5], [2.25]], "read as"),
+        ("firm,sales\nShell,1\nTotal,2\n", [["Shell", 1], ["Total", 2]], "is sent as a row"),
+        (
+            "item,price\ntea,n/a\negg,1\nfig,2\n",
+            [["tea", "n/a"], ["egg", "1"], ["fig", "2"]],
+            "n/a",
+        ),
+        ("item,1/1/2026\ntea,1\n", [["tea", 1]], ""),
+        ('"id,item"\n"1,tea"\n', [["1,tea"]], "only one column"),
+        ("id,a;b,c\n1,x;y,2\n", [[1, "x;y", 2]], "fits too"),
+    ],
+)
+def test_a_doubtful_layout_loses_no_row(path: Path, text: str, values: Any, note: str) -> None:
+    path.write_text(text)
+    reader = csv_reader(path)
+    assert [list(row.values()) for row in rows(reader)] == values
+    assert note in " ".join(reader.status.get("notes", []))
+
+
+def test_a_declared_type_needs_a_clear_spelling(path: Path) -> None:
+    path.write_text("id;x\n1;1.234\n")
+    reader = csv_reader(path, types={"x": "float64"})
+    assert not reader.read()
+    assert "column x: cannot read '1.234' as float64" in reader.status["problems"][path.name]
+
+
+def test_a_column_that_becomes_text_is_named(tmp_path: Path) -> None:
+    (tmp_path / "a.csv").write_text("id\nA1\n")
+    (tmp_path / "b.csv").write_text("id\n2\n")
+    reader = csv_reader(tmp_path)
+    assert ids(reader) == ["A1", "2"]
+    assert "b.csv: column id is int64 here and text in earlier" in reader.status["notes"][0]
+
+
+def test_other_files_in_a_folder_are_named(tmp_path: Path) -> None:
+    for name in ("a.csv", "a.xlsx", "b.numbers", "c.txt", "k\udce4se.csv"):
+        (tmp_path / name).write_text("id\n1\n")
+    reader = csv_reader(tmp_path)
+    assert ids(reader) == [1]
+    assert list(reader.status["problems"]) == ["b.numbers", "k?se.csv"]
+    assert [note[:18] for note in reader.status["notes"]] == ["c.txt: is not read"]
+
+
 def test_the_last_row_of_a_long_file_counts_for_the_types(path: Path) -> None:
     path.write_text("id\n" + "".join(f"{number}\n" for number in range(5000)) + "007\n")
     records = csv_reader(path).read_singly()
@@ -130,11 +203,12 @@ def test_columns_get_distinct_names(path: Path) -> None:
 
 
 def test_a_bad_row_is_rejected_with_its_line(path: Path) -> None:
-    path.write_text('id,a,b\n1,1,x\n2,2,x,y\n3,"3"x,y\n,4,x\n5,five,x\n6,6\n')
-    reader = csv_reader(path, key=["id"], types={"a": "int32"})
+    lines = 'id,a,b\n1,1,x\n2,2,x,y\n3,"3"x,y\n,4,x\n5,five,x\n6,6\n7,1.5,x\n8,99999,x\nEnd,,\n'
+    path.write_text(lines)
+    reader = csv_reader(path, key=["id"], types={"a": "int16"})
     assert ids(reader) == [1, 6]
     assert [why.partition(":")[0] for why in reader.rejected] == [
-        f"orders.csv, line {line}" for line in (3, 4, 5, 6)
+        f"orders.csv, line {line}" for line in (3, 4, 5, 6, 8, 9, 10)
     ]
 
 
@@ -143,6 +217,13 @@ def test_a_bad_row_is_rejected_with_its_line(path: Path) -> None:
     [
         (b"PK\x03\x04", "spreadsheet"),
         (b"1,tea\n2,milk\n", "line 1 has values"),
+        (b"tea,$1.50\nmilk,$2.00\n", "line 1 has values"),
+        (b"name\nSmith, Ann\nDoe, Jo\n", "line 1 or line 2 may be the header"),
+        (b"id,a\nx,y\np,q,r\ns,t,u\nv,w,x\n", "line 1 or line 3 may be the header"),
+        (b"id,a,b\nitem,kg,EUR\ntea,1,2\n", "line 1 or line 2 may be the header"),
+        ("id;name\n1;Иван\n".encode("cp1251"), "set encoding"),
+        ("id;name\n1;Müller\n".encode("cp850"), "set encoding"),
+        (b"<html>\n<table>\n", "HTML"),
         (b'id,a\n1,"open\n' + b"2,b\n" * 100, "line 2: a quote is not closed"),
         (b"id,a\n1," + b"x" * 200, "more than 100 bytes"),
         (gzip.compress(b"id,a\n")[:-9], "ended before"),

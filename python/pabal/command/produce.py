@@ -21,7 +21,8 @@ from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.producer import Producer
 from pabal.rows import changes
-from pabal.rows.file_rows import BadRow, CsvFormat, CsvRows
+from pabal.rows.csv_rows import CsvFormat, CsvRows
+from pabal.rows.file_rows import BadRow
 from pabal.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 
 __all__ = ["add_options"]
@@ -51,6 +52,9 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument("--delimiter", metavar="CHARACTER", help="csv: what is between the cells")
     parser.add_argument("--header-line", type=int, metavar="NUMBER", help="csv: the header's line")
     parser.add_argument("--columns", metavar="NAME,...", help="csv: the names, if it has none")
+    parser.add_argument(
+        "--type", action="append", default=[], metavar="NAME=TYPE", help="csv: a column's type"
+    )
     parser.add_argument("--decimal", choices=[".", ","], metavar="MARK", help="csv: . or ,")
     parser.add_argument("--date-order", choices=["dmy", "mdy"], help="csv: how to read 01/02/2026")
     parser.add_argument(
@@ -89,11 +93,12 @@ def _produce(options: Namespace) -> int:
 
 def _csv_format(options: Namespace) -> CsvFormat:
     form = CsvFormat(
-        delimiter=options.delimiter,
+        delimiter="\t" if options.delimiter in ("\\t", "tab") else options.delimiter,
         header_line=options.header_line,
         columns=options.columns.split(",") if options.columns else (),
         decimal=options.decimal,
         date_order=options.date_order,
+        types={name: kind for name, _, kind in (one.rpartition("=") for one in options.type)},
     )
     if options.format != "csv" and form != CsvFormat():
         raise PabalError("the options for CSV need --format csv")
@@ -107,13 +112,14 @@ def _csv_format(options: Namespace) -> CsvFormat:
 
 def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Iterator[_Line]:
     """The records of a file, up to the first line that is not understood."""
+    name = "the input" if options.file in (None, "-") else options.file
     try:
         reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
         if options.format == "csv":
-            yield from _csv_records(reader, form)
+            yield from _csv_records(name, reader, form)
             return
     except READ_ERRORS as error:
-        raise PabalError(f"{options.file or 'the input'}: {error}") from None
+        raise PabalError(f"{name}: {error}") from None
     try:
         for line in reader.lines():
             value = reader.value(line)
@@ -125,7 +131,7 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
         yield reader.line, error
 
 
-def _csv_records(reader: LineReader, form: CsvFormat) -> Iterator[_Line]:
+def _csv_records(name: str, reader: LineReader, form: CsvFormat) -> Iterator[_Line]:
     """The rows of a CSV file. If one is bad, none is sent."""
     table = CsvRows(reader, form)
     rows = table.rows(reader, is_complete=True)
@@ -133,17 +139,18 @@ def _csv_records(reader: LineReader, form: CsvFormat) -> Iterator[_Line]:
         if bad := next((row for row in batch if isinstance(row, BadRow)), None):
             raise PabalError(f"line {bad.line}: {bad.reason}; nothing was sent")
         table.observe([row for row in batch if not isinstance(row, BadRow)])
-    guess = ["the text is not UTF-8, and is read as Windows-1252"] if reader.guessed_line else []
-    for note in (*guess, *table.notes()):
-        print(f"warning: {note}", file=sys.stderr)
-    types = {name: kind or "text" for name, kind in table.kinds().items()}
+    for note in (*reader.notes(), *table.notes()):
+        print(f"warning: {name}: {note}", file=sys.stderr)
+    types = {column: kind or "text" for column, kind in table.kinds().items()}
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
     reader.seek(Place())
     for row in table.rows(reader, is_complete=True):
-        if isinstance(row, BadRow):
-            yield row.line, ValueError(row.reason)
-        else:
-            yield reader.line, {"value": write(row).encode(), "headers": headers}
+        try:
+            if isinstance(row, BadRow):  # The file has changed meanwhile.
+                raise ValueError(row.reason)
+            yield reader.line, {"value": write([row])[0].encode(), "headers": headers}
+        except ValueError as error:
+            yield reader.line, error
 
 
 def _send_lines(lines: Iterable[_Line], producer: Producer, options: Namespace) -> int:

@@ -1,83 +1,50 @@
-"""Splits the lines of a CSV file into cells, and finds its delimiter and header."""
+"""Finds the delimiter and the header of a CSV file from its first lines."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import groupby, pairwise
 
-from pabal.rows.cell_types import is_value
+from pabal.rows.csv_cells import Splitter, is_blank
+from pabal.rows.spellings import looks_like
 from pabal.text_lines import UnreadableText
 
-__all__ = ["Cells", "Layout", "OpenQuote", "Splitter", "is_blank", "layout_of"]
-
-Cells = list[str | None]  # None is an empty cell, and "" one that is written as two quotes.
+__all__ = ["MAX_COLUMNS", "Layout", "is_total", "layout_of"]
 
 MAX_COLUMNS = 1000
 _DELIMITERS = "\t;|,"  # Of two that fit equally well, the first is rarer within cells.
-_QUOTED = re.compile(r'([^"]*(?:""[^"]*)*)("?)')
+_JUDGED_ROWS = 40  # So many show which columns have numbers or dates.
 _YEAR = re.compile(r"(19|20)\d\d")
-
-
-class OpenQuote(UnreadableText):
-    """A quoted cell does not end."""
-
-
-class Splitter:
-    """Splits rows. Unlike the module csv, it tells null from empty text, and bounds a row's size.
-
-    Examples
-    --------
-    >>> Splitter(";").cells('1;;"";"a\\n', iter(['b"\\n']))
-    ['1', None, '', 'a\\nb']
-    """
-
-    def __init__(self, delimiter: str, max_row_size: int = 1 << 30) -> None:
-        self._delimiter = delimiter
-        self._max_row_size = max_row_size
-
-    def cells(self, line: str, following: Iterator[str]) -> Cells:
-        """Return the cells of the row that starts with a line, or raise a `ValueError`."""
-        if '"' not in line:
-            return [cell or None for cell in line.rstrip("\r\n").split(self._delimiter)]
-        cells: Cells = []
-        start, size = 0, len(line)
-        while True:
-            end = line.find(self._delimiter, start)
-            cell = line[start:end] if end >= 0 else line[start:].rstrip("\r\n")
-            if cell.lstrip(" ").startswith('"'):
-                start, parts = line.index('"', start) + 1, []
-                while (match := _QUOTED.match(line, start)) and not match[2]:
-                    parts.append(match[1])
-                    line, start = next(following, ""), 0
-                    size += len(line)
-                    if not line or size > self._max_row_size:
-                        raise OpenQuote("a quote is not closed")
-                assert match
-                end = line.find(self._delimiter, match.end())
-                if line[match.end() : end if end >= 0 else None].strip():
-                    raise ValueError("text follows a closing quote: write a quote in a cell twice")
-                cells.append("".join([*parts, match[1]]).replace('""', '"'))
-            else:
-                cells.append(cell or None)
-            if end < 0:
-                return cells
-            start = end + 1
+_NO_VALUE = re.compile(r"(?i)n/?a|nan|null|none|#.*|\W*|\\N")
+_TOTAL = re.compile(
+    r"(?i)(?:(?:grand |sub-?)?(?:totals?|totale|totaal|totalt)(?: général| general| geral)?"
+    r"|sum|summe|summa|suma|somme|gesamt(?:ergebnis|summe)?|razem|итого|合計|合计|总计)\s*:?\s*"
+)
+_OTHER_FORMATS = {
+    r"(?i)\s*<(\?xml|!doctype|html|table)\b": "HTML or XML: save it as CSV",
+    r'\s*\[?\s*\{\s*"[^"]*"\s*:': "JSON, not CSV",
+    r"%PDF-|.*[\0-\x08]": "not text, or its encoding has to be named",
+}
 
 
 @dataclass(frozen=True)
 class Layout:
-    """How a file is laid out."""
+    """How a file is laid out. Columns are given by their indexes."""
 
     delimiter: str
     names: list[str]
     header: list[str]  # The names as the file has them, up to the last one.
     last_header_line: int  # The rows start after it.
-    quotes_all: bool  # Then two quotes are an empty cell.
-    is_spaced: bool  # Whether a space follows each delimiter.
-    notes: list[str]
+    typed: list[int]  # The columns that mostly have numbers, dates or truth values.
+    required: list[int]  # Those that all ordinary rows fill.
+    quotes_all: bool = False  # Then two quotes are an empty cell.
+    is_spaced: bool = False  # Whether a space follows each delimiter.
+    unnamed: list[str] = field(default_factory=list)  # These count only if they have a value.
+    notes: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -85,26 +52,34 @@ class _Row:
     first_line: int
     last_line: int
     cells: list[str]
+    is_spaced: bool = False  # Whether a space follows each delimiter.
+    is_malformed: bool = False
 
-    @property
+    @cached_property
     def filled(self) -> list[str]:
         return [cell for cell in self.cells if cell]
 
-    @property
+    @cached_property
     def width(self) -> int:
         """The number of cells up to the last one that is not empty."""
         return max(number for number, cell in enumerate(self.cells, 1) if cell)
 
-    @property
-    def values(self) -> list[int]:
-        """The indexes of the cells that are unlikely to be names."""
+    @cached_property
+    def values(self) -> dict[int, str]:
+        """The families of the cells that are not text."""
         cells = enumerate(self.cells[:MAX_COLUMNS])
-        return [index for index, cell in cells if is_value(cell) and not _YEAR.fullmatch(cell)]
+        return {index: family for index, cell in cells if (family := looks_like(cell))}
+
+    def cell(self, index: int) -> str:
+        return self.cells[index] if index < len(self.cells) else ""
+
+    def follows(self, other: _Row) -> bool:
+        return self.first_line == other.last_line + 1
 
 
-def is_blank(cells: Iterable[str | None]) -> bool:
-    """Return whether cells have only spaces, or the mark with which DOS ends a file."""
-    return not "".join(filter(None, cells)).strip(" \t\x1a\N{NO-BREAK SPACE}")
+def is_total(label: str) -> bool:
+    """Return whether a cell has the word with which a row of sums starts."""
+    return label[:1].isalpha() and len(label) < 30 and bool(_TOTAL.fullmatch(label))
 
 
 def layout_of(
@@ -117,50 +92,70 @@ def layout_of(
 
     Examples
     --------
-    >>> layout = layout_of(["Prices;;\\n", "item;price;\\n", "tea;1,5;\\n"])
-    >>> layout.delimiter, layout.names, layout.notes
-    (';', ['item', 'price'], ['the header is line 2; the text above it is skipped'])
+    >>> layout = layout_of(["Prices;\\n", "item;price\\n", "tea;1,5\\n"])
+    >>> layout.delimiter, layout.names, layout.last_header_line
+    (';', ['item', 'price'], 2)
     """
-    skipped = (header_line or 1) - 1
+    skipped, notes = (header_line or 1) - 1, list[str]()
     if lines and (hint := re.match(r'(?i)"?sep=(.)"?[,;\t]*\s*$', lines[0])):
         delimiter, skipped = delimiter or hint[1], max(skipped, 1)
-    if lines and "\0" in lines[0]:
-        raise UnreadableText("the file is not text, or its encoding has to be named")
-    samples = {one: _rows(lines, skipped, one) for one in delimiter or _DELIMITERS}
-    if not delimiter:
-        delimiter = max(samples, key=lambda one: _fitness(samples[one]))
-        delimiter = delimiter if any(_fitness(samples[delimiter])) else ","
-    if not (rows := samples[delimiter]):
-        if not is_blank(line.strip(f'{delimiter}"\r\n') for line in lines[skipped:]):
-            raise UnreadableText(f"line {skipped + 1}: the quotes of the header do not match")
+    for pattern, what in _OTHER_FORMATS.items():
+        if lines and re.match(pattern, lines[0][:200]):
+            raise UnreadableText(f"the file is {what}")
+    has_header = bool(header_line) or not columns
+    delimiter = delimiter or _delimiter(lines, skipped, bool(header_line) or not has_header, notes)
+    if not (rows := _rows(lines, skipped, delimiter)):
         return None
-    if columns and not header_line:
-        return Layout(delimiter, list(columns), list(columns), skipped, False, False, [])
+    if not has_header:
+        return Layout(delimiter, list(columns), list(columns), skipped, *_usage(rows))
     index = 0 if header_line else _header_index(rows)
-    header, notes = rows[index], []
-    if index:
-        notes.append(f"the header is line {header.first_line}; the text above it is skipped")
-    # A column without a name counts if the header has a cell for it, and a row has a value in it.
-    width = max(row.width for row in rows[index:] if row.width <= len(header.cells))
-    if width > MAX_COLUMNS:
+    header = rows[index]
+    if header.is_malformed:
+        raise UnreadableText(f"line {header.first_line}: the quotes of the header do not match")
+    if header.width > MAX_COLUMNS:
         raise UnreadableText(f"line {header.first_line}: more than {MAX_COLUMNS} columns")
-    names = list(columns) or _distinct(header.cells[:width], notes)
-    text, given = lines[header.first_line - 1], header.cells[: header.width]
-    quotes_all = text.count('"') >= 2 * header.width
-    is_spaced = 0 < text.count(f"{delimiter} ") == text.count(delimiter)
-    return Layout(delimiter, names, given, header.last_line, quotes_all, is_spaced, notes)
+    if index:
+        notes.append(
+            f"the header is line {header.first_line}; the text from {rows[0].filled[0][:30]!r} to "
+            "there is skipped: set header_line if that is wrong"
+        )
+    if header.width == 1 and (shared := _shared_separators(rows[index:])):
+        notes.append(f"has only one column, although each row has {shared[0]!r}")
+    cells = [re.sub(r"\s*[\r\n]\s*", " ", cell) for cell in header.cells[:MAX_COLUMNS]]
+    names, text = list(columns) or _distinct(cells, notes), lines[header.first_line - 1]
+    return Layout(
+        delimiter,
+        names,
+        header.cells[: header.width],
+        header.last_line,
+        *_usage(rows[index + 1 :]),
+        quotes_all=text.count('"') >= 2 * header.width,
+        is_spaced=header.is_spaced,
+        unnamed=[] if columns else [names[at] for at, cell in enumerate(cells) if not cell],
+        notes=notes,
+    )
 
 
 def _rows(lines: Sequence[str], skipped: int, delimiter: str) -> list[_Row]:
-    """Return the rows that are neither empty nor malformed."""
-    rows, splitter, rest = [], Splitter(delimiter), list(reversed(lines[skipped:]))
-    following = iter(lambda: rest.pop() if rest else "", "")
-    for line in following:
-        first = len(lines) - len(rest)
-        with suppress(ValueError):
-            if not is_blank(cells := splitter.cells(line, following)):
-                stripped = [(cell or "").strip() for cell in cells]
-                rows += [_Row(first, len(lines) - len(rest), stripped)] if any(stripped) else []
+    """Return the rows that are not empty. A malformed one is its first line, as one cell."""
+    rows, splitter, end = [], Splitter(delimiter), skipped
+
+    def take() -> str:
+        nonlocal end
+        end += 1
+        return lines[end - 1] if end <= len(lines) else ""
+
+    while line := take():
+        number = end
+        try:
+            cells = splitter.cells(line, iter(take, ""))
+        except ValueError:
+            end = number
+            rows.append(_Row(number, number, [line.strip()], is_malformed=True))
+        else:
+            stripped = [(cell or "").strip().lstrip("\N{BYTE ORDER MARK}") for cell in cells]
+            is_spaced = 0 < line.count(f"{delimiter} ") == line.count(delimiter)
+            rows += [] if is_blank(stripped) else [_Row(number, end, stripped, is_spaced)]
     return rows
 
 
@@ -169,18 +164,96 @@ def _usual(numbers: Iterable[int]) -> int:
     return max(counts, key=lambda number: (counts[number], number))
 
 
-def _fitness(rows: Sequence[_Row]) -> tuple[int, int]:
-    """Return how many rows a delimiter splits, and how many of them into equally many cells."""
+def _delimiter(lines: Sequence[str], skipped: int, starts_table: bool, notes: list[str]) -> str:
+    samples = {one: _rows(lines, skipped, one) for one in _DELIMITERS}
+    scores = {one: _fitness(rows, starts_table) for one, rows in samples.items()}
+    top = max(scores.values())
+    whole = [line.strip() for line in lines[skipped:] if line.strip()]
+    # A spreadsheet whose delimiter is the semicolon does not quote the commas of a single column.
+    has_decimals = whole and "," not in whole[0] and all(map(looks_like, whole[1:_JUDGED_ROWS]))
+    if not any(top) or has_decimals:
+        unused = (one for one in ",;\t|" if all(len(row.cells) == 1 for row in samples[one]))
+        return next(unused, ",")
+    rivals = [one for one in _DELIMITERS if scores[one] == top]
+    if len(rivals) == 1:
+        return rivals[0]
+    best = max(
+        rivals,
+        key=lambda one: sum(len(r.cells[i]) for r in samples[one][:_JUDGED_ROWS] for i in r.values),
+    )
+    other = next(one for one in rivals if one != best)
+    notes.append(f"is split at {best!r}, though {other!r} fits too: set delimiter if that is wrong")
+    return best
+
+
+def _fitness(rows: Sequence[_Row], starts_table: bool = False) -> tuple[int, int]:
+    """Return how many rows in sequence a delimiter splits, and how many into equally many cells."""
     split = [row for row in rows if len(row.cells) > 1]
     if not split:
         return 0, 0
     after = len(rows) - rows.index(split[0])
-    if split[0] is not rows[0] and (len(split) == 1 or 2 * len(split) <= after):
+    if split[0] is not rows[0] and (starts_table or len(split) == 1 or 2 * len(split) <= after):
         return 0, 0  # A single column, with this character in a few cells.
-    return len(split), max(Counter(len(row.cells) for row in split).values())
+    runs = groupby((row for row in rows if not row.is_malformed), lambda row: len(row.cells) > 1)
+    longest = max(len(list(run)) for is_split, run in runs if is_split)
+    return longest, max(Counter(len(row.cells) for row in split).values())
+
+
+def _shared_separators(rows: Sequence[_Row]) -> list[str]:
+    candidates = (*_DELIMITERS, ":", "^", "~", " ") if len(rows) > 1 else ()
+    return [one for one in candidates if all(one in row.cells[0] for row in rows)]
+
+
+def _usage(rows: Sequence[_Row]) -> tuple[list[int], list[int]]:
+    """Return the columns that are typed, and those that are required."""
+    rows = [row for row in rows[:_JUDGED_ROWS] if not is_total(row.filled[0])]
+    filled = Counter(index for row in rows for index, cell in enumerate(row.cells) if cell)
+    values = Counter(index for row in rows for index in row.values)
+    typed = sorted(index for index, count in values.items() if 2 * count >= filled[index])
+    ordinary = [row for row in rows if row.values and row.cell(min(filled))] or rows
+    return typed, [index for index in sorted(filled) if all(row.cell(index) for row in ordinary)]
 
 
 def _header_index(rows: Sequence[_Row]) -> int:
+    """Return the header's index, or raise `UnreadableText` if the rows leave it open."""
+    index = _first_full_row(rows)
+    index += _later_header(rows[index:])
+    header, *below = rows[index : index + 2]
+    is_proven = any(_heads(header, row) for row in below)
+    values = [header.cells[at] for at in header.values]
+    if not is_proven and values and (below or not all(map(_YEAR.fullmatch, values))):
+        raise UnreadableText(
+            f"line {header.first_line} has values such as {values[0]!r} where the names of the "
+            "columns are expected: set columns, header_line or delimiter"
+        )
+    if index and not is_proven and header.follows(above := rows[index - 1]):
+        # The rows may have more cells than the real header, or be single ones such as Smith, Ann.
+        is_remark = above.filled[0].startswith("#") or above.filled[0].endswith(":")
+        is_full = len(above.filled) == len(above.cells)
+        if is_full and not is_remark and (len(above.cells) > 1 or header.is_spaced):
+            raise _unclear(rows[0], header)
+    return index
+
+
+def _unclear(first: _Row, second: _Row) -> UnreadableText:
+    return UnreadableText(
+        f"line {first.first_line} or line {second.first_line} may be the header: set header_line, "
+        "and for other names than it has also columns"
+    )
+
+
+def _heads(header: _Row, row: _Row) -> bool:
+    """Return whether a row has a value below a cell that is of another kind, and thus a name."""
+    return any(
+        header.values.get(index) != family
+        or (_YEAR.fullmatch(header.cells[index]) and not _YEAR.fullmatch(row.cells[index]))
+        for index, family in row.values.items()
+        if header.cell(index)
+    )
+
+
+def _first_full_row(rows: Sequence[_Row]) -> int:
+    """Return the index of the first row that is not too short or too sparse for a header."""
     wide = [row for row in rows if len(row.filled) > 1]
     if not wide or not any(_fitness(rows)):
         wide = list(rows)
@@ -192,14 +265,25 @@ def _header_index(rows: Sequence[_Row]) -> int:
         is_sparse = len(row.cells) < length or 2 * len(row.filled) <= filled
         return is_sparse or bool(row.values) or row.filled[0].endswith(":")
 
-    index = next(index for index, row in enumerate(rows) if not is_title(row))
-    header, *below = rows[index : index + 2]
-    if header.values and all(row.values == header.values for row in below):
-        raise UnreadableText(
-            f"line {header.first_line} has values such as {header.cells[header.values[0]]!r} where "
-            "the names of the columns are expected: set columns, header_line or delimiter"
-        )
-    return index
+    return next(index for index, row in enumerate(rows) if not is_title(row))
+
+
+def _later_header(rows: Sequence[_Row]) -> int:
+    """Return the index of a row that has the names of the typed columns, below a title as wide."""
+    typed, first = _usage(rows[1:])[0], rows[0]
+    for index, (row, below) in enumerate(pairwise(rows[:_JUDGED_ROWS]) if typed else ()):
+        names = {row.cell(at) for at in typed if at not in row.values}
+        are_names = len(names) == len(typed) and not any(map(_NO_VALUE.fullmatch, names))
+        if row.values.keys() >= set(typed) or (not index and below.values.keys() >= set(typed)):
+            break  # The data has begun.
+        if not (index and are_names and below.values and len(set(row.filled)) == len(row.filled)):
+            continue
+        is_apart = not row.follows(rows[index - 1]) and below.follows(row)
+        if is_apart or all(len(above.filled) < len(row.filled) for above in rows[:index]):
+            return index
+        if len(typed) > 1 and len(row.filled) == len(first.filled):
+            raise _unclear(first, row)
+    return 0
 
 
 def _distinct(cells: Sequence[str], notes: list[str]) -> list[str]:
@@ -212,7 +296,7 @@ def _distinct(cells: Sequence[str], notes: list[str]) -> list[str]:
             name = f"{cell or 'column'}_{number}"
             while name.casefold() in given:
                 name += "_"
-            notes.append(f"column {number} has no name of its own, and is called {name}")
+            notes += [f"column {number} repeats a name, and is called {name}"] if cell else []
         used.add(name.casefold())
         names.append(name)
     return names

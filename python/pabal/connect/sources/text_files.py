@@ -5,6 +5,7 @@ The offset has the `Progress` of each file by its name, and the types of the top
 
 from __future__ import annotations
 
+import fnmatch
 import math
 import os
 from abc import abstractmethod
@@ -12,8 +13,8 @@ from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
-from fnmatch import fnmatchcase
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -30,9 +31,10 @@ from pabal.plurals import counted
 from pabal.real_time import monotonic, since_1970
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
-from pabal.rows.file_rows import BadRow, CsvFormat, CsvRows, FileRows, JsonRows
+from pabal.rows.csv_rows import CsvFormat, CsvRows
+from pabal.rows.file_rows import BadRow, FileRows, JsonRows, Writer, check_types
 from pabal.rows.json_values import to_json
-from pabal.rows.type_names import is_type, widened
+from pabal.rows.type_names import widened
 from pabal.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 
 FilesOffset = dict[str, Any]
@@ -41,7 +43,8 @@ _Items = Iterator[SourceItem[FilesOffset]]
 _MAX_FILES = 2000  # The offset has to fit into a record.
 _GONE_FILES = 100  # So many are remembered, since some programs delete a file to save it.
 _RETRY_SECONDS = 30.0
-_SPREADSHEETS = (".xlsx", ".xls", ".ods")  # In a folder they are problems, not left out unnoticed.
+_SPREADSHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods", ".numbers")
+_HIDDEN = (".", "~$")  # Such as lock files.
 
 
 @dataclass
@@ -83,9 +86,7 @@ class _FileSource(PollingSource[FilesOffset]):
             raise ValueError("max_line_bytes must be 1 or more, and settle_seconds 0 or more")
         if self.pattern and "/" in self.pattern:
             raise ValueError("pattern is for the names in one folder, and cannot have a slash")
-        for name, kind in self.types.items():
-            if not is_type(kind):
-                raise ValueError(f"column {name} has the unknown type {kind!r}")
+        check_types(self.types)
 
     def __post_init__(self) -> None:
         try:
@@ -125,18 +126,15 @@ class _FileSource(PollingSource[FilesOffset]):
                 with open(folder / name, "rb") as file:
                     reader = LineReader(unpacked(file), self.encoding, self.max_line_bytes)
                     table = self._rows_of(reader)
-                    for _, row in zip(
-                        range(1000), table.rows(reader, is_complete=True), strict=False
-                    ):
-                        table.observe([] if isinstance(row, BadRow) else [row])
+                    rows = islice(table.rows(reader, is_complete=True), 1000)
+                    table.observe([row for row in rows if not isinstance(row, BadRow)])
                     if types := self._types_for(table):
                         table.writer(types, self._key)
             except READ_ERRORS as error:
                 raise ConfigError(f"{folder / name}: {error}") from None
             columns = ", ".join(f"{column} {kind}" for column, kind in types.items())
-            lines += [
-                f"{name}: {one}" for one in (f"its first rows have {columns}", *table.notes())
-            ]
+            facts = (f"its first rows have {columns}", *reader.notes(), *table.notes())
+            lines += [f"{name}: {fact}" for fact in facts]
         return lines
 
     def _listing(self) -> tuple[Path, list[str]]:
@@ -153,11 +151,12 @@ class _FileSource(PollingSource[FilesOffset]):
             return path, sorted(one.name for one in entries if self._is_wanted(one))
 
     def _is_wanted(self, entry: os.DirEntry[str]) -> bool:
-        if entry.name.startswith((".", "~$")) or not entry.is_file():  # Such as lock files.
+        name = entry.name
+        if name.startswith(_HIDDEN) or name != _shown(name) or not entry.is_file():
             return False
         if self.pattern:
-            return fnmatchcase(entry.name, self.pattern)
-        return entry.name.lower().removesuffix(".gz").endswith(self._suffixes)
+            return fnmatch.fnmatchcase(name, self.pattern)
+        return name.lower().removesuffix(".gz").endswith(self._suffixes)
 
     def read(self, offset: FilesOffset | None) -> _Items:
         self._offset = offset or {"files": {}, "columns": {}}
@@ -172,7 +171,7 @@ class _FileSource(PollingSource[FilesOffset]):
         stamps = {name: stamp for name in (*rotated, *wanted) if (stamp := _stamp(folder / name))}
         self._watches = {name: self._watches.get(name) or self._watch(name) for name in stamps}
         self._problems = {name: why for name, why in self._problems.items() if name in stamps}
-        self._report_spreadsheets(folder, wanted)
+        self._report_unread(folder, wanted)
         if len(gone := [name for name in files if name not in stamps]) > _GONE_FILES:
             forgotten = set(gone[:-_GONE_FILES])
             kept = {name: one for name, one in files.items() if name not in forgotten}
@@ -194,14 +193,23 @@ class _FileSource(PollingSource[FilesOffset]):
             self._notes.append(note)
             self.context.log.warning("%s", note)
 
-    def _report_spreadsheets(self, folder: Path, wanted: Sequence[str]) -> None:
-        if self.pattern or folder != Path(self.path):
+    def _report_unread(self, folder: Path, wanted: Sequence[str]) -> None:
+        """Name the files that a person may expect to be read."""
+        if folder != Path(self.path):
             return
-        stems = {name.partition(".")[0] for name in wanted}
-        for name in os.listdir(folder):
-            is_workbook = name.lower().endswith(_SPREADSHEETS) and not name.startswith((".", "~$"))
-            if is_workbook and name.partition(".")[0] not in stems:
+        stems = {name.partition(".")[0] for name in (*wanted, *self._offset["files"])}
+        others = []
+        for name in sorted(fnmatch.filter(os.listdir(folder), self.pattern or "*")):
+            if name.startswith(_HIDDEN) or name.partition(".")[0] in stems:
+                continue
+            if name != _shown(name):
+                self._problems[_shown(name)] = "the file's name is not UTF-8: rename it"
+            elif name.lower().endswith(_SPREADSHEETS):
                 self._problems[name] = "the file is a spreadsheet: save it as CSV, or set pattern"
+            else:
+                others.append(name)
+        for name in others[:3]:
+            self._note(name, f"is not read, as it is no {self._suffixes[0]} file: set pattern")
 
     def _progress(self, name: str) -> Progress:
         stored = dict(self._offset["files"].get(name, {}))
@@ -300,34 +308,51 @@ class _FileSource(PollingSource[FilesOffset]):
     def _records(
         self, name: str, table: FileRows, rows: Sequence[tuple[int, Any]], progress: Progress
     ) -> _Items:
-        values: list[bytes] = []
-        keys: list[bytes] = []
-        bad: list[BadRow] = []
         if not rows:
             yield Offset(self._store(name, progress))
             return
-        types = self._types_for(table)
-        write, write_key = table.writer(types), table.writer(types, self._key)
-        for line, row in rows:
-            if isinstance(row, BadRow):
-                bad.append(row)
-                continue
-            try:
-                value = write(row).encode()
-                if self._key:
-                    keys.append(write_key(row).encode())
-                values.append(value)
-            except ValueError as error:
-                bad.append(BadRow(line, to_json(row).encode(), str(error)))
+        known, types = self._offset["columns"], self._types_for(table)
+        for column, kind in table.kinds().items():
+            is_mixed = kind and known.get(column, kind) != kind and column not in self.types
+            if is_mixed and types[column] == "text":
+                self._note(
+                    name,
+                    f"column {column} is {kind} here and {known[column]} in earlier rows, so it is "
+                    "text from now on: set its type to prevent that",
+                )
+        writers = [table.writer(types), *([table.writer(types, self._key)] if self._key else ())]
+        bad = [row for _, row in rows if isinstance(row, BadRow)]
+        good = [one for one in rows if not isinstance(one[1], BadRow)] if bad else rows
+        values, *keys = _written(writers, good, bad)
         if types != self._announced:
             self._announced = types
             self.context._announce({self.topic: Announcement(types, self._key)})
-        for line, data, reason in bad:
-            record: Any = SourceRecord(self.topic, data, offset=None)
+        for line, data, reason in sorted(bad):
+            record = SourceRecord(self.topic, data, offset=None)
             self.context.reject(record, f"{name}, line {line}: {reason}")
         headers = {changes.COLUMNS: changes.encode_columns(types)}
         offset = self._store(name, progress)
-        yield SourceBatch(self.topic, values, keys or None, offset=offset, headers=headers)
+        yield SourceBatch(self.topic, values, *keys, offset=offset, headers=headers)
+
+
+def _written(
+    writers: Sequence[Writer], rows: Sequence[tuple[int, Any]], bad: list[BadRow]
+) -> list[list[bytes]]:
+    """Return what each writer makes of the rows. Those that one refuses are added to ``bad``."""
+    try:
+        bare = [row for _, row in rows]
+        return [list(map(str.encode, write(bare))) if bare else [] for write in writers]
+    except ValueError as error:
+        if len(rows) == 1:
+            bad.append(BadRow(rows[0][0], to_json(rows[0][1]).encode(), str(error)))
+            return [[] for _ in writers]
+    half = len(rows) // 2
+    first, second = _written(writers, rows[:half], bad), _written(writers, rows[half:], bad)
+    return list(map(list.__add__, first, second))
+
+
+def _shown(name: str) -> str:
+    return name.encode(errors="replace").decode()
 
 
 def _stamp(path: Path) -> list[int]:
@@ -355,9 +380,10 @@ class CsvSource(_FileSource, CsvFormat):
     key : list of str
         The columns of the records' key. With one, a file that was edited is sent again.
     types : dict
-        The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``.
+        The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``. Then
+        ``($5.00)`` is -5.00, ``12%`` is 0.12, and years of two digits are from 1969 to 2068.
     encoding : str, optional
-        For files without a byte order mark. By default UTF-8, UTF-16, or else Windows-1252.
+        For files without a byte order mark. By default UTF-8, UTF-16, Windows-1252 or Mac Roman.
     settle_seconds : float
         A file that has not changed for so long is complete, even without a last line end.
     max_line_bytes : int
