@@ -18,7 +18,7 @@ from pabal.rows.json_values import from_json, to_json
 from pabal.rows.type_names import inferred_type, is_real, is_type, widened
 from pabal.text_lines import LineReader, UnreadableText
 
-__all__ = ["BadRow", "FileRows", "JsonRows", "Writer", "check_types", "strict_json"]
+__all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json"]
 
 Writer = Callable[[Sequence[Any]], list[str]]  # Gets one row or more.
 
