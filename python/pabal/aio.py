@@ -629,6 +629,7 @@ class Worker(Connected):
     set_offsets = _in_thread(blocking_worker.Worker.set_offsets)
     reset_offsets = _in_thread(blocking_worker.Worker.reset_offsets)
     wait_until_caught_up = _in_thread(blocking_worker.Worker.wait_until_caught_up)
+    snapshot = _in_thread(blocking_worker.Worker.snapshot)
     verify = _in_thread(blocking_worker.Worker.verify)
     close = _in_thread(blocking_worker.Worker.close)
 

@@ -116,6 +116,7 @@ def test_no_change_is_lost_or_repeated(
             [connectors.shop]
             class = "{"postgres" if kind == "postgres" else "mysql"}"
             dsn = "{server.dsn(shop)}"
+            repair = false  # Its records would hide a lost change.
             [connectors.copy]
             class = "postgres"
             dsn = "{target.dsn(copy)}"

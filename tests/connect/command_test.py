@@ -12,7 +12,8 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from connect.samples import Values, values_of
+from connect.samples import Values, send, values_of
+from connect.shops import Shop
 from pabal import Cluster
 from pabal.connect import Connectors, Worker
 
@@ -124,6 +125,28 @@ def test_commands_reach_a_worker_through_topics(cluster: Cluster, worker: Worker
     assert values_of(cluster) == [b"a", b"b", b"b"]
     run("delete shop")
     assert worker.statuses() == {}
+
+
+def test_a_single_run_fails_for_rejected_rows_and_for_tables_that_it_leaves_out(
+    shop: Shop, run: Run, tmp_path: Path
+) -> None:
+    (tmp_path / "shop.toml").write_text(f"""
+        [connectors.shop]
+        class = "postgres"
+        dsn = "{shop.source["dsn"]}"
+        [connectors.copy]
+        class = "sqlite"
+        path = "copy.db"
+        topics = ["shop.public.t"]
+    """)
+    assert re.search(r"copy +sink +RUNNING +1 +3 +0", run("run shop.toml --once"))
+    assert "sends t again when it runs" in run("snapshot shop t")
+    assert re.search(r"copy +sink +RUNNING +1 +3 +0", run("run shop.toml --once"))
+    send(shop.cluster, ["no row"], "shop.public.t")
+    assert "connector copy has rejected 1 record" in run("run shop.toml --once", 1)
+    shop.run("create table u (id int)")
+    assert "connector shop does not copy public.u" in run("run shop.toml --once", 1)
+    run("delete shop --release --file shop.toml")
 
 
 def test_the_examples_of_the_manual_run(tmp_path: Path) -> None:

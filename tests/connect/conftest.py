@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from pathlib import Path
 from typing import TypeVar
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 import pabal
 from connect.databases import DatabaseMissing, Mariadb, Postgres, Server, mariadb_or_mysql
 from connect.samples import QUICK_BROKERS
+from connect.shops import Shop
 
 S = TypeVar("S", bound=Server)
 
@@ -39,6 +41,12 @@ def cluster() -> Iterator[pabal.Cluster]:
     """A broker for one test."""
     with pabal.Cluster(config=QUICK_BROKERS) as started:
         yield started
+
+
+@pytest.fixture
+def shop(postgres: Postgres, cluster: pabal.Cluster, tmp_path: Path) -> Iterator[Shop]:
+    with contextlib.closing(Shop(postgres, cluster, tmp_path)) as opened:
+        yield opened
 
 
 @pytest.fixture

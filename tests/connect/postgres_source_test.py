@@ -101,6 +101,7 @@ def test_several_connections_copy_each_row_once(
 def test_large_values_are_left_out_only_where_a_sink_has_them(
     database: Any, reader: Reader
 ) -> None:
+    reader.source = dataclasses.replace(reader.source, repair=False)
     database.execute("alter table orders add cups int, alter item set storage external")
     database.execute("update orders set item = repeat('x', 9000)")
     reader.read()
@@ -123,6 +124,7 @@ def test_a_table_without_identity_stays_writable(
 
 
 def test_partitions_share_the_topic_of_their_table(database: Any, reader: Reader) -> None:
+    reader.source = dataclasses.replace(reader.source, repair=False)
     database.execute(
         "drop table orders; create table t (id int primary key) partition by list (id);"
         "create table t1 partition of t for values in (1); insert into t values (1)"

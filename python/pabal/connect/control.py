@@ -176,8 +176,13 @@ class Connectors(Connected):
         table : str
             Such as ``orders`` or ``sales.orders``.
         keys : iterable of mapping, optional
-            Send only the rows with these keys, such as ``[{"id": 7}]``.
+            Send only the rows with these keys, spelled as in the topic: ``[{"id": 7}]``.
         """
+        self._request_snapshot(name, table, keys, is_verified=False)
+
+    def _request_snapshot(
+        self, name: str, table: str, keys: Iterable[Mapping[str, Any]] | None, *, is_verified: bool
+    ) -> None:
         if self._entry(name).type != "source":
             raise ConfigError(f"connector {name} is a sink: name the source of table {table}")
         listed = None if keys is None else to_json([dict(key) for key in keys])
@@ -192,7 +197,7 @@ class Connectors(Connected):
             number = max(int(since_1970() * 1000), done + 1, *(one.id + 1 for one in pending))
             is_few = listed is not None and len(listed) + len(str(pending)) <= _LONGEST_KEYS
             chosen = json.loads(listed) if listed and is_few else None
-            entry.snapshots = [*pending, SnapshotRequest(number, table, chosen)]
+            entry.snapshots = [*pending, SnapshotRequest(number, table, chosen, is_verified)]
 
         def is_answered(status: ConnectorStatus) -> bool:
             for task in status.tasks:

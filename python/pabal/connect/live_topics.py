@@ -34,6 +34,7 @@ class LiveTopics(TableTopics):
 
     def __init__(self, task: Task, claims: MutableSet[str], refused: Mapping[str, str]) -> None:
         self.watched: dict[str, bool] = {}  # Whether the table has a key.
+        self.repaired: set[str] = set()
         self.live: list[Comparison] = []  # They have to see the records that are sent.
         self.pipeline = Pipeline(task)
         self._task = task
@@ -57,8 +58,10 @@ class LiveTopics(TableTopics):
     def _names(self) -> dict[str, str]:
         return {_folded(topic): topic for topic in self._clients.admin.list_topics()}
 
-    def watch(self, topic: str, *, has_key: bool) -> None:
+    def watch(self, topic: str, *, has_key: bool, is_repaired: bool = True) -> None:
         self.watched[topic] = has_key
+        if is_repaired:
+            self.repaired.add(topic)
 
     def is_empty(self, topic: str) -> bool:
         return not any(self._offsets(topic, "latest"))
@@ -110,14 +113,15 @@ class LiveTopics(TableTopics):
                 if comparison.origin.topic == topic:
                     comparison.spare(records)
 
-    def create(self, topic: str, config: Mapping[str, object]) -> None:
-        """Create a topic with a source's settings, unless it exists."""
+    def create(self, topic: str, config: Mapping[str, object], origin: str) -> None:
+        """Create a topic unless it exists. ``origin`` is its name before the transforms."""
         if topic in self._existing:
             return
         options = self._task.definition.options
         given = options.topic_settings or {}
         is_free = not any(name.startswith(_CLEANUP_SETTINGS) for name in given)
-        compaction = _COMPACTION if is_free and self.watched.get(topic) else {}
+        is_compacted = is_free and origin in self.repaired and self.watched[origin]
+        compaction = _COMPACTION if is_compacted else {}
         try:
             if not self._clients.has_topic(topic):
                 self._clients.create_topic(

@@ -1,7 +1,8 @@
 """The comparison of a table's snapshot with its topic, which yields the records that differ.
 
 The topic then has ordinary deletes for the rows that are gone, so every kind of reader ends up with
-the table as it is. Both sides are kept in a temporary file, because a table may not fit in memory.
+the table as it is. The topic is read first, into a temporary file, because a table may not fit in
+memory. Each row of the snapshot is then crossed off there, and what is left over is gone.
 """
 
 from __future__ import annotations
@@ -9,7 +10,8 @@ from __future__ import annotations
 import hashlib
 import marshal
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal, NamedTuple
 
@@ -36,53 +38,24 @@ _REWRITTEN = "__deleted"  # The field in which ExtractNewRecordState marks a del
 # `name` identifies a row: its key, or without one its digest, of which there may be several copies.
 _TABLES = """
     pragma journal_mode = off;
+    pragma cache_size = -32000;
     create table old (topic, name, digest, copies, owner, part, time, record,
         primary key (topic, name));
-    create table new (topic, name, digest, record);
+    create table new (topic, name, record);
     create table spared (topic, name, primary key (topic, name)) without rowid;
-    create table asked (name primary key, record) without rowid;
     begin;
 """
+_ADD = "insert into old values (?, ?, ?, ?, ?, ?, ?, ?) on conflict (topic, name) do update"
 # A key is in two partitions after its schema or their number has changed.
-_REMEMBER_KEY = """
-    insert into old values (?, ?, ?, ?, ?, ?, ?, ?) on conflict (topic, name) do update
+_REMEMBER_KEY = f"""{_ADD}
     set (digest, copies, owner, part, time, record) = (excluded.digest, excluded.copies,
         excluded.owner, excluded.part, excluded.time, excluded.record)
     where excluded.part = part or excluded.time >= time
 """
-_COUNT_ROW = """
-    insert into old values (?, ?, ?, ?, ?, ?, ?, ?) on conflict (topic, name) do update
-    set copies = copies + excluded.copies
-"""
-_UNCOUNT_ROW = "update old set copies = copies - 1 where (topic, name) = (?, ?) and copies > 0"
-_IS_CHOSEN = """
-    not exists (select 1 from spared where (topic, name) = (side.topic, side.name))
-    and (not :is_partial or side.name in (select name from asked))
-"""
-_IN_NEW = "from new where (topic, name) = (side.topic, side.name)"
-# Unless the copies of a row without a key agree in number, all are deleted and inserted again.
-_GONE = f"""
-    select rowid, record, max(copies, 1) from old as side
-    where rowid > :after and owner = 'mine' and (copies > 0 or :is_partial) and {_IS_CHOSEN}
-        and case when name = digest then :resends or copies <> (select count(*) {_IN_NEW})
-            else not exists (select 1 {_IN_NEW}) end
-    order by rowid
-"""
-_DIFFERENT = f"""
-    select rowid, record, 1 from new as side
-    where rowid > :after and {_IS_CHOSEN} and (:resends or not exists (
-        select 1 from old where (topic, name, digest) = (side.topic, side.name, side.digest)
-            and owner = 'mine' and copies = (select count(*) {_IN_NEW})))
-    order by rowid
-"""
-_NEVER_SENT = """
-    select record from asked where name not in (
-        select name from old union all select name from new union all select name from spared)
-"""
-_UNDECIDED = f"""
-    select count(*) from old as side
-    where owner = 'unknown' and copies > 0 and {_IS_CHOSEN} and not exists (select 1 {_IN_NEW})
-"""
+_COUNT_ROW = f"{_ADD} set copies = copies + 1"
+_ROW = "(topic, name) = (?, ?)"
+_CROSS_OFF = f"update old set copies = copies - 1 where {_ROW} and copies > 0"
+_CROSS_OFF_EQUAL = f"{_CROSS_OFF} and digest = ? and owner = 'mine'"
 
 Owner = Literal["mine", "other", "unknown"]
 
@@ -115,9 +88,14 @@ class Comparison(Replacement):
         self.is_closed = False
         self._task = task
         self._pipeline = pipeline
-        self._topics = set(topics)
-        self._keys = request.keys if request else None
+        self._topics = list(topics)
         self._resends = request is not None
+        self._is_verified = request is not None and request.is_verified
+        # The requested keys by their names, unless the whole table is compared.
+        self._asked: dict[bytes, ConnectRecord] | None = None
+        if request and request.keys is not None:
+            self._asked = dict(pair for key in request.keys for pair in self._named(key))
+        self._found: set[bytes] = set()  # Those of them that the table or the topic has.
         self._file = sqlite3.connect("", isolation_level=None)  # SQLite removes it.
         self._file.executescript(_TABLES)
 
@@ -125,87 +103,147 @@ class Comparison(Replacement):
         self.is_closed = True
         self._file.close()
 
+    def begin(self) -> Iterator[Converted]:
+        for topic in self._topics:
+            yield from self._read(topic)
+
     def add(self, batch: SourceBatch[Any]) -> None:
-        rows = []
         for record in (one for given in records_of(batch) for one in self._pipeline(given)):
+            if record.topic not in self._topics:  # An earlier version has not stored its routes.
+                self._topics.append(record.topic)
+                deque(self._read(record.topic), maxlen=0)
             row = self._row_of(record)
-            self._topics.add(record.topic)
-            rows.append((record.topic, row and row.name, row and row.digest, _packed(record)))
-        self._file.executemany("insert into new values (?, ?, ?, ?)", rows)
+            if self._is_asked_for(row) and not (row and self._cross_off(record.topic, row)):
+                values = (record.topic, row and row.name, _packed(record))
+                self._file.execute("insert into new values (?, ?, ?)", values)
+
+    def _cross_off(self, topic: str, row: _Row) -> bool:
+        """Note that the table has a row, and return whether the topic's readers have it too."""
+        execute = self._file.execute
+        if not self._resends and execute(_CROSS_OFF_EQUAL, (topic, row.name, row.digest)).rowcount:
+            return True
+        if row.has_key:  # Otherwise the old row has to be deleted first.
+            execute(_CROSS_OFF, (topic, row.name))
+        return False
 
     def spare(self, records: Sequence[ConnectRecord]) -> None:
         """Leave alone the rows of changes, which are at least as new as the snapshot."""
         for record in records:
-            if row := self._row_of(record):
+            if (row := self._row_of(record)) and self._is_asked_for(row):
                 self._file.execute("replace into spared values (?, ?)", (record.topic, row.name))
 
-    def finish(self, position: str) -> Iterator[Converted | None]:
-        self._file.execute("create index names on new (topic, name)")
-        self._ask()
-        yield None  # Commits the changes that were sent so far.
-        for topic in sorted(self._topics):
-            yield from self._read(topic)
+    def finish(self, position: str) -> Iterator[Converted]:
         deleted = sent = 0
         if self.origin.has_deletes:
-            for page in self._pages(_GONE):
+            self._add_unknown_keys()
+            for page in self._pages("select topic, name, record, copies, owner from old"):
                 deleted += len(page)
                 yield self._item([one for old in page for one in self._deletes(old, position)])
-            if not self.origin.server:  # Only in pabal's format is the key known without a record.
-                for (packed,) in self._file.execute(_NEVER_SENT).fetchall():
-                    yield self._item(self._deletes(_unpacked(packed), position))
-            self._warn_of_undecided()
-        for page in self._pages(_DIFFERENT):
+        for page in self._pages("select topic, name, record, 1, 'mine' from new"):
             sent += len(page)
             yield self._item(page)
         message = "the snapshot of %s is complete: %s sent, and %d deleted"
         self._task.log.info(message, self.origin.table, counted(sent, "row"), deleted)
 
-    def _item(self, records: Sequence[ConnectRecord]) -> Converted:
+    def _item(self, records: Sequence[ConnectRecord] = ()) -> Converted:
         return Converted(None, self.origin.topic, records)
 
-    def _ask(self) -> None:
-        """Store the keys of a request, as the transforms turn them out."""
-        headers = [(changes.OPERATION, changes.DELETE), (changes.TABLE, self.origin.table.encode())]
-        for key in self._keys or ():
-            record = ConnectRecord(self.origin.topic, None, to_json(key).encode(), headers)
-            for result in [record] if self.origin.server else self._pipeline(record):
-                row = self._row_of(result)
-                name = row.name if row else _name_of(key)
-                self._file.execute("replace into asked values (?, ?)", (name, _packed(result)))
+    def _pages(self, query: str) -> Iterator[list[ConnectRecord]]:
+        """Yield the records that a query finds, and a page also for each run of other rows.
 
-    def _read(self, topic: str) -> Iterator[None]:
+        The log has its turns between the pages, so each row is checked as late as possible.
+        """
+        page: list[ConnectRecord] = []
+        steps = size = 0
+        for topic, name, packed, copies, owner in self._file.execute(query):
+            for _ in range(max(copies, 1)):
+                if copies and owner != "other" and not self._is_spared(topic, name):
+                    if owner == "mine":
+                        page.append(_unpacked(packed))
+                        size += len(packed)
+                    else:
+                        self.doubt = f"another connector may have sent rows to {topic}"
+                steps += 1
+                if steps >= _PAGE_ROWS or size >= _PAGE_BYTES:
+                    yield page
+                    page, steps, size = [], 0, 0
+        yield page
+
+    def _is_spared(self, topic: str, name: bytes | None) -> bool:
+        found = self._file.execute(f"select 1 from spared where {_ROW}", (topic, name))
+        return found.fetchone() is not None
+
+    # Requests for single rows.
+
+    def _named(self, key: Mapping[str, Any]) -> Iterator[tuple[bytes, ConnectRecord]]:
+        """Yield the name and a delete for a key, as the transforms turn it out."""
+        headers = [(changes.OPERATION, changes.DELETE), (changes.TABLE, self.origin.table.encode())]
+        record = ConnectRecord(self.origin.topic, None, to_json(key).encode(), headers)
+        for result in [record] if self.origin.server else self._pipeline(record):
+            row = self._row_of(result)
+            yield row.name if row else _name_of(key), result
+
+    def _is_asked_for(self, row: _Row | None) -> bool:
+        if self._asked is None:
+            return True
+        if row is None or row.name not in self._asked:
+            return False
+        self._found.add(row.name)
+        return True
+
+    def _add_unknown_keys(self) -> None:
+        """Have the rows deleted that only a copy has."""
+        unknown = {
+            name: one for name, one in (self._asked or {}).items() if name not in self._found
+        }
+        # A sink may take 2.0 for the key 2. And Debezium's deletes need more than a key.
+        if self._is_verified and not self.origin.server:
+            for name, record in unknown.items():
+                facts = (b"", 1, "mine", 0, 0, _packed(record))
+                self._file.execute(_REMEMBER_KEY, (record.topic, name, *facts))
+        elif unknown:
+            self._task.warn(
+                f"nothing was sent for {counted(len(unknown), 'key')} that neither "
+                f"{self.origin.table} nor its topic has, such as {next(iter(unknown)).decode()}"
+            )
+
+    # The topic.
+
+    def _read(self, topic: str) -> Iterator[Converted]:
         """Find out which rows a reader of a topic has."""
         clients = self._task.storage.clients
         if not clients.has_topic(topic):
             return
         ends = clients.admin.list_offsets(topic)
-        if self._keys is None and any(clients.admin.list_offsets(topic, "earliest").values()):
-            self._task.warn(
-                f"retention has deleted records of {topic}, so copies may keep rows that "
-                f"{self.origin.table} has lost: run pabal connect verify --repair"
-            )
+        if any(clients.admin.list_offsets(topic, "earliest").values()):
+            self.doubt = f"retention has deleted records of {topic}"
         with clients.consumer() as consumer:
             consumer.assign(list(ends))
             while any(consumer.position(at) < (end or 0) for at, end in ends.items()):
                 for record in consumer.poll(_POLL_SECONDS, _PAGE_ROWS):
                     self._remember(record)
-                yield None
+                yield self._item()
 
     def _remember(self, found: Record) -> None:
         record = ConnectRecord(found.topic, found.value, found.key, found.headers)
-        if (row := self._row_of(record)) is None:
+        row = self._row_of(record)
+        if row is None and record.value is not None:
+            self.doubt = f"{record.topic} has records in another format"
+        if row is None or not self._is_asked_for(row):
             return
         owner = self._owner_of(record, row.change)
         place = (record.topic, row.name)
         if not row.has_key and owner != "mine":
             place = (record.topic, owner.encode() + row.name)
         if not row.has_key and row.is_delete:
-            if not self._file.execute(_UNCOUNT_ROW, place).rowcount and owner == "mine":
+            if not self._file.execute(_CROSS_OFF, place).rowcount and owner == "mine":
                 self._resends = True  # What sinks have made of a delete without a row is unknown.
             return
-        packed = _packed(record if row.change else replace(record, value=None))
-        copies = 0 if row.is_delete else 1
-        facts = (row.digest, copies, owner, found.partition, found.timestamp, packed)
+        if row.change is None:
+            record = ConnectRecord(found.topic, None, found.key, found.headers)
+        # A copy may have missed the delete of a row that is asked for.
+        copies = 0 if row.is_delete and self._asked is None else 1
+        facts = (row.digest, copies, owner, found.partition, found.timestamp, _packed(record))
         self._file.execute(_REMEMBER_KEY if row.has_key else _COUNT_ROW, place + facts)
 
     def _row_of(self, record: ConnectRecord) -> _Row | None:
@@ -214,7 +252,8 @@ class Comparison(Replacement):
         try:
             if record.key and changes.OPERATION in headers and self._pipeline.is_empty:
                 content = (record.value or b"") + (headers.get(changes.COLUMNS) or b"")
-                name = _name_of(decode(record.key, None).key)
+                is_simple = record.key.startswith(b'{"') and b"," not in record.key
+                name = record.key if is_simple else _name_of(decode(record.key, None).key)
                 return _Row(name, _digest(content), record.value is None, None)
             plain = self._pipeline.as_json(record)
             change = decode(plain.key, plain.value, plain.headers)
@@ -244,31 +283,6 @@ class Comparison(Replacement):
         if changes.CONNECTOR in headers:
             return "mine" if headers[changes.CONNECTOR] == own_name.encode() else "unknown"
         return "mine" if record.topic.startswith(f"{own_name}.") else "unknown"
-
-    def _pages(self, query: str) -> Iterator[list[ConnectRecord]]:
-        """Yield the records that a query finds. Each page is a new query, as rows are spared."""
-        parameters = {"after": 0, "resends": self._resends, "is_partial": self._keys is not None}
-        while True:
-            page: list[ConnectRecord] = []
-            size = 0
-            cursor = self._file.execute(query, parameters)
-            for parameters["after"], packed, copies in cursor:
-                page += [_unpacked(packed)] * copies
-                size += len(packed) * copies
-                if len(page) >= _PAGE_ROWS or size >= _PAGE_BYTES:
-                    break
-            cursor.close()
-            if not page:
-                return
-            yield page
-
-    def _warn_of_undecided(self) -> None:
-        ((count,),) = self._file.execute(_UNDECIDED, {"is_partial": self._keys is not None})
-        if count:
-            self._task.warn(
-                f"{self.origin.table} lacks {counted(count, 'row')} of its topic, which are not "
-                "deleted because another connector may have sent them: run pabal connect verify"
-            )
 
     def _deletes(self, old: ConnectRecord, position: str) -> list[ConnectRecord]:
         """Return the records that delete a row, in the format of the record that wrote it."""
@@ -310,8 +324,7 @@ def _as_delete(value: bytes, now: int) -> bytes | None:
 
 def _name_of(key: object) -> bytes:
     """Return the same bytes for keys that differ only in their schema or the order of fields."""
-    fields = key if isinstance(key, dict) else {"": key}
-    return to_json(sorted(fields.items())).encode()
+    return to_json(dict(sorted(key.items())) if isinstance(key, dict) else key).encode()
 
 
 def _digest(content: bytes) -> bytes:

@@ -53,7 +53,7 @@ class PlanningTask(Task):
 
 
 class _Isolated(Exception):
-    """A watched topic has refused a record. The source starts again without its table."""
+    """A table's topic has refused a record. The source starts again without its table."""
 
     def __init__(self, topic: str, reason: str) -> None:
         super().__init__(reason)
@@ -241,7 +241,7 @@ class _Sender:
                 f"{error}; raise the topic's max.message.bytes or drop the record in a transform, "
                 "and restart the connector"
             )
-        if isinstance(error, TopicRefused) and topic in self._live_topics.watched:
+        if isinstance(error, TopicRefused) and topic in self._live_topics.repaired:
             error = _Isolated(topic, str(error))
         self._failure = error
         raise error
@@ -255,7 +255,7 @@ class _Sender:
             news = {topic: replace(one, format=min(formats)) for topic, one in news.items()}
         try:
             for topic in news:
-                self._create(topic)
+                self._create(topic, topic)
             announcements.write(self._task.storage.clients, news)
         except (errors.PabalError, TimeoutError, ConfigError) as error:
             self._task.log.warning(
@@ -359,10 +359,10 @@ class _Sender:
 
     def _use(self, topic: str) -> None:
         self._topics.add(topic)
-        self._create(topic)
+        self._create(topic, self._origin)
 
-    def _create(self, topic: str) -> None:
-        self._live_topics.create(topic, self._source.topic_config(topic))
+    def _create(self, topic: str, origin: str) -> None:
+        self._live_topics.create(topic, self._source.topic_config(topic), origin)
 
 
 def _all_encoded(items: Sequence[Any]) -> list[bytes | None]:

@@ -6,14 +6,14 @@ These classes are the answers without a worker, as in ``check``: no topic exists
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from pabal.connect.api import Offset, SourceBatch
 
-__all__ = ["Origin", "Replacement", "SnapshotRequest", "TableTopics"]
+__all__ = ["Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
 
 
 @dataclass(frozen=True)
@@ -23,6 +23,8 @@ class SnapshotRequest:
     id: int  # Ascends, also when the connector is created again.
     table: str
     keys: Sequence[Mapping[str, Any]] | None = None
+    # `verify` has found that only these keys differ. So one that the table lacks is not misspelled.
+    is_verified: bool = False
 
 
 @dataclass(frozen=True)
@@ -38,21 +40,34 @@ class Origin:
 
 
 class Replacement:
-    """Takes a snapshot of one table, and makes the table's topic equal to it."""
+    """Takes a snapshot of one table, and makes the table's topic equal to it.
+
+    The source passes on the items that `begin` and `finish` yield, `stamped` with its offset.
+    """
+
+    doubt: str | None = None  # After `finish`: why deletes may be missing.
+
+    def begin(self) -> Iterator[Offset[Any]]:
+        """Read the topic. The source's earlier records have to be committed."""
+        return iter(())
 
     def add(self, batch: SourceBatch[Any]) -> SourceBatch[Any] | None:
         """Take rows of the snapshot. Return them if they are to be sent as they are."""
         return batch
 
-    def finish(self, position: str) -> Iterator[Offset[Any] | None]:
-        """Yield the deletes and then the rows that the topic needs, or None while it is read.
-
-        The source passes each item on, after it has set its ``offset``.
-        """
+    def finish(self, position: str) -> Iterator[Offset[Any]]:
+        """Yield the deletes and then the rows that the topic needs."""
         return iter(())
 
     def close(self) -> None:
         """Remove the temporary file."""
+
+
+def stamped(items: Iterable[Offset[Any]], offset: Callable[[], object]) -> Iterator[Offset[Any]]:
+    """Yield the items of a `Replacement`, each with the source's offset at that moment."""
+    for item in items:
+        item.offset = offset()
+        yield item
 
 
 class TableTopics:
@@ -60,15 +75,15 @@ class TableTopics:
 
     @property
     def refused(self) -> Mapping[str, str]:
-        """The watched topics that cannot be written until a restart, with the reasons."""
+        """The repaired topics that cannot be written until a restart, with the reasons."""
         return {}
 
     def free_name(self, topic: str) -> str:
         """Return a name that brokers accept beside the others. They take ``.`` for ``_``."""
         return topic
 
-    def watch(self, topic: str, *, has_key: bool) -> None:
-        """Promise that a `Replacement` can make up for any records that the topic misses."""
+    def watch(self, topic: str, *, has_key: bool, is_repaired: bool = True) -> None:
+        """Declare a table's topic. If it ``is_repaired``, a snapshot makes up for lost records."""
 
     def is_empty(self, topic: str) -> bool:
         """Return whether nothing was ever sent to a topic."""
@@ -81,7 +96,7 @@ class TableTopics:
     def replacement(
         self, origin: Origin, *, is_live: bool, request: SnapshotRequest | None
     ) -> Replacement:
-        """Begin a replacement, after the earlier records are committed.
+        """Return the replacement for a table's next snapshot.
 
         With ``is_live``, the table's changes go on meanwhile, and the rows that they touch are left
         to them. Rows that the topic already has are sent only for a ``request``.

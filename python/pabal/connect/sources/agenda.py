@@ -10,11 +10,12 @@ from pabal.connect.sources.rows import TableId
 from pabal.connect.table_topics import SnapshotRequest
 from pabal.real_time import backoff
 
-__all__ = ["Agenda", "Need", "Postponed"]
+__all__ = ["PATIENCE", "Agenda", "Need", "Postponed"]
 
 _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
-_PATIENCE = 4  # The failures after which an error counts as a problem of the table.
+_REST = 4  # A table that needs snapshots all the time gets at most a fifth of the time.
+PATIENCE = 4  # The failures of a snapshot after which the status tells of them.
 
 
 class Postponed(Exception):
@@ -28,20 +29,22 @@ class Need:
     reason: str
     serial: int  # Needs are numbered as they arise.
     request: SnapshotRequest | None = None
+    keeps_rows: bool = False  # Nothing suggests that the copies need deletes.
     failures: int = 0
     error: str = ""
     is_problem: bool = False
-    is_excused: bool = False  # Nobody waits for it, because it has failed.
+    is_awaited: bool = True  # By `wait_until_caught_up`, which gives up on a problem.
 
     def joined(self, later: Need) -> Need:
         """Return the need that one snapshot meets for both."""
         first, second = self.request, later.request
         request = first or second
-        if request:
-            is_partial = first and second and first.keys is not None and second.keys is not None
-            keys = [key for one in (first, second) if one for key in one.keys or ()]
-            request = replace(request, keys=keys if is_partial else None)
-        return replace(self, request=request)
+        if first and second and first.keys is not None and second.keys is not None:
+            is_verified = first.is_verified and second.is_verified
+            request = replace(first, keys=[*first.keys, *second.keys], is_verified=is_verified)
+        elif request:
+            request = replace(request, keys=None)
+        return replace(self, request=request, keeps_rows=self.keeps_rows and later.keeps_rows)
 
 
 class Agenda:
@@ -60,14 +63,17 @@ class Agenda:
     def __contains__(self, table: TableId) -> bool:
         return table in self.running or table in self._waiting
 
-    def is_waiting(self, table: TableId) -> bool:
-        """Return whether a table will get a snapshot that has not begun yet."""
-        return table in self._waiting
-
-    def add(self, table: TableId, reason: str, request: SnapshotRequest | None = None) -> None:
-        """Ask for a snapshot that begins after this moment."""
+    def add(
+        self,
+        table: TableId,
+        reason: str,
+        request: SnapshotRequest | None = None,
+        *,
+        keeps_rows: bool = False,
+    ) -> None:
+        """Ask for a snapshot that begins after this moment. It may join one that waits."""
         self.serial += 1
-        self._wait(table, Need(reason, self.serial, request))
+        self._wait(table, Need(reason, self.serial, request, keeps_rows))
 
     def _wait(self, table: TableId, need: Need) -> None:
         other = self._waiting.get(table)
@@ -85,20 +91,23 @@ class Agenda:
         self.running[table] = self._waiting.pop(table)
         return self.running[table]
 
-    def finish(self, table: TableId, rest_until: float) -> None:
-        """Note that a need is met. The next snapshot of the table waits until ``rest_until``."""
+    def finish(self, table: TableId, began: float, now: float) -> None:
+        """Note that a need is met."""
         del self.running[table]
-        self._not_before[table] = rest_until
+        self._not_before[table] = now + _REST * (now - began)
 
-    def fail(self, table: TableId, error: Exception, now: float) -> None:
+    def fail(self, table: TableId, error: Exception, began: float, now: float) -> None:
         """Put a need back, with a pause."""
         need = self.running.pop(table)
         need.failures += 1
         need.error = str(error).strip() or type(error).__name__
-        need.is_problem = need.is_excused = isinstance(error, ConfigError) or (
-            need.failures > _PATIENCE and not isinstance(error, Postponed)
+        need.is_problem = isinstance(error, ConfigError) or (
+            need.failures > PATIENCE and not isinstance(error, Postponed)
         )
+        need.is_awaited = not need.is_problem
         pause = backoff(need.failures, _FIRST_PAUSE_SECONDS, _LONGEST_PAUSE_SECONDS)
+        if need.is_problem:
+            pause = max(pause, _REST * (now - began))
         self._not_before[table] = now + pause
         self._wait(table, need)
 
@@ -111,8 +120,8 @@ class Agenda:
         """End all pauses, because somebody waits for the tables."""
         self._not_before.clear()
         for _, need in self:
-            need.is_excused = False
+            need.is_awaited = True
 
-    def owes(self, serial: int) -> bool:
-        """Return whether a need up to this number is neither met nor has failed."""
-        return any(need.serial <= serial and not need.is_excused for _, need in self)
+    def is_done_up_to(self, serial: int) -> bool:
+        """Return whether each need up to this number is met, or has become a problem."""
+        return not any(need.serial <= serial and need.is_awaited for _, need in self)

@@ -12,7 +12,7 @@ The copier's fields of an offset are:
 - ``tables``: the ids of the tables whose changes are sent, and ``shapes``, their shapes.
 - ``stale``: those of them that need a snapshot, and ``resend``, the tables whose next snapshot is
   sent whole.
-- ``doubts``: why a table's copies may differ, if no snapshot can mend that.
+- ``doubts``: why a table's copies may differ although it was repaired as far as possible.
 - ``request``: the last `SnapshotRequest` that was taken.
 """
 
@@ -20,20 +20,18 @@ from __future__ import annotations
 
 from collections.abc import Generator, Mapping
 from contextlib import ExitStack, closing
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
 
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.kafka_config import suggestion
-from pabal.connect.sources.agenda import Agenda, Postponed
+from pabal.connect.sources.agenda import PATIENCE, Agenda, Need, Postponed
+from pabal.connect.sources.database_source import DatabaseSource, Items, Snapshot
 from pabal.connect.sources.held import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
 from pabal.connect.sources.shapes import Shape
-from pabal.connect.table_topics import Replacement, SnapshotRequest, TableTopics
+from pabal.connect.table_topics import Replacement, SnapshotRequest, TableTopics, stamped
 from pabal.real_time import monotonic
-
-if TYPE_CHECKING:
-    from pabal.connect.sources.log_source import Items, LogSource, Snapshot
 
 __all__ = ["Copier", "Route"]
 
@@ -41,8 +39,8 @@ _TURN_SECONDS = 0.2  # That a snapshot gets at a time.
 _LOG_TURN_SECONDS = 0.08  # That the log gets in between.
 _DISCOVERY_SECONDS = 1.0, 5.0  # Between two looks at the catalog; longer if they are slow.
 _TABLES_PER_SNAPSHOT = 200
-_PATIENCE = 3  # The failures of a snapshot after which the status says what it waits for.
 _TO_THE_LOG = Offset[Any](None)  # Ends a turn.
+_ALL_ROWS = SnapshotRequest(0, "")  # Has a snapshot sent whole, not only its difference.
 
 
 class Route(NamedTuple):
@@ -59,7 +57,8 @@ class _Copy:
     """A table of the snapshot that is under way."""
 
     table: Table
-    request: SnapshotRequest | None
+    need: Need
+    began: float = field(default_factory=monotonic)
     live: Replacement | None = None
     held: HeldChanges | None = None
     is_outdated: bool = False
@@ -68,7 +67,7 @@ class _Copy:
 class Copier:
     """The snapshots of one call of `LogSource.read`."""
 
-    def __init__(self, source: LogSource) -> None:
+    def __init__(self, source: DatabaseSource) -> None:
         self.next_turn = 0.0
         self._source = source
         self._agenda = Agenda()
@@ -89,24 +88,26 @@ class Copier:
 
     def _store(self, **fields: object) -> None:
         """Change the offset. Its lists are never changed in place, as records share them."""
-        needs = dict(self._agenda)
-        self._offset.update(
-            fields,
-            stale=[each for each in needs if each in self._offset.get("tables", ())],
-            resend=list(dict.fromkeys(each for each, need in self._agenda if need.request)),
-        )
+        offset = self._offset
+        offset.update(fields)
+        followed = set(offset.get("tables", ()))
+        offset["stale"] = [each for each in dict(self._agenda) if each in followed]
+        offset["resend"] = list({each: None for each, need in self._agenda if need.request})
         for name in ("stale", "resend", "doubts", "request"):
-            if not self._offset.get(name, True):
-                del self._offset[name]
+            if not offset.get(name):
+                offset.pop(name, None)
 
-    def _shape(self, table: TableId) -> Shape | None:
+    def _store_entry(self, name: str, table: TableId, value: str | None) -> None:
+        """Set or remove a table's entry in ``shapes`` or ``doubts``."""
+        entries = self._offset.get(name, {}) | {str(table): value}
+        self._store(**{name: {each: one for each, one in entries.items() if one}})
+
+    def _known_shape(self, table: TableId) -> Shape | None:
         text = self._offset["shapes"].get(str(table))
         return Shape.parse(text) if text else None
 
-    def _set_shape(self, each: TableId, table: Table) -> None:
-        self._store(shapes=self._offset["shapes"] | {str(each): str(Shape.of(table))})
-
-    def _mute(self, table: TableId) -> None:
+    def _unfollow(self, table: TableId) -> None:
+        """Drop a table's changes until it has a snapshot."""
         self._routes.pop(table, None)
         self._store(tables=[each for each in self._offset["tables"] if each != table])
 
@@ -119,16 +120,21 @@ class Copier:
         tables = self._tables = source._usable(source._find_tables())
         self._offset.pop("copying", None)
         followed = self._offset.setdefault("tables", list(tables))
-        shapes = {str(each): str(Shape.of(tables[each])) for each in followed if each in tables}
-        self._offset.setdefault("shapes", shapes)
+        if "shapes" not in self._offset:
+            self._store(
+                shapes=self._shapes({one: tables[one] for one in followed if one in tables})
+            )
         resend = self._offset.get("resend", ())
         for each in dict.fromkeys([*resend, *self._offset.get("stale", ())]):
-            request = SnapshotRequest(0, "") if each in resend else None
+            request = _ALL_ROWS if each in resend else None
             self._agenda.add(each, "was being copied at the last stop", request)
         for each in followed if self._topics.refused else ():
             if each not in tables:  # Its changes are dropped from now on.
                 self._agenda.add(each, "has a topic that refused a record")
         self._store()
+
+    def _shapes(self, tables: Mapping[TableId, Table]) -> dict[str, str]:
+        return {str(each): str(self._source._shape(table)) for each, table in tables.items()}
 
     def close(self) -> None:
         """Abandon the snapshot that is under way."""
@@ -147,17 +153,17 @@ class Copier:
     def _new_route(self, each: TableId, table: Table) -> Route:
         if not self.follows(each):
             return Route(table)
-        copy, shape, known = self._copies.get(each), Shape.of(table), self._shape(each)
+        copy, known = self._copies.get(each), self._known_shape(each)
+        shape = self._source._shape(table)
         if known and not shape.has_columns_of(known):
-            self.mark_stale(each, shape.difference(known))
-            if shape.name != known.name or (
-                not shape.has_identity_of(known) and (copy or self._can_repair(table))
-            ):
+            reason, is_same = shape.difference(known), shape.has_identity_of(known)
+            if shape.name != known.name or (not is_same and (copy or self._can_repair(table))):
                 if copy:
                     copy.is_outdated = True
-                self._agenda.add(each, shape.difference(known))
-                self._mute(each)
+                self._schedule(each, reason)
+                self._unfollow(each)
                 return Route(table)
+            self.mark_stale(each, reason, keeps_rows=is_same)
         encoder = self._source._change_encoder(table)
         if copy is None:
             return Route(table, encoder)
@@ -168,22 +174,28 @@ class Copier:
         copy = self._copies.get(table)
         return table in self._offset["tables"] or bool(copy and not copy.is_outdated)
 
-    def mark_stale(self, each: TableId, reason: str) -> None:
-        """Note that something has changed a table's rows without sending them."""
+    def mark_stale(self, each: TableId, reason: str, *, keeps_rows: bool = False) -> bool:
+        """Note that rows have changed without the log, and return whether they will be repaired."""
         if not self.follows(each):
-            return
+            return False
         table = self._tables.get(each)
         if table is None or each not in self._offset["tables"] or self._can_repair(table):
-            if each not in self._agenda:
-                self._next_discovery = 0.0
-            self._agenda.add(each, reason)
-            self._store()
-        elif self._source._repairs:
-            self._store(doubts=self._offset.get("doubts", {}) | {str(each): reason})
+            self._schedule(each, reason, keeps_rows=keeps_rows)
+            return True
+        if self._source._repairs:
+            doubt = f"it {reason}, has no key, and its topic has lost records: empty its copies"
+            self._store_entry("doubts", each, f"{doubt} and run pabal connect snapshot")
         else:
             self._source._warn(
                 f"table {table} {reason}, so its copies may differ: run pabal connect snapshot"
             )
+        return False
+
+    def _schedule(self, each: TableId, reason: str, *, keeps_rows: bool = False) -> None:
+        if each not in self._agenda:
+            self._next_discovery = 0.0
+        self._agenda.add(each, reason, keeps_rows=keeps_rows)
+        self._store()
 
     def _can_repair(self, table: Table) -> bool:
         """Without a key, the rows of a copy are known only from all records of the topic."""
@@ -200,23 +212,20 @@ class Copier:
         """Return whether the snapshots are sent that were needed at the first call."""
         if self._goal is None and self._next_discovery:
             self._goal = self._agenda.serial
-        return self._goal is not None and not self._agenda.owes(self._goal)
+        return self._goal is not None and self._agenda.is_done_up_to(self._goal)
 
     def facts(self) -> dict[str, Any]:
         """Return the part of `Source.status` that is about snapshots."""
         names = {str(each): str(table) for each, table in self._tables.items()}
         needs = {names[str(each)]: need for each, need in self._agenda if str(each) in names}
         problems = {name: need.error for name, need in needs.items() if need.is_problem}
-        for each, reason in self._offset.get("doubts", {}).items():
-            if each in names:
-                problems[names[each]] = (
-                    f"its changes are sent, but it {reason}; it has no key and its topic has lost "
-                    "records, so empty its copies and run pabal connect snapshot"
-                )
+        for each, doubt in self._offset.get("doubts", {}).items():
+            if each in names and names[each] not in needs:
+                problems[names[each]] = f"its changes are sent, but its copies may differ: {doubt}"
         waits = [
             f"{need.error}, to take a snapshot of {name}"
             for name, need in needs.items()
-            if need.failures > _PATIENCE and not need.is_problem
+            if need.failures >= PATIENCE and not need.is_problem
         ]
         return {
             "phase": "snapshot" if self._copies or not self._offset else "log",
@@ -251,19 +260,15 @@ class Copier:
         source._announce(tables)
         followed = set(self._offset["tables"])
         for each in followed - tables.keys():
-            if each not in self._agenda:
-                self._agenda.add(each, "is gone")
+            self._agenda.add(each, "is gone")
         for each, table in tables.items():
-            shape, known = Shape.of(table), self._shape(each)
-            if each not in followed or known is None or shape.name != known.name:
-                if each not in self._agenda:
-                    self._agenda.add(
-                        each, shape.difference(known) if known else "is not copied yet"
-                    )
-            elif shape != known and not self._agenda.is_waiting(each):
-                self.mark_stale(each, shape.difference(known))
-                if not self._agenda.is_waiting(each):  # It cannot be repaired, and that was said.
-                    self._set_shape(each, table)
+            shape, known = source._shape(table), self._known_shape(each)
+            if known is None or shape.name != known.name or not self.follows(each):
+                self._agenda.add(each, shape.difference(known) if known else "is new")
+            elif shape != known and not self.mark_stale(
+                each, shape.difference(known), keeps_rows=shape.has_rows_of(known)
+            ):
+                self._store_entry("shapes", each, str(shape))  # The user has been told.
         shortest, longest = _DISCOVERY_SECONDS
         self._next_discovery = monotonic() + min(max(50 * (monotonic() - began), shortest), longest)
 
@@ -276,15 +281,26 @@ class Copier:
             if request.id <= self._offset.get("request", 0):
                 continue
             try:
-                each = _named(self._tables, request.table)
+                self._take(request)
             except ConfigError as error:
                 self._topics.answer(request, str(error))
             else:
-                keys = request.keys if self._tables[each].key else None
-                self._agenda.add(each, "was asked for", replace(request, keys=keys))
-                self._agenda.hurry()
                 self._topics.answer(request, None)
             self._store(request=request.id)
+
+    def _take(self, request: SnapshotRequest) -> None:
+        each = _named(self._tables, request.table)
+        table = self._tables[each]
+        for key in request.keys or ():
+            if set(key) != set(table.key) and not request.is_verified:
+                columns = ", ".join(table.key) or "no columns"
+                raise ConfigError(f"the key of {table} has {columns}, not {', '.join(key)}")
+        if request.is_verified or request.keys is None:
+            self._store_entry("doubts", each, None)
+        if request.keys is None or request.keys:
+            chosen = request if table.key else _ALL_ROWS
+            self._agenda.add(each, "was asked for", chosen, keeps_rows=True)
+            self._agenda.hurry()
 
     # Snapshots.
 
@@ -294,23 +310,28 @@ class Copier:
         tables = self._tables = source._usable(source._prepare_tables())
         with ExitStack() as stack:
             snapshot = yield from source._open_snapshot(tables, stack)
-            shapes = {str(each): str(Shape.of(table)) for each, table in tables.items()}
-            request = max((one.id for one in self._topics.requests()), default=0)
-            tables = tables if source.snapshot else {}
-            followed = [each for each in self._tables if each not in tables]
-            for each, table in tables.items():
-                is_empty = self._topics.is_empty(source._topic(table))
-                self._agenda.add(each, "", None if is_empty else SnapshotRequest(0, ""))
-                self._copies[each] = _Copy(table, self._agenda.begin(each).request)
-            self._store(tables=followed, shapes=shapes, request=request * source.snapshot)
+            self._store(tables=[] if source.snapshot else list(tables), shapes=self._shapes(tables))
             stack.callback(self._end_round)
-            for each in tables:
-                try:
-                    yield from self._send(snapshot, each)
-                except (Postponed, ConfigError) as error:
-                    self._agenda.fail(each, error, monotonic())
-                    break
+            if source.snapshot:
+                yield from self._send_all(snapshot)
         yield Offset(self._offset.copy())
+
+    def _send_all(self, snapshot: Snapshot) -> Items:
+        self._take_requests()  # This snapshot serves those that were made so far.
+        for each, table in self._tables.items():
+            is_empty = self._topics.is_empty(self._source._topic(table))
+            self._agenda.add(each, "is copied anew", None if is_empty else _ALL_ROWS)
+            self._copies[each] = _Copy(table, self._agenda.begin(each))
+        self._store()
+        for each, copy in list(self._copies.items()):
+            try:
+                for item in self._send(snapshot, each):
+                    yield item
+                    if self._has_new_requests():
+                        self._take_requests()
+            except (Postponed, ConfigError) as error:
+                self._agenda.fail(each, error, copy.began, monotonic())
+                return
 
     def _copy_some(self) -> Items:
         """Take one snapshot of the tables that need it, and drop those that are gone."""
@@ -337,7 +358,7 @@ class Copier:
             except Exception as error:
                 source.context.log.info("a snapshot is put off: %s", error)
                 for each in current:
-                    self._agenda.fail(each, error, monotonic())
+                    self._agenda.fail(each, error, self._copies[each].began, monotonic())
                 self._next_discovery = 0.0
 
     def _follow_up_to(self, position: str) -> Generator[SourceItem[Any], None, None]:
@@ -345,25 +366,26 @@ class Copier:
             yield _TO_THE_LOG
 
     def _begin(self, each: TableId, table: Table | None, stack: ExitStack) -> None:
-        need, known = self._agenda.begin(each), self._shape(each)
+        need, known = self._agenda.begin(each), self._known_shape(each)
         self._routes.pop(each, None)
         if table is None:
-            self._agenda.finish(each, 0.0)
-            self._mute(each)
-            shapes = self._offset["shapes"]
-            self._store(shapes={name: shapes[name] for name in shapes if name != str(each)})
+            self._agenda.finish(each, 0.0, 0.0)
+            self._unfollow(each)
+            self._store_entry("shapes", each, None)
+            self._store_entry("doubts", each, None)
             return
         self._source.context.log.info("taking a snapshot of %s, which %s", table, need.reason)
-        copy = self._copies[each] = _Copy(table, need.request)
-        is_kept = known is not None and known.has_identity_of(Shape.of(table))
+        copy = self._copies[each] = _Copy(table, need)
+        shape = self._source._shape(table)
+        is_kept = known is not None and known.has_identity_of(shape)
         if table.key and is_kept and each in self._offset["tables"]:
             origin = self._source._encoder(table).origin
             copy.live = self._topics.replacement(origin, is_live=True, request=need.request)
             stack.callback(copy.live.close)
         else:
             copy.held = stack.enter_context(closing(HeldChanges()))
-            self._mute(each)
-        self._set_shape(each, table)
+            self._unfollow(each)
+        self._store_entry("shapes", each, str(shape))
 
     def _end_round(self) -> None:
         self._agenda.give_back()
@@ -373,9 +395,9 @@ class Copier:
 
     def _send(self, snapshot: Snapshot, each: TableId) -> Items:
         """Send one table of a snapshot, and let its changes go to the topic from then on."""
-        copy, began = self._copies[each], monotonic()
-        found = snapshot.tables.get(each)
-        copy.is_outdated |= not (found and Shape.of(found).has_columns_of(Shape.of(copy.table)))
+        copy, found, shape = self._copies[each], snapshot.tables.get(each), self._source._shape
+        copy.began = monotonic()
+        copy.is_outdated |= not (found and shape(found).has_columns_of(shape(copy.table)))
         with closing(self._records(snapshot, each, copy)) as items:
             while not copy.is_outdated:
                 try:
@@ -384,42 +406,46 @@ class Copier:
                     break
             else:
                 raise Postponed("the end of the changes to its schema")
-        # A table that needs snapshots all the time gets at most a fifth of the time.
-        self._agenda.finish(each, monotonic() + 4 * (monotonic() - began))
+        self._agenda.finish(each, copy.began, monotonic())
         del self._copies[each]
         self._routes.pop(each, None)
-        doubts = self._offset.get("doubts", {})
-        self._offset["tables"] = list(dict.fromkeys([*self._offset["tables"], each]))
-        self._store(doubts={name: doubts[name] for name in doubts if name != str(each)})
+        self._store(tables=list(dict.fromkeys([*self._offset["tables"], each])))
         yield Offset(self._offset.copy())
 
     def _records(self, snapshot: Snapshot, each: TableId, copy: _Copy) -> Items:
-        encoder, position = (
-            self._source._encoder(snapshot.tables[each]),
-            snapshot.transaction.position,
-        )
+        encoder = self._source._encoder(snapshot.tables[each])
+        position = snapshot.transaction.position
         replacement = copy.live or self._topics.replacement(
-            encoder.origin, is_live=False, request=copy.request
+            encoder.origin, is_live=False, request=copy.need.request
         )
         with closing(replacement):
-            for batch in snapshot.read(each):
-                if batch is None:
-                    yield None
-                    continue
-                keys, values, headers = encoder.snapshot(batch, snapshot.transaction)
-                offset = self._offset.copy()
-                yield replacement.add(
-                    SourceBatch(encoder.topic, values, keys, offset=offset, headers=headers)
-                )
-            for item in replacement.finish(position):
-                if item is not None:
-                    item.offset = self._offset.copy()
-                yield item
+            yield from stamped(replacement.begin(), self._offset.copy)
+            with closing(snapshot.read(each)) as batches:
+                for batch in batches:
+                    if batch is None:
+                        yield None
+                        continue
+                    keys, values, headers = encoder.snapshot(batch, snapshot.transaction)
+                    offset = self._offset.copy()
+                    rows = SourceBatch(encoder.topic, values, keys, offset=offset, headers=headers)
+                    yield replacement.add(rows) or Offset(offset)
+            yield from stamped(replacement.finish(position), self._offset.copy)
+        if replacement.doubt:
+            self._note_doubt(each, copy, replacement.doubt)
         for at, messages in copy.held or ():
             if not self._source._is_before(at, position):
                 for key, value, headers in messages:
                     offset = self._offset.copy()
                     yield SourceRecord(encoder.topic, value, key, offset=offset, headers=headers)
+
+    def _note_doubt(self, each: TableId, copy: _Copy, cause: str) -> None:
+        """Say that rows may have left a table for which no deletes could be sent."""
+        request, remedy = copy.need.request, "run pabal connect verify --repair"
+        if not copy.need.keeps_rows:
+            doubt = f"it {copy.need.reason}, and {cause}, so deletes may be missing: {remedy}"
+            self._store_entry("doubts", each, doubt)
+        elif request and request.keys is None:
+            self._source._warn(f"{cause}, so deletes of {copy.table} may be missing: {remedy}")
 
 
 def _named(tables: Mapping[TableId, Table], name: str) -> TableId:

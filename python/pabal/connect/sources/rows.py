@@ -38,6 +38,7 @@ class Column:
     declared: str = ""  # The database's own name of the type.
     precision: int = 6  # Digits after the seconds of a time.
     nullable: bool = True
+    version: str = field(default="", compare=False)  # Changes with its values, as the table's does.
 
 
 @dataclass(frozen=True)
@@ -48,7 +49,7 @@ class Table:
     name: str
     columns: tuple[Column, ...]
     key: tuple[str, ...]
-    # Changes whenever the catalog shows that rows may have changed without the log.
+    # Changes whenever the catalog shows that rows may have come or gone without the log.
     version: str = field(default="", compare=False)
 
     def __str__(self) -> str:

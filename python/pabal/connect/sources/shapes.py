@@ -15,23 +15,32 @@ class Shape(NamedTuple):
 
     Examples
     --------
-    >>> old = Shape.of(Table("shop", "orders", (), (), version="1"))
-    >>> new = Shape.parse(str(old))._replace(contents="0")
-    >>> new.has_identity_of(old), new.difference(old)
-    (True, 'was altered')
+    >>> old = Shape.of(Table("shop", "orders", (), (), version="1"), "shop.orders")
+    >>> new = Shape.parse(str(old))._replace(rows="0")
+    >>> new.has_identity_of(old), new.has_rows_of(old), new.difference(old)
+    (True, False, 'was altered')
     """
 
-    name: str
+    name: str  # Also that of its topic.
     key: str  # Without a key, all columns identify a row.
     columns: str
-    contents: str  # Only the catalog can tell it, not the log.
+    # Only the catalog can tell these two, not the log.
+    rows: str
+    values: str
 
     @classmethod
-    def of(cls, table: Table) -> Shape:
+    def of(cls, table: Table, topic: str) -> Shape:
         """Return the shape of a table."""
         types = {column.name: column.type for column in table.columns}
         key = sorted((name, types.get(name)) for name in table.key)
-        parts = ((table.schema, table.name), key or types, list(types), (types, table.version))
+        values = [(column.type, column.version) for column in table.columns]
+        parts = (
+            (table.schema, table.name, topic),
+            key or types,
+            list(types),
+            table.version,
+            values,
+        )
         return cls(*(f"{zlib.crc32(ascii(part).encode()):x}" for part in parts))
 
     @classmethod
@@ -50,10 +59,14 @@ class Shape(NamedTuple):
         """Return whether the shapes agree as far as the log describes them."""
         return self.has_identity_of(other) and self.columns == other.columns
 
+    def has_rows_of(self, other: Shape) -> bool:
+        """Return whether at most the values of the rows have changed."""
+        return self.has_identity_of(other) and self.rows == other.rows
+
     def difference(self, old: Shape) -> str:
         """Say what has happened to the table."""
         if self.name != old.name:
-            return "was renamed"
+            return "has another name or topic"
         if self.columns != old.columns:
             return "has other columns"
         return "has another key or other types" if self.key != old.key else "was altered"

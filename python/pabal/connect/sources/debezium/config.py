@@ -97,6 +97,7 @@ def _settings(
         "table_pattern": f"(?is){tables}.*",
         "column_pattern": f"(?is){_filter(config, 'column', '$')}.*",
         "snapshot": snapshot in _WITH_SNAPSHOT,
+        **({"resnapshot": True} if snapshot == "when_needed" else {}),
         "format": "debezium",
         **_format(config, defaults),
     }

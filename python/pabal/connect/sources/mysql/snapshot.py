@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from typing import Any
 
@@ -66,7 +66,7 @@ class MysqlSnapshot:
             for each, table in tables.items()
         }
 
-    def read(self, table: TableId) -> Iterator[Sequence[Row] | None]:
+    def read(self, table: TableId) -> Generator[Sequence[Row] | None, None, None]:
         described = self.tables[table]
         name = quoted(described.schema, described.name)
         self._lock(described, name)

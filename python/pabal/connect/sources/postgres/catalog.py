@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers.postgres import Connection
@@ -112,14 +113,14 @@ class Catalog:
         by_oid = {listing.oid: listing for listing in listings}
         columns: dict[int, list[Column]] = {oid: [] for oid in by_oid}
         keys: dict[int, dict[int, str]] = {oid: {} for oid in by_oid}
-        versions = {oid: [listing.version] for oid, listing in by_oid.items()}
         rows = self.connection.execute(_COLUMNS, [list(by_oid)]).fetchall()
         own_types = list({row[2] for row in rows if row[2] >= _FIRST_USER_OID})
         type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
         for oid, name, type_oid, modifier, nullable, place, number in rows:
             if name not in by_oid[oid].unsent_columns:
-                columns[oid].append(self._column(name, type_oid, modifier, nullable))
-                versions[oid].append(f"{number} {type_oid} {type_versions.get(type_oid)}")
+                column = self._column(name, type_oid, modifier, nullable)
+                version = f"{number} {type_oid} {type_versions.get(type_oid)}"
+                columns[oid].append(replace(column, version=version))
                 if place is not None:
                     keys[oid][place] = name
         return {
@@ -128,7 +129,7 @@ class Catalog:
                 listing.name,
                 tuple(columns[oid]),
                 in_key_order(keys[oid]),
-                " ".join(versions[oid]),
+                listing.version,
             )
             for oid, listing in by_oid.items()
             if columns[oid]

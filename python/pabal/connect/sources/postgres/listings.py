@@ -25,7 +25,9 @@ _IN_SCHEMA = """(select oid from pg_publication_namespace
     where pnpubid = %(publication)s::oid and pnnspid = relnamespace)"""
 _RELATIONS = """
     select c.oid, nspname, relname, relkind, relpersistence = 'p', relreplident, inhparent,
-        concat_ws(' ', c.oid, relfilenode, relreplident, i.xmin, inhdetachpending),
+        concat_ws(' ', c.oid, relfilenode, relreplident, i.xmin, inhdetachpending, array(
+            select indexrelid from pg_index
+            where indrelid = c.oid and (indisreplident or indisprimary) order by 1)),
         has_any_column_privilege(c.oid, 'select'), row_security_active(c.oid),
         pg_has_role(relowner, 'usage'), to_jsonb(member), {in_schema},
         array(select attname::text from pg_attribute where attrelid = c.oid and attnum = any((

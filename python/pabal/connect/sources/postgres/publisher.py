@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Sequence
 
 from pabal.connect.api import ConfigError
@@ -22,6 +23,7 @@ class Publisher:
         self._may_alter = may_alter
         self._is_own = is_own and may_alter
         self._listings: list[Listing] = []
+        self._lock_failures: Counter[int] = Counter()  # By table.
         self._found = find_publication(self._connection, name)
 
     def exists(self) -> bool:
@@ -75,9 +77,10 @@ class Publisher:
                 f"with (publish_via_partition_root{generated})"
             )
         missing = [one for one in self._listings if one.oid in tables and not one.is_published]
-        for listing in missing:
+        for listing in sorted(missing, key=lambda one: self._lock_failures[one.oid]):
             if not self._alter(f"add table only {quoted(listing.schema, listing.name)}"):
-                break
+                self._lock_failures[listing.oid] += 1
+                break  # The log waits meanwhile.
         return bool(missing) or not self._found.oid
 
     def withdraw_harmed(self, selected: Sequence[Listing]) -> None:

@@ -10,12 +10,14 @@ from pabal import real_time
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import Connection, connect
 from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.giving_way import giving_way
 from pabal.connect.sources.log_source import TableId
 from pabal.connect.sources.postgres.catalog import Catalog
 from pabal.connect.sources.postgres.connection import copy_data, finish, receive, run
 from pabal.connect.sources.postgres.listings import Listing
 from pabal.connect.sources.postgres.pgoutput import format_lsn
 from pabal.connect.sources.rows import CopyLines, Table, Transaction
+from pabal.connect.sources.shapes import Shape
 
 PAGES_PER_CONNECTION = 1 << 17  # A further connection is used for each GiB of a table.
 _PAGES = "pg_relation_size(%s::oid) / current_setting('block_size')::int"
@@ -28,17 +30,17 @@ _IS_AWAITED = """exists (
     where not granted and mode = 'AccessExclusiveLock' and relation = any(%s::oid[])
         and datname = current_database())
 """
-_GIVE_WAY_SECONDS = 1.0  # How long DDL waits for a snapshot at most.
+_END = "count(pg_terminate_backend(pid)) from unnest(%s::int[]) as pid"
 
 
 class PostgresSnapshot:
     """A `Snapshot` that is read by COPY. ``stack`` closes its connections.
 
-    It locks a table only while reading it, and gives way to DDL: all queries of the application
-    would queue up behind that. ``today`` is the catalog outside of the snapshot.
+    It locks a table only while reading it, and gives way to DDL. ``current`` is the catalog outside
+    of the snapshot.
     """
 
-    def __init__(self, dsn: str, lsn: int, today: Catalog, stack: ExitStack) -> None:
+    def __init__(self, dsn: str, lsn: int, current: Catalog, stack: ExitStack) -> None:
         now = int(real_time.since_1970() * 1e6)
         self.transaction = Transaction(format_lsn(lsn), now, {"txId": None, "lsn": lsn})
         self.tables: Mapping[TableId, Table] = {}
@@ -46,7 +48,8 @@ class PostgresSnapshot:
         self._stack = stack
         self._connections: list[Connection] = []
         self._listings: dict[TableId, Listing] = {}
-        self._today = today
+        self._pids: list[int] = []  # Of the connections' processes.
+        self._current = current
 
     def attach(
         self, name: str, publication: str, oids: Collection[TableId], max_connections: int
@@ -59,14 +62,11 @@ class PostgresSnapshot:
         self._max_connections = max_connections
         self._name = catalog.value("pg_export_snapshot()")  # Outlives the slot's connection.
 
-    def read(self, table: TableId) -> Iterator[CopyLines | None]:
+    def read(self, table: TableId) -> Generator[CopyLines | None, None, None]:
         listing, connections = self._listings[table], self._connections[:1]
         yield from self._lock(connections[0], listing)
         # A table that was rewritten looks empty in an older snapshot.
-        today = self._today.listings(self._publication, listing.family)
-        now = self._today.tables(one for one in today if one.oid == table).get(table)
-        then = self.tables[table]
-        if not listing.is_published or now != then or now.version != then.version:
+        if not listing.is_published or self._has_changed(listing):
             raise Postponed("the end of the changes to its schema")
         pages = self._catalog.value(_PAGES, table)
         for number in range(1, min(pages // PAGES_PER_CONNECTION + 1, self._max_connections)):
@@ -74,15 +74,17 @@ class PostgresSnapshot:
                 self._join(self._name)
             connections.append(self._connections[number])
             yield from self._lock(connections[-1], listing)
-        next_look = real_time.monotonic() + _GIVE_WAY_SECONDS
-        for lines in self._lines(listing, connections, pages):
-            yield lines
-            if real_time.monotonic() >= next_look:
-                if self._today.value(_IS_AWAITED, listing.family):
-                    raise Postponed("the end of the changes to its schema")
-                next_look = real_time.monotonic() + _GIVE_WAY_SECONDS / 10
-        for connection in connections:
-            connection.execute("rollback to unlocked; release unlocked")
+        ask = self._current.value
+        with giving_way(lambda: ask(_IS_AWAITED, listing.family), lambda: ask(_END, self._pids)):
+            yield from self._lines(listing, connections, pages)
+            for connection in connections:
+                connection.execute("rollback to unlocked; release unlocked")
+
+    def _has_changed(self, listing: Listing) -> bool:
+        family = self._current.listings(self._publication, listing.family)
+        tables = self._current.tables(one for one in family if one.oid == listing.oid)
+        now, then = tables.get(listing.oid), self.tables[listing.oid]
+        return now is None or Shape.of(now, "") != Shape.of(then, "")
 
     def _lines(
         self, listing: Listing, connections: Sequence[Connection], pages: int
@@ -114,6 +116,7 @@ class PostgresSnapshot:
         # Shorter than deadlock_timeout, so that a deadlock never ends the application's DDL.
         connection.execute("set lock_timeout = '200ms'")
         self._connections.append(connection)
+        self._pids.append(Catalog(connection).value("pg_backend_pid()"))
         return connection
 
     @staticmethod

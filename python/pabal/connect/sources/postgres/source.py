@@ -29,6 +29,7 @@ from pabal.connect.sources.debezium.encoder import logical_message
 from pabal.connect.sources.log_source import (
     RESNAPSHOT,
     Items,
+    LogLost,
     LogOffset,
     LogSource,
     Snapshot,
@@ -75,6 +76,8 @@ class PostgresSource(LogSource):
     repair : bool, optional
         Whether a table gets a new snapshot after DDL has changed its rows, or only a warning. By
         default as ``snapshot``.
+    resnapshot : bool
+        Whether to copy all tables again if the log is lost, instead of failing.
     format : {"row", "debezium"}
         A value is the row itself, or Debezium's envelope.
     debezium : mapping
@@ -250,7 +253,7 @@ class PostgresSource(LogSource):
 
     def _prepare_tables(self) -> Mapping[TableId, Table]:
         if "tables" in self._offset and not self._has_publication():
-            raise ConfigError(f"publication {self._publication} was dropped; {RESNAPSHOT}")
+            raise LogLost(f"publication {self._publication} was dropped")
         self._publisher.add_generated_columns()
         tables = self._find_tables()
         if not self._offset:
@@ -310,14 +313,14 @@ class PostgresSource(LogSource):
     def _intact_slot(self) -> Slot:
         slot = self._find_slot()
         if slot is None:
-            raise ConfigError(
+            raise LogLost(
                 f"replication slot {self._slot} does not exist any more, so changes may be lost: "
-                f"it was dropped, or the database failed over or was restored; {RESNAPSHOT}"
+                "it was dropped, or the database failed over or was restored"
             )
         if slot.is_lost:
-            raise ConfigError(
+            raise LogLost(
                 f"replication slot {self._slot} has lost its log, which grew beyond "
-                f"max_slot_wal_keep_size; {RESNAPSHOT}"
+                "max_slot_wal_keep_size"
             )
         return slot
 
@@ -348,7 +351,7 @@ class PostgresSource(LogSource):
             offset = {"lsn": max(offset.get("lsn_commit", 0), self._intact_slot().confirmed)}
         self._intact_slot()
         if not self._has_publication():
-            raise ConfigError(f"publication {self._publication} was dropped; {RESNAPSHOT}")
+            raise LogLost(f"publication {self._publication} was dropped")
         offset = self._offset_at(offset["lsn"]) | offset
         end = parse_lsn(self._log_end())
         if offset["commit"] > end or (offset["time"] and offset["commit"] == end):
@@ -530,8 +533,8 @@ def _default_name(connector: str) -> str:
     return f"pabal_{legal}{suffix}"
 
 
-def _diverged(offset: LogOffset) -> ConfigError:
-    return ConfigError(
+def _diverged(offset: LogOffset) -> LogLost:
+    return LogLost(
         f"the database lacks the changes up to {format_lsn(offset['commit'])}, which were sent: it "
-        f"was restored from a backup, or failed over to a standby that was behind; {RESNAPSHOT}"
+        "was restored from a backup, or failed over to a standby that was behind"
     )

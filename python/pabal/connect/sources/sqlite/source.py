@@ -24,7 +24,7 @@ from pabal.connect.sources.rows import HeaderList, signature, topic_name
 from pabal.connect.sources.sqlite import catalog
 from pabal.connect.sources.sqlite.catalog import SqliteTable
 from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
-from pabal.connect.table_topics import Origin, SnapshotRequest
+from pabal.connect.table_topics import Origin, SnapshotRequest, stamped
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 from pabal.rows.json_values import to_json
@@ -178,6 +178,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         request = next((one for one in topics.requests() if one.id == begin.values[0]), None)
         origin = Origin(self._log.layouts[begin.layout].table, topic)
         with closing(topics.replacement(origin, is_live=False, request=request)) as replacement:
+            yield from stamped(replacement.begin(), lambda: self._offset)
             while (change := next(unread)).operation != END:
                 record = self._record(change)
                 keys = None if record.key is None else [record.key]
@@ -189,10 +190,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 else:  # The topic is new. After a stop, the other rows follow as plain changes.
                     record.offset = self._advance(change)
                     yield record
-            for item in replacement.finish(str(change.id)):
-                if item is not None:
-                    item.offset = self._offset
-                yield item
+            yield from stamped(replacement.finish(str(change.id)), lambda: self._offset)
         yield Offset(self._advance(change))
 
     def _record(self, change: Change) -> SourceRecord[ChangeOffset]:

@@ -1,0 +1,114 @@
+"""`PostgresSource` does no harm to its database, and accepts only what it can follow."""
+
+from __future__ import annotations
+
+import pytest
+
+from connect.databases import PASSWORD
+from connect.reading import Reader
+from pabal.connect import ConfigError, PostgresSource
+
+PARTS = "create table u (id int, day int) partition by list (day);"
+
+
+def check(shop, **settings):
+    return Reader(PostgresSource(shop.source["dsn"], **settings), shop.name).instance().check()
+
+
+@pytest.mark.parametrize(
+    ("definition", "advice"),
+    [
+        ("create table u (id int)", 'ALTER TABLE "public"."u" REPLICA IDENTITY FULL'),
+        ("create unlogged table u (id int primary key)", 'ALTER TABLE "public"."u" SET LOGGED'),
+        (
+            PARTS + "create table u1 partition of u (primary key (id)) default",
+            'another key than its partition u1.*"u1" REPLICA IDENTITY FULL',
+        ),
+        (PARTS + "create table u1 partition of u default", '"u1" REPLICA IDENTITY FULL'),
+    ],
+)
+def test_a_table_that_cannot_be_followed_is_refused_with_a_remedy(shop, definition, advice):
+    shop.run(definition)
+    with pytest.raises(ConfigError, match=f"table public.u .*{advice}"):
+        check(shop, tables=["u"])
+
+
+def test_row_level_security_is_refused(shop):
+    shop.run(f"create role {shop.name} login replication password '{PASSWORD}'")
+    shop.run(f"grant select on t to {shop.name}; alter table t enable row level security")
+    dsn = shop.source["dsn"].replace("postgres:", f"{shop.name}:")
+    with pytest.raises(ConfigError, match="BYPASSRLS"):
+        Reader(PostgresSource(dsn)).instance().check()
+
+
+def test_a_publication_that_leaves_out_changes_is_refused(shop):
+    shop.run("create publication few for table t with (publish = 'insert')")
+    with pytest.raises(ConfigError, match="leaves out each update and delete: run ALTER"):
+        check(shop, publication="few")
+    assert check(shop, publication="few", repair=False)
+
+
+def test_a_generated_column_in_the_key_is_sent_or_refused(shop):
+    shop.run(
+        "create table u (shop int, name text, folded text generated always as (lower(name)) "
+        "stored, primary key (shop, folded)); insert into u values (1, 'A'), (1, 'B')"
+    )
+    if shop.database.info.server_version < 18_0000:
+        with pytest.raises(ConfigError, match="column folded in its key"):
+            check(shop)
+    else:
+        shop.start()
+        shop.run("update u set name = 'C' where name = 'A'")
+        shop.assert_equal("select * from u")
+
+
+def test_a_generated_column_does_not_block_updates(shop):
+    shop.run("alter table t replica identity full, add m int generated always as (n * 2) stored")
+    shop.start()
+    shop.run("update t set n = 5")
+    shop.assert_equal("select id, n from t")
+
+
+def test_a_table_that_loses_its_key_stays_writable_and_stops_only_itself(shop):
+    shop.run("create table u (id int primary key)")
+    shop.start()
+    shop.run("alter table t drop constraint t_pkey; insert into u values (1)")
+    assert 'ALTER TABLE "public"."t" REPLICA IDENTITY FULL' in shop.problem()
+    assert shop.copied("select * from u") == [(1,)]
+    shop.run("delete from t where id = 1; alter table t add primary key (id)")
+    shop.assert_equal()
+
+
+def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
+    shop.start()
+    with shop.server.connect() as other, other.transaction():
+        other.execute("select txid_current()")
+        shop.run("create table u as table t; alter table u add primary key (id)")
+        process = f"process {other.info.backend_pid} in database postgres"
+        shop.cluster.wait_until(lambda: process in (shop.worker.status("shop").waiting_for or ""))
+        assert 'waiting{connector="shop"' in shop.worker.metrics()
+        shop.run("delete from t")
+        shop.cluster.wait_until(lambda: shop.copied() == [])
+    shop.assert_equal("select * from u")
+    assert shop.worker.status("shop").waiting_for is None
+
+
+def test_a_snapshot_that_is_not_being_read_gives_way_to_ddl(shop):
+    shop.run("insert into t select n, n from generate_series(4, 30000) n")
+    reader = Reader(PostgresSource(shop.source["dsn"]), shop.name)
+    items = reader.items()
+    assert next(items)
+    shop.run("set lock_timeout = '60s'; alter table t add m int default 5")
+    rows = [record.value for records in items for record in records]
+    assert sum(row.get("m") == 5 for row in rows) == 30000
+
+
+def test_the_time_limits_of_a_database_do_not_end_a_snapshot(shop):
+    limits = "select name from pg_settings where name ~ '^(statement|transaction|idle_.*)_timeout'"
+    for (name,) in shop.run(limits).fetchall():
+        shop.run(f"alter database {shop.name} set {name} = '300ms'")
+    reader = Reader(PostgresSource(shop.source["dsn"]), shop.name)
+    items = reader.items()
+    assert next(items)
+    shop.run("select pg_sleep(0.4)")
+    assert [records for records in items if records] == []
