@@ -145,7 +145,7 @@ def test_a_single_run_fails_for_rejected_rows_and_for_tables_that_it_leaves_out(
     send(shop.cluster, ["no row"], "shop.public.t")
     assert "connector copy has rejected 1 record" in run("run shop.toml --once", 1)
     shop.run("create table u (id int)")
-    assert "connector shop does not copy public.u" in run("run shop.toml --once", 1)
+    assert "shop has a problem with public.u" in run("run shop.toml --once", 1)
     run("delete shop --release --file shop.toml")
 
 

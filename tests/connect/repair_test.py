@@ -204,7 +204,7 @@ def test_deletes_that_retention_hides_are_a_problem_until_the_copy_is_verified(s
     shop.worker.restart("shop")
     assert "it was truncated, and retention" in shop.problem()
     assert 'problem{connector="shop",task="0",name="public.t"' in shop.worker.metrics()
-    shop.worker.verify(repair=True)
+    shop.worker.snapshot("shop", "t")
     shop.assert_equal()
 
 

@@ -145,9 +145,9 @@ def test_snapshots_and_problems(
     for body, count in ((None, 2), ({"keys": [{"id": 2}]}, 3), ({}, 5)):
         if body is not None:
             rest("POST /connectors/shop/snapshots", {"table": "orders", **body}, 202)
-        with pytest.raises(ConnectorFailed, match="does not copy nulls"):
+        with pytest.raises(ConnectorFailed, match="problem with nulls"):
             worker.wait_until_caught_up()
         assert len(values_of(cluster, "shop.orders")) == count
-    assert "nulls is not copied" in rest("GET /connectors/shop/status")["tasks"][0]["trace"]
+    assert "problem with nulls" in rest("GET /connectors/shop/status")["tasks"][0]["trace"]
     for body in ({}, {"table": "order"}, {"table": "orders", "keys": [{"number": 1}]}):
         rest("POST /connectors/shop/snapshots", body, 400)

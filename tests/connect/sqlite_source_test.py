@@ -141,7 +141,7 @@ def test_a_refused_topic_stops_only_its_table(
     with cluster.admin() as admin:
         admin.create_topic("shop.orders", config={"max.message.bytes": 2000})
         worker.create("shop", SqliteSource(tmp_path / "shop.db"), dead_letters=False)
-        with pytest.raises(ConnectorFailed, match="does not copy orders.*max.message.bytes"):
+        with pytest.raises(ConnectorFailed, match="problem with orders.*max.message.bytes"):
             worker.wait_until_caught_up()
         assert len(values_of(cluster, "shop.t")) == 1
         admin.alter_configs("topic", "shop.orders", {"max.message.bytes": 100_000})

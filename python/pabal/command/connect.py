@@ -337,7 +337,7 @@ def _print_statuses(statuses: list[ConnectorStatus], options: Namespace) -> int:
 
 def _trouble(status: ConnectorStatus) -> str | None:
     if status.problems and not status.error:
-        return f"does not copy {', '.join(status.problems)}"
+        return f"problem with {', '.join(status.problems)}"
     return status.error or (status.waiting_for and f"waits for {status.waiting_for}")
 
 
@@ -372,7 +372,7 @@ def _print_connector(document: dict[str, Any]) -> None:
         [[task[column] for column in columns] for task in document["tasks"]],
     )
     for task in document["tasks"]:
-        problems = {f"does not copy {name}": why for name, why in task["problems"].items()}
+        problems = {f"problem with {name}": why for name, why in task["problems"].items()}
         troubles = {**problems, "waits for": task["waiting_for"], "last error": task["error"]}
         for name, value in {**task["details"], **troubles}.items():
             if value is not None:

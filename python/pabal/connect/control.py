@@ -333,7 +333,7 @@ class Connectors(Connected):
             if some := [name for name in chosen if self._entry(name, entries).type == kind]:
                 self._catch_up(some, deadline, math.inf if retries is None else retries)
         problems = [
-            f"connector {status.name} does not copy {what}: {reason}"
+            f"connector {status.name} has a problem with {what}: {reason}"
             for status in self._statuses({name: self._entry(name) for name in chosen}).values()
             for what, reason in status.problems.items()
         ]

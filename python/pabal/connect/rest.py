@@ -320,7 +320,7 @@ def _tasks_of(status: ConnectorStatus) -> list[TaskStatus]:
 def _task_status(task: TaskStatus) -> object:
     state = {"RETRYING": "RESTARTING", "STOPPED": "UNASSIGNED"}.get(task.state, task.state)
     lines = [task.trace or ""] if task.state in ("FAILED", "RETRYING") else []
-    lines += [f"{name} is not copied: {reason}" for name, reason in task.problems.items()]
+    lines += [f"problem with {name}: {reason}" for name, reason in task.problems.items()]
     lines += [f"waiting for {task.waiting_for}"] if task.waiting_for else []
     facts = {"trace": "\n".join(lines), "problems": task.problems, "waiting_for": task.waiting_for}
     known = {name: value for name, value in facts.items() if value}

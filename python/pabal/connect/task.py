@@ -242,7 +242,7 @@ class Task(ABC):
         if warning := "; ".join(filter(None, warnings + list(self._warnings)[-_SHOWN_WARNINGS:])):
             details["warning"] = warning
         for name, reason in problems.items() - self.status.problems.items():
-            self.log.warning("%s is not copied: %s", name, reason)
+            self.log.warning("problem with %s: %s", name, reason)
         if waiting_for and waiting_for != self.status.waiting_for:
             self.log.warning("waiting for %s", waiting_for)
         status = self.status
