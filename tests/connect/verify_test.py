@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sqlite3
 import subprocess
 import sys
@@ -17,10 +18,12 @@ import pytest
 import pabal
 from connect.databases import Mariadb
 from pabal.connect import ConfigError, Connectors, Verification, Worker
-from pabal.connect.verify import comparing, verifier
+from pabal.connect.verify import checksums, comparing, examination, scans
+from pabal.connect.verify.scans import Scanner
 
 pytest.importorskip("psycopg")
 
+SINKS = ["postgres", "mysql", "sqlite", "duckdb"]
 # For each database: types, with awkward values and last an ordinary one.
 VALUES = {
     "postgres": {
@@ -99,9 +102,12 @@ def make(request: pytest.FixtureRequest, tmp_path: Path, worker: Worker) -> Make
             return Database(config, lambda: sqlite3.connect(path, isolation_level=None))
         server = request.getfixturevalue("postgres" if kind == "postgres" else "mariadb")
         name = server.create_database()
-        if not isinstance(server, Mariadb):
+        dsn = server.dsn(name)
+        if isinstance(server, Mariadb):
+            dsn += "?ssl-mode=disabled"  # Loading certificates is slow.
+        else:
             request.addfinalizer(lambda: release(worker))
-        return Database({"class": kind, "dsn": server.dsn(name)}, lambda: server.connect(name))
+        return Database({"class": kind, "dsn": dsn}, lambda: server.connect(name))
 
     return made
 
@@ -132,42 +138,129 @@ def orders(make: Make, worker: Worker, kind: str = "sqlite") -> tuple[Database, 
     return shop, copy
 
 
-@pytest.mark.parametrize("sink", ["postgres", "mysql", "sqlite", "duckdb"])
+def name_of(kind: str) -> str:
+    return "c_" + re.sub(r"\W", "_", kind)
+
+
 @pytest.mark.parametrize("source", VALUES)
 def test_every_type_is_equal_until_it_is_changed(
-    make: Make, worker: Worker, source: str, sink: str
+    make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch, source: str
 ) -> None:
-    shop, copy = make(source), make(sink)
-    columns = {f"c{at}": pair for at, pair in enumerate(VALUES[source].items())}
-    declared = ", ".join(f"{name} {kind}" for name, (kind, _) in columns.items())
-    shop.run(f"create table t (id integer primary key, {declared})")
-    for row in range(6):
-        values = (values[min(row, len(values) - 1)] for _, values in columns.values())
-        shop.run(f"insert into t values ({row}, {', '.join(values)})")
-    shop.run("insert into t (id) values (6)")
+    shop, sinks = make(source), {kind: make(kind) for kind in SINKS}
+    # Arrays keep a table from being compared by its lines.
+    tables = {
+        "arrays": {kind: values for kind, values in VALUES[source].items() if "[]" in kind},
+        "t": {kind: values for kind, values in VALUES[source].items() if "[]" not in kind},
+    }
+    tables = {table: columns for table, columns in tables.items() if columns}
+    for table, columns in tables.items():
+        declared = ", ".join(f"{name_of(kind)} {kind}" for kind in columns)
+        picked = [[one[min(row, len(one) - 1)] for one in columns.values()] for row in range(6)]
+        rows = [", ".join([*values, str(row)]) for row, values in enumerate(picked)]
+        shop.run(
+            f"create table {table} ({declared}, id integer primary key)",
+            f"insert into {table} values ({'), ('.join(rows)})",
+            f"insert into {table} (id) values (6)",
+        )
+    worker.create("shop", shop.config)
+    worker.wait_until_caught_up(retries=0)
+    for name, sink in sinks.items():
+        worker.create(name, sink.config | {"table": "{table}"}, topics_pattern=r"shop\..*")
+    worker.wait_until_caught_up(retries=0)
+    for table, columns in tables.items():
+        nulls = ", ".join(f"{name_of(kind)} = null" for kind in columns)
+        for sink in sinks.values():
+            sink.run(f"update {table} set {nulls} where id = 5")
+    expected = [
+        f'different in {", ".join(map(name_of, columns))}: {{"id":5}}'
+        for columns in tables.values()
+        for _ in sinks
+    ]
+    assert found(worker.verify()) == sorted(expected)
+    if source != "sqlite":
+        monkeypatch.setattr(Scanner, "has_lines", lambda *_, **__: False)
+        monkeypatch.setattr(scans._Postgres, "has_lines", lambda *_, **__: False)
+        assert found(worker.verify("t")) == expected[-len(sinks) :]
+
+
+@pytest.mark.parametrize("source", ["postgres", "mysql"])
+def test_usual_values_have_the_same_lines_everywhere(
+    make: Make, worker: Worker, source: str
+) -> None:
+    shop, sinks = make(source), {kind: make(kind) for kind in SINKS}
+    blob, data, moment = ("bytea", r"'\x00ff'", "timestamptz")
+    if source == "mysql":
+        blob, data, moment = ("blob", "x'00ff'", "timestamp(6) null")
+    shop.run(
+        "create table t (id int primary key, note text, price decimal(8,2), paid boolean, "
+        f"weight double precision, day date, at {moment}, data {blob})",
+        "insert into t values (1, concat('é\t\n\r', '\\\\N'), 9.5, true, 0.30000000000000004, "
+        f"'2026-01-31', '2026-01-31 10:00:00.12', {data}), "
+        "(2, '', 0, false, 10, null, '2026-01-31 10:00:00', '')",
+    )
+    worker.create("shop", shop.config)
+    worker.wait_until_caught_up(retries=0)
+    for name, sink in sinks.items():
+        worker.create(name, sink.config | {"table": "{table}"}, topics_pattern=r"shop\..*")
+    shown: list[str] = []
+    assert worker.verify(progress=shown.append)
+    assert sum(line.endswith(": 2 rows") for line in shown) == 2 * len(sinks)
+
+
+def test_lines_hide_no_difference(make: Make, worker: Worker) -> None:
+    shop, copy = make("postgres"), make("sqlite")
+    changes = [
+        ("a", "null"),
+        ("b", "''"),
+        ("b", r"'\N'"),
+        ("c", r"'x\ty'"),
+        ("c", "'x' || char(9) || 'y '"),
+        ("c", "upper(c)"),
+        ("paid", "2"),
+        ("paid", "'maybe'"),
+        ("weight", "0.30000000000000004"),
+        ("n", "'007 agents'"),
+        ("n", "7.000000000000001"),
+        ("at", "'2026-01-31T10:00:00+01'"),
+        ("at", "'2026-01-31T10:00:00.000001Z'"),
+        ("data", r"'\x00'"),
+        ("data", "x'0000'"),
+    ]
+    shop.run(
+        "create table t (id int primary key, a text, b text, c text, paid boolean, "
+        "weight float8, n int, at timestamptz, data bytea)",
+        r"insert into t select i, '', null, E'x\ty', false, 0.3, 7, '2026-01-31 10:00Z', '\x00' "
+        "from generate_series(0, 20) i",
+    )
     start(worker, shop, copy)
-    assert worker.status("copy").tasks[0].rejected == 0
-    assert (verification := worker.verify()), verification
-    copy.run(f"update t set {', '.join(f'{name} = null' for name in columns)} where id = 5")
-    (difference,) = worker.verify().tables[0].differences
-    assert (difference.kind, difference.columns) == ("different", list(columns))
+    copy.run(*(f"update t set {a} = {b} where id = {at}" for at, (a, b) in enumerate(changes)))
+    copy.run("update t set at = '2026-01-31 19:00+09' where id = 20")
+    differences = worker.verify().tables[0].differences
+    assert [one.columns for one in differences] == [[name] for name, _ in changes]
 
 
-def test_documents_are_equal_in_any_spelling(make: Make, worker: Worker) -> None:
+def test_many_rows_that_are_spelled_otherwise_are_compared_by_their_values(
+    make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(comparing, "HELD_VALUES", 20)
+    monkeypatch.setattr(checksums, "_BUFFERED_ROWS", 3)
     shop, copy = make("postgres"), make("postgres")
     shop.run(
         "create table t (id uuid primary key, doc json, n int)",
-        """insert into t values (gen_random_uuid(), '{"b": 1e2,"a":"1"}', 1)""",
+        """insert into t select gen_random_uuid(), '{"b": 1e2,"a":"1"}', i
+        from generate_series(1, 20) i""",
     )
     start(worker, shop, copy)
     copy.run("alter table t alter n type numeric(12,2)")
-    assert worker.verify()
-    copy.run("""update t set doc = '{"a": 1, "b": 100}'""")
-    assert worker.verify().tables[0].differences[0].columns == ["doc"]
+    copy.run("""update t set doc = '{"a": 1, "b": 100}' where n = 1""")
+    shown: list[str] = []
+    (difference,) = worker.verify(progress=shown.append).tables[0].differences
+    assert difference.columns == ["doc"]
+    assert shown.count("reading public.t: 20 rows") == 3
 
 
 def test_rows_are_named(make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(comparing, "RANGE_COUNT", 1)  # Swapped values must not cancel out.
+    monkeypatch.setattr(checksums, "RANGE_COUNT", 1)  # Swapped values must not cancel out.
     _, copy = orders(make, worker)
     copy.run("update orders set note = case id when 3 then 'd' else 'b' end where id > 2")
     assert worker.verify().tables[0].counts == {"different": 2}
@@ -184,9 +277,9 @@ def test_rows_are_named(make: Make, worker: Worker, monkeypatch: pytest.MonkeyPa
 
 def test_a_missing_column_or_table_is_a_difference(make: Make, worker: Worker) -> None:
     _, copy = orders(make, worker)
-    copy.run("alter table orders drop column item")
+    copy.run("alter table orders drop column note")
     (table,) = worker.verify().tables
-    assert (table.counts, table.notes) == ({"different": 4}, ["the copy has no column item"])
+    assert (table.counts, table.notes) == ({"different": 4}, ["the copy has no column note"])
     copy.run("drop table orders")
     assert worker.verify().tables[0].counts == {"missing": 4}
 
@@ -257,26 +350,58 @@ def test_rows_that_change_meanwhile_are_no_difference(
             shop.run(writes.pop())
 
     assert (verification := worker.verify(progress=write)), verification
-    writes += ["update t set n = n + 1 where id = 2"] * 100
-    assert worker.verify(progress=write).result == "unknown"
+    writes += ["update t set n = n + 1 where id = 2"] * 100  # It never rests.
     copy.run("update t set n = 7 where id = 1")
-    assert found(worker.verify(progress=write)) == [
-        'changing: {"id":2}',
-        'different in n: {"id":1}',
-    ]
+    assert found(worker.verify(progress=write)) == ['different in n: {"id":1}']
 
 
-@pytest.mark.parametrize("many", [False, True])
+def test_a_row_that_changes_and_never_arrives_is_unknown(make: Make, worker: Worker) -> None:
+    shop, _ = orders(make, worker)
+    worker.pause("copy")
+
+    def write(line: str) -> None:
+        shop.run("update orders set note = note || 'x' where id = 1")
+
+    write("")
+    verification = worker.verify(progress=write)
+    assert (verification.result, found(verification)) == ("unknown", ['changing: {"id":1}'])
+
+
+@pytest.mark.parametrize("source", VALUES)
+def test_a_table_that_is_altered_meanwhile_is_compared_anew(
+    make: Make, worker: Worker, source: str
+) -> None:
+    shop, copy = orders(make, worker, source)
+    statements = ["alter table orders add paid integer default 1"]
+
+    def alter(line: str) -> None:
+        if line.startswith("reading orders") and statements:
+            shop.run(statements.pop())
+
+    copy.run("delete from orders where id = 1")  # The repair after the DDL brings it back.
+    assert (verification := worker.verify(progress=alter)), verification
+
+
+def test_a_table_that_the_source_leaves_out_is_not_equal(make: Make, worker: Worker) -> None:
+    shop, _ = orders(make, worker, "postgres")
+    shop.run("create table log (line text)")
+    assert worker.verify("orders")
+    verification = worker.verify("shop")
+    assert verification.result == "unknown"
+    assert "public.log: not compared: table public.log has no primary key" in str(verification)
+
+
 @pytest.mark.parametrize("source", VALUES)
 def test_a_repair_sends_the_rows_again(
-    make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch, source: str, many: bool
+    make: Make, worker: Worker, monkeypatch: pytest.MonkeyPatch, source: str
 ) -> None:
-    if many:
-        monkeypatch.setattr(verifier, "_MAX_REPAIRED_KEYS", 1)
     _, copy = orders(make, worker, source)
-    copy.run("update orders set note = null where id = 1", "update orders set id = 9 where id = 2")
-    verification = worker.verify(repair=True)
-    assert (verification.result, verification.tables[0].repaired) == ("equal", 3), verification
+    for most_keys in (10, 1):
+        monkeypatch.setattr(examination, "_MAX_REPAIRED_KEYS", most_keys)
+        copy.run("update orders set note = null where id = 1")
+        copy.run("update orders set id = 9 where id = 2")
+        verification = worker.verify(repair=True)
+        assert (verification.result, verification.tables[0].repaired) == ("equal", 3), verification
 
 
 def test_a_password_has_to_be_given_again(

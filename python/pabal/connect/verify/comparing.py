@@ -1,33 +1,40 @@
 """Finds the rows in which a table and its copy differ, while both are in use.
 
-Keys are divided into ranges by their hash, because two databases may order them differently. One
-scan of each table gives the checksums of all ranges. Those that differ are read again, row by row.
-A row's difference counts if the topic got no record for it from before that scan of the table
-until after that of the copy, and the connectors caught up in between.
+One scan of each table gives the checksums of ranges of keys. In a range whose checksums differ,
+those of the rows show which keys are suspect, and only their rows are kept in a second scan.
+
+That scan reads the table, waits for the connectors, and reads the copy. A row of the copy is right
+if it equals the table's, or one that the topic got meanwhile. Otherwise it is a difference, unless
+the row has changed: then it is read again.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Any
 
-from pabal.connect.verify.pages import Page
+from pabal.connect.verify.checksums import Checksums
+from pabal.connect.verify.flow import Flow
+from pabal.connect.verify.pages import Page, Row
 from pabal.connect.verify.pair import Pair
-from pabal.connect.verify.pipeline import Pipeline
 from pabal.connect.verify.report import Difference
+from pabal.rows.changes import Change
 from pabal.rows.json_values import from_json, to_json, to_text
 
-RANGE_COUNT = 1 << 18
 HELD_VALUES = 1_000_000  # About how many values of a table are compared one by one at a time.
-_ROUNDS = 4  # How often a row may change before it is given up.
+_ROUNDS = 4  # How often a changing row is read.
 _SHOWN_CHARACTERS = 100  # Of a value in a table without a key.
+
+_Hashes = tuple[int, ...]  # Of the values of a row.
 
 
 @dataclass
 class Findings:
-    """The differences of a pair, which are not all if many ranges differ."""
+    """The differences of a pair, which are not all if there are very many."""
 
     rows: int
     differences: list[Difference] = field(default_factory=list)
@@ -38,79 +45,77 @@ class Findings:
 class _Held:
     """The rows of one table that have the same key."""
 
-    range: int
+    key_hash: int  # As a scan has it.
     key: list[Any]  # As it was read.
-    hashes: list[tuple[int, ...]]  # Of the values of each row.
+    rows: list[_Hashes]
 
 
-def compare(pair: Pair, pipeline: Pipeline) -> Findings:
+def compare(pair: Pair, flow: Flow) -> Findings:
     """Return the differences between a table and its copy."""
-    sums = [0] * RANGE_COUNT
-    findings = Findings(_add_checksums(pair.scan_original(), sums, 1))
-    pipeline.catch_up()
-    copied = _add_checksums(pair.scan_copy(), sums, -1)
-    ranges = [number for number, total in enumerate(sums) if total]
-    # A range that differs has a row, even if most ranges have none.
-    rows_per_range = max(findings.rows, copied) // RANGE_COUNT + 1
-    step = max(1, HELD_VALUES // (rows_per_range * max(len(pair.columns), 10)))
-    for start in range(0, len(ranges), step):
-        if len(findings.differences) >= step // 2:
-            findings.is_complete = False
-            break
-        findings.differences += _settle(pair, pipeline, set(ranges[start : start + step]))
+    limit = HELD_VALUES // max(len(pair.columns), 10)
+    with closing(Checksums()) as original, closing(Checksums()) as copy:
+        original.add(pair.scan_original())
+        copy.add(pair.scan_copy())
+        findings, suspects = Findings(original.rows), original.differences(copy)
+        while some := set(islice(suspects, limit)):
+            if len(findings.differences) >= limit // 2:
+                findings.is_complete = False
+                break
+            if len(some) == limit and pair.has_lines:  # The copy may spell a column otherwise.
+                return compare(pair.without_lines(), flow)
+            findings.differences += _settle(pair, flow, some)
     return findings
 
 
-def _add_checksums(pages: Iterable[Page], sums: list[int], sign: int) -> int:
-    """Add or subtract the checksums of a table, and return how many rows it has."""
-    count = 0
-    for page in pages:
-        key_hashes = page.key_hashes()
-        count += len(key_hashes)
-        for key_hash, checksum in zip(key_hashes, page.checksums(), strict=True):
-            sums[key_hash % RANGE_COUNT] += sign * checksum
-    return count
-
-
-def _settle(pair: Pair, pipeline: Pipeline, ranges: set[int]) -> Iterator[Difference]:
-    """Yield the differences in some ranges, after giving changing rows some chances to rest."""
+def _settle(pair: Pair, flow: Flow, suspects: set[int]) -> Iterator[Difference]:
+    """Yield the differences among the rows whose keys have these hashes."""
     changing: dict[int, Difference] = {}
     for _ in range(_ROUNDS):
-        mark = pipeline.mark()
-        original = _hold(pair, pair.scan_original(), ranges)
-        pipeline.catch_up()
-        copy = _hold(pair, pair.scan_copy(), ranges)
+        mark = flow.mark()
+        original = _hold(pair, pair.scan_original(), suspects)
+        flow.catch_up()
+        copy = _hold(pair, pair.scan_copy(), suspects)
         found = {
             identity: difference
-            for identity in changing.keys() or original.keys() | copy.keys()
+            for identity in original.keys() | copy.keys()
             if (difference := _difference(pair, original.get(identity), copy.get(identity)))
         }
         changing = {}
-        for rows in pipeline.rows_since(mark) if found else ():
-            for identity in found.keys() & pair.page_of(rows).key_hashes():
-                changing[identity] = Difference("changing", found.pop(identity).key)
+        for changes in flow.changes_since(mark) if found else ():
+            for identity, change in _identified(pair, changes):
+                if identity in found:
+                    changing[identity] = Difference("changing", found.pop(identity).key)
+                ours, theirs = original.get(identity), copy.get(identity)
+                if identity in changing and _is_result_of(pair, change, ours, theirs):
+                    del changing[identity]
         yield from found.values()
         if not changing:
             return
-        ranges = {held[one].range for held in (original, copy) for one in changing if one in held}
+        suspects = {
+            held[one].key_hash for held in (original, copy) for one in changing if one in held
+        }
     yield from changing.values()
 
 
-def _hold(pair: Pair, pages: Iterable[Page], ranges: set[int]) -> dict[int, _Held]:
-    """Return the rows in some ranges, by the hash of their key's meaning."""
+def _hold(pair: Pair, pages: Iterable[Page], key_hashes: set[int]) -> dict[int, _Held]:
+    """Return the rows with some keys, by their identity: the hash of the key's meaning."""
     held: dict[int, _Held] = {}
     for page in pages:
-        numbers = [key_hash % RANGE_COUNT for key_hash in page.key_hashes()]
-        if not (indexes := [at for at, number in enumerate(numbers) if number in ranges]):
+        chosen = {at: one for at, one in enumerate(page.key_hashes()) if one in key_hashes}
+        if not chosen:
             continue
-        some = page.select(indexes)
-        for at, (identity, row) in enumerate(zip(some.key_hashes(), some.rows(), strict=True)):
+        some = page.select(list(chosen))
+        rows = zip(chosen.values(), some.key_hashes(), some.rows(), strict=True)
+        for at, (key_hash, identity, row) in enumerate(rows):
             if identity not in held:
-                values = [column[at] for column in some.columns]
-                key = values[: len(pair.key)] or list(map(_shown, values))
-                held[identity] = _Held(numbers[indexes[at]], key, [])
-            held[identity].hashes.append(tuple(map(hash, map(repr, row))) if pair.key else ())
+                key = [some.columns[place][at] for place in pair.key_places]
+                held[identity] = _Held(key_hash, key if pair.key else list(map(_shown, key)), [])
+            held[identity].rows.append(_hashes(row) if pair.key else ())
     return held
+
+
+def _hashes(row: Row) -> _Hashes:
+    return tuple(map(hash, map(repr, row)))
 
 
 def _shown(value: object) -> object:
@@ -118,8 +123,29 @@ def _shown(value: object) -> object:
     return value if len(text) <= _SHOWN_CHARACTERS else f"{text[:_SHOWN_CHARACTERS]}..."
 
 
+def _identified(pair: Pair, changes: Sequence[Change]) -> Iterator[tuple[int, Change]]:
+    """Yield the changes with the identities of their rows, and also of their old rows."""
+    old = [Change(None, before=one.before) for one in changes if one.before and one.row]
+    changes = [*changes, *old]
+    page = pair.page_of([one.logged_row() | one.key_fields() for one in changes])
+    return zip(page.key_hashes(), changes, strict=True)
+
+
+def _is_result_of(pair: Pair, change: Change, original: _Held | None, copy: _Held | None) -> bool:
+    """Return whether the copy has a row as a change has left it."""
+    if not pair.key or change.operation is None:
+        return False
+    if change.row is None or copy is None:
+        return change.row is None and copy is None
+    sent = _hashes(pair.page_of([change.row]).rows()[0])
+    kept = original.rows[0] if original else sent
+    values = zip(pair.columns, sent, kept, strict=True)
+    row = tuple(old if name in change.unchanged else new for name, new, old in values)
+    return copy.rows == [row]
+
+
 def _difference(pair: Pair, original: _Held | None, copy: _Held | None) -> Difference | None:
-    ours, theirs = (held.hashes if held else [] for held in (original, copy))
+    ours, theirs = (held.rows if held else [] for held in (original, copy))
     if ours == theirs or not (held := original or copy):
         return None
     # The key's values are spelled as in a change record.

@@ -14,6 +14,7 @@ from pabal.connect.sinks.values import converter
 from pabal.rows.json_values import MAX_SCALE, from_json, to_text
 
 Meaning = Callable[[Any], object]  # Two results count as equal if their `repr` is.
+ABSENT = "(no such column)", None  # The value of a column that a copy lacks. It equals no other.
 
 _UNFIT = (ValueError, TypeError, ArithmeticError, RecursionError)
 _NUMBER = re.compile(r"-?(?:0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?", re.ASCII)
@@ -41,6 +42,8 @@ def meaning(kind: str, stored: str) -> Meaning:
 def meanings(of: Meaning, values: Sequence[Any]) -> Sequence[object]:
     """Return the meanings of a column's values. One that its type cannot hold means its text."""
     if set(map(type, values)) <= {_UNCHANGED_BY.get(of), type(None)}:
+        return values
+    if values[0] is ABSENT:
         return values
     try:
         return [None if value is None else of(value) for value in values]

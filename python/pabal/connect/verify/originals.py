@@ -4,55 +4,70 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import zip_longest
-from typing import Any
+from typing import Any, NamedTuple
 
-from pabal.connect.drivers import quoted
-from pabal.connect.drivers.postgres import connect
-from pabal.connect.sources.log_source import LogSource, TableId
+from pabal.connect.definition import Definition
+from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.log_source import LogSource, Snapshot, TableId
 from pabal.connect.sources.mysql import MysqlSource
 from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
 from pabal.connect.sources.postgres import PostgresSource
-from pabal.connect.sources.rows import Batch, CopyLines, Encoder, Table, Transaction
+from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
+from pabal.connect.sources.rows import Batch, Encoder, Table, Transaction
 from pabal.connect.sources.sqlite import SqliteSource
-from pabal.connect.verify.scans import Columns, json_columns, scan_postgres, scan_sqlite
+from pabal.connect.verify.lines import Columns, Lines, json_columns, lines_of
+from pabal.connect.verify.scans import scan_sqlite
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode
 
-SOURCES = (PostgresSource, MysqlSource, SqliteSource)
-
-_ROW_FILTER = """
-    min(to_jsonb(p) ->> 'rowfilter') from pg_publication_tables p
-    where pubname = %s and schemaname = %s and tablename = %s
-"""
 _NO_TRANSACTION = Transaction("", 0, {})
 
 
 @dataclass(frozen=True)
 class Original:
-    """A table, with the columns, types and key of its records."""
+    """A table, with the columns, types and key of its records.
+
+    Its scans raise `Postponed` if the table is locked or was altered, or to give way to DDL.
+    """
 
     name: str
     topic: str
     types: Mapping[str, str]
     key: Sequence[str]
-    scan: Callable[[Sequence[str]], Iterator[Columns]]  # Reads these columns of all rows.
-    # The same as lines of COPY, if a copy in PostgreSQL with the same types has the same lines.
-    lines: Callable[[Sequence[str]], Iterator[CopyLines]] | None = None
+    scan: Callable[[Sequence[str]], Iterator[Columns]] = field(compare=False)  # Of these columns.
+    lines: Callable[[], Iterator[Lines]] | None = field(default=None, compare=False)
 
 
-def find_originals(source: LogSource | SqliteSource) -> list[Original]:
-    """Return the tables that an open source selects now. They can be read until it is closed."""
+class Originals(NamedTuple):
+    """The tables that a source copies, and why it leaves others out."""
+
+    tables: list[Original]
+    problems: Mapping[str, str]
+
+
+def find_originals(definition: Definition, stack: ExitStack) -> Originals:
+    """Return the tables that a source selects now. They can be read until ``stack`` is closed."""
+    if not isinstance(definition.connector, PostgresSource | MysqlSource | SqliteSource):
+        return Originals([], {})
+    source: LogSource | SqliteSource = stack.enter_context(closing(definition.instance()))
+    source.open()
     if isinstance(source, SqliteSource):
         scan = partial(scan_sqlite, source._database)
-        return [
+        originals = [
             Original(one.name, source._topic(one.name), one.types, one.key, partial(scan, one.name))
             for one in source._find_tables(is_first=False)
         ]
+        return Originals(originals, source._problems)
     source._offset = {"tables": []}  # As after its first start, one bad table stops only itself.
-    return [_original(source, each, table) for each, table in source._find_tables().items()]
+    tables = dict(source._find_tables())
+    for listing in source._selected if isinstance(source, PostgresSource) else ():
+        if not listing.is_published and (table := tables.pop(listing.oid, None)):
+            source._problems[str(table)] = "the source has not begun to copy it"
+    originals = [_original(source, each, table) for each, table in tables.items()]
+    return Originals(originals, source._problems)
 
 
 def _original(source: LogSource, table_id: TableId, table: Table) -> Original:
@@ -68,13 +83,14 @@ def _original(source: LogSource, table_id: TableId, table: Table) -> Original:
                 rows = [change.logged_row() for change in _changes(encoder, batch)]
                 yield [[row[name] for row in rows] for name in columns]
 
+    def lines() -> Iterator[Lines]:
+        kinds = [column.type for column in table.columns]
+        return (lines_of(batch, kinds) for batch in _batches(source, table_id, table))
+
     types = {name: sample.types.get(name, "any") for name in names}
     key = [name for name in names if name in sample.key_fields()]
-    is_respelled = any(column.declared == "json" for column in table.columns)  # Copies have jsonb.
-    lines = None
-    if isinstance(source, PostgresSource) and source.format == "row" and not is_respelled:
-        lines = partial(_postgres_lines, source, table_id)
-    return Original(str(table), encoder.topic, types, key, scan, lines)
+    has_lines = source.format == "row" and len(names) == len(table.columns)
+    return Original(str(table), encoder.topic, types, key, scan, lines if has_lines else None)
 
 
 def _changes(encoder: Encoder, batch: Batch) -> list[Change]:
@@ -88,25 +104,26 @@ def _encoded(data: Any) -> Any:
     return data.encode() if isinstance(data, str) else data
 
 
-def _postgres_lines(
-    source: PostgresSource, oid: TableId, columns: Sequence[str]
-) -> Iterator[CopyLines]:
-    (listing,) = (one for one in source._catalog.listings(source._publication) if one.oid == oid)
-    row_filter = source._catalog.value(
-        _ROW_FILTER, source._publication, listing.schema, listing.name
-    )
-    name = ("" if listing.is_partitioned else "only ") + quoted(listing.schema, listing.name)
-    query = f"select {', '.join(map(quoted, columns))} from {name}"
-    with closing(connect(source.dsn)) as connection:
-        yield from scan_postgres(connection, f"{query} where {row_filter or 'true'}")
-
-
 def _batches(source: LogSource, table_id: TableId, table: Table) -> Iterator[Batch]:
-    if isinstance(source, PostgresSource):
-        yield from _postgres_lines(source, table_id, [column.name for column in table.columns])
-        return
     with ExitStack() as stack:
-        snapshot = MysqlSnapshot(source.dsn, {table_id: table}, stack)
-        if snapshot.tables[table_id].columns != table.columns:
-            raise RuntimeError(f"table {table} was altered meanwhile")
+        snapshot = _snapshot(source, table_id, table, stack)
+        if snapshot.tables.get(table_id) != table:
+            raise Postponed("the end of the changes to its schema")
         yield from filter(None, snapshot.read(table_id))
+
+
+def _snapshot(source: LogSource, table_id: TableId, table: Table, stack: ExitStack) -> Snapshot:
+    """Return a snapshot without a position in the log, which would take a slot or a lock."""
+    if isinstance(source, PostgresSource):
+        catalog = source._catalog
+        exported = PostgresSnapshot(source.dsn, 0, catalog, stack)
+        with catalog.connection.transaction():
+            name = catalog.value("pg_export_snapshot()")
+            exported.attach(name, source._publication, [table_id], max_connections=1)
+        return exported
+    assert isinstance(source, MysqlSource)
+    storage = source._selected[table.schema, table.name]
+    plain = [] if storage.has_transactions else [table_id]
+    snapshot = MysqlSnapshot(source.dsn, {}, stack, without_transactions=plain)
+    snapshot.tables = {table_id: table}  # Reading it checks that it is still so.
+    return snapshot

@@ -2,54 +2,73 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from functools import partial
-from typing import Any
 
 from pabal.connect.api import ConfigError
 from pabal.connect.sinks.evolution import fold
-from pabal.connect.sinks.postgres import PostgresSink
 from pabal.connect.sinks.sql import SqlSink
-from pabal.connect.sources.rows import CopyLines
-from pabal.connect.verify.meanings import meaning
+from pabal.connect.verify.lines import Columns, Lines
+from pabal.connect.verify.meanings import ABSENT, meaning
 from pabal.connect.verify.originals import Original
 from pabal.connect.verify.pages import LinePage, Page, ValuePage
-from pabal.connect.verify.scans import COPY_SCANS, Columns, postgres_lines
+from pabal.connect.verify.scans import SCANNERS
 from pabal.rows.changes import Row
 
 
 class Pair:
-    """The columns that a sink copies of a table, those of the key first.
-
-    A table that the sink's database lacks counts as empty, and a column as null.
-    """
+    """The columns that a sink copies of a table. A missing copy counts as empty."""
 
     def __init__(self, original: Original, sink: SqlSink, progress: Callable[[str], None]) -> None:
+        scanner = next((SCANNERS[kind] for kind in SCANNERS if isinstance(sink, kind)), None)
+        if scanner is None:
+            raise ConfigError(f"{type(sink).__name__} keeps no table of a database")
         if not sink.deletes or sink.mode == "update" or sink.key_from in ("offset", "none"):
             raise ConfigError("with its deletes, mode or key_from, the sink keeps no equal copy")
-        self.original, self._sink, self._progress = original, sink, progress
+        self.original, self._sink, self._scanner, self._progress = original, sink, scanner, progress
         with closing(sink.connect(read_only=True)) as database:
             self._table_of = partial(sink._table_of, database=database)
             self._table = database.describe(self._table_of(original.topic))
         self.copy = ".".join(self._table_of(original.topic))
         fields = {name: name.lower() if sink.lower_case else name for name in original.types}
         self.key = [name for name in fields if fields[name] in sink.key] or original.key
-        wanted = [name for name in fields if not sink.columns or fields[name] in sink.columns]
-        self._types = {name: original.types[name] for name in [*self.key, *wanted]}
+        self._types = {
+            name: kind
+            for name, kind in original.types.items()
+            if name in self.key or not sink.columns or fields[name] in sink.columns
+        }
         self.columns = list(self._types)
         if not self.columns:
             raise ConfigError("the sink's setting columns names none of the table's columns")
+        self.key_places = list(map(self.columns.index, self.key or self.columns))
         stored = self._table.types if self._table else {}
         spelling: Callable[[str], object] = fold if database.IGNORES_CASE else str
         spelled = {spelling(name): name for name in stored}
         # The copy's names of the columns; empty for those that it lacks.
         self._names = [spelled.get(spelling(fields[name]), "") for name in self.columns]
+        self._kinds = dict(zip(self._names, self._types.values(), strict=True))
         kinds = [stored.get(name, "any") for name in self._names]
         self._meanings = list(map(meaning, self._types.values(), kinds))
-        self._key_size = len(self.key or self.columns)
-        is_alike = isinstance(sink, PostgresSink) and kinds == list(self._types.values())
-        self._lines = original.lines if is_alike else None
+        self.has_lines = False  # Whether scans yield a `LinePage`.
+        is_whole = len(self._kinds.keys() - {""}) == len(original.types)
+        if self._table and original.lines and is_whole:
+            has_lines = scanner(database, self._table).has_lines
+            self.has_lines = all(
+                has_lines(name, kind, is_key=place in self.key_places)
+                for place, (name, kind) in enumerate(self._kinds.items())
+            )
+
+    def without_lines(self) -> Pair:
+        """Return this pair with scans that yield values."""
+        other = copy.copy(self)
+        other.has_lines = False
+        return other
+
+    def has_columns_of(self, other: Pair) -> bool:
+        """Return whether neither table was altered between the descriptions of two pairs."""
+        return (self.original, self._table) == (other.original, other._table)
 
     def gaps(self) -> list[str]:
         """Return what the sink's database lacks."""
@@ -58,7 +77,7 @@ class Pair:
         pairs = zip(self.columns, self._names, strict=True)
         return [f"the copy has no column {column}" for column, name in pairs if not name]
 
-    def is_copy_of(self, other: Original) -> bool:
+    def shares_copy_with(self, other: Original) -> bool:
         """Return whether the sink writes another table to the same copy."""
         with suppress(ConfigError):  # The sink has no name for it.
             return ".".join(self._table_of(other.topic)) == self.copy
@@ -66,37 +85,47 @@ class Pair:
 
     def scan_original(self) -> Iterator[Page]:
         """Read the source's table."""
-        return self._pages(self.original.name, (self._lines or self.original.scan)(self.columns))
+        original = self.original
+        if self.has_lines and original.lines:
+            return self._line_pages(original.name, original.lines())
+        return self._value_pages(original.name, original.scan(self.columns))
 
     def scan_copy(self) -> Iterator[Page]:
         """Read the sink's table."""
-        return self._pages(self.copy, self._read_copy())
+        if self._table is None:
+            return
+        with closing(self._sink.connect(read_only=True)) as database:
+            scanner = self._scanner(database, self._table)
+            if self.has_lines:
+                yield from self._line_pages(self.copy, scanner.lines(self._kinds))
+                return
+            names = list(filter(None, self._kinds)) or list(self._table.types)
+            batches = (self._completed(names, columns) for columns in scanner.columns(names))
+            yield from self._value_pages(self.copy, batches)
 
     def page_of(self, rows: Sequence[Row]) -> ValuePage:
         """Return the rows of change records."""
         columns = [[row.get(name) for row in rows] for name in self.columns]
-        return ValuePage(columns, self._meanings, self._key_size)
+        return ValuePage(columns, self._meanings, self.key_places)
 
-    def _read_copy(self) -> Iterator[Columns | CopyLines]:
-        if self._table is None:
-            return
-        scan = next(scan for kind, scan in COPY_SCANS.items() if isinstance(self._sink, kind))
-        names = list(dict.fromkeys(filter(None, self._names))) or list(self._table.types)
-        with closing(self._sink.connect(read_only=True)) as database:
-            if self._lines:
-                yield from postgres_lines(database, self._table, self._names)
-                return
-            for columns in scan(database, self._table, names):
-                values = dict(zip(names, columns, strict=True))
-                nulls: Sequence[Any] = [None] * len(columns[0])
-                yield [values.get(name, nulls) for name in self._names]
+    def _completed(self, names: Sequence[str], columns: Columns) -> Columns:
+        """Add the columns that the copy lacks. Without a type, a sink creates none for nulls."""
+        values = dict(zip(names, columns, strict=True))
+        return [
+            values.get(name) or [None if kind == "any" else ABSENT] * len(columns[0])
+            for name, kind in zip(self._names, self._types.values(), strict=True)
+        ]
 
-    def _pages(self, name: str, batches: Iterable[Columns | CopyLines]) -> Iterator[Page]:
+    def _line_pages(self, name: str, batches: Iterable[Lines]) -> Iterator[Page]:
         count = 0
-        for batch in batches:
-            count += len(batch.lines if isinstance(batch, CopyLines) else batch[0])
+        for lines in batches:
+            count += len(lines)
             self._progress(f"reading {name}: {count:,} rows")
-            if isinstance(batch, CopyLines):
-                yield LinePage(batch.lines, self._types, self._meanings, self._key_size)
-            else:
-                yield ValuePage(batch, self._meanings, self._key_size)
+            yield LinePage(lines, self._types, self._meanings, self.key_places)
+
+    def _value_pages(self, name: str, batches: Iterable[Columns]) -> Iterator[Page]:
+        count = 0
+        for columns in batches:
+            count += len(columns[0])
+            self._progress(f"reading {name}: {count:,} rows")
+            yield ValuePage(columns, self._meanings, self.key_places)

@@ -27,7 +27,7 @@ class Difference:
 
 
 @dataclass
-class Comparison:
+class TableResult:
     """The result for one table and one copy of it."""
 
     source: str | None = None  # The names of the connectors.
@@ -77,11 +77,11 @@ class Verification:
 
     Examples
     --------
-    >>> Verification([Comparison("shop", "reports", "orders", "shop_orders", rows=2)])
+    >>> Verification([TableResult("shop", "reports", "orders", "shop_orders", rows=2)])
     shop orders -> reports shop_orders: equal (2 rows)
     """
 
-    tables: list[Comparison]
+    tables: list[TableResult]
 
     @property
     def result(self) -> Result:

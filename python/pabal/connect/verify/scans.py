@@ -1,120 +1,200 @@
-"""Reads whole tables in batches. Each scan is one statement, and so sees one state of its table."""
+"""Reads whole copies in batches. Each scan is one statement, and so sees one state of its table."""
 
 from __future__ import annotations
 
-import base64
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
+from dataclasses import dataclass
 from typing import Any
 
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.mysql import pymysql
-from pabal.connect.drivers.postgres import Connection
+from pabal.connect.drivers.sqlite import affinity
 from pabal.connect.sinks.database import Database, Table
 from pabal.connect.sinks.duckdb import DuckdbSink
 from pabal.connect.sinks.mysql import MysqlSink
 from pabal.connect.sinks.postgres import PostgresSink
+from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.sqlite import SqliteSink
 from pabal.connect.sources.log_source import BATCH_BYTES
-from pabal.connect.sources.postgres.connection import copy_data, finish, receive, run
-from pabal.connect.sources.rows import CopyLines, JsonObject, keys_and_values, to_json
-from pabal.rows.json_values import from_json
-
-Columns = Sequence[Sequence[Any]]  # Some rows, as a sequence of values for each column.
+from pabal.connect.sources.postgres.snapshot import _copy
+from pabal.connect.verify.lines import Columns, Lines, columns_of, field_in_sql, unpadded
+from pabal.rows.type_names import FLOATS, INTEGER_DIGITS
 
 _MAX_BATCH_ROWS = 1024
 
 
-def json_columns(rows: Sequence[Any], columns: Sequence[str]) -> Columns:
-    """Return some columns of rows that are JSON objects in bytes."""
-    parsed = from_json(b"[%b]" % b",".join(rows))
-    return [[row[name] for row in parsed] for name in columns]
+@dataclass
+class Scanner(ABC):
+    """Reads a table of a sink's database."""
+
+    database: Database
+    table: Table
+
+    @abstractmethod
+    def columns(self, names: Sequence[str]) -> Iterator[Columns]:
+        """Yield the values of some columns."""
+
+    @abstractmethod
+    def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
+        """Yield the lines of some columns, given their types in the source."""
+
+    def has_lines(self, name: str, kind: str, *, is_key: bool) -> bool:
+        """Return whether `lines` can have a column. A key has to be spelled as in PostgreSQL."""
+        if not is_key:
+            return not kind.endswith("[]")
+        stored = self._kind(name)
+        if kind in INTEGER_DIGITS:
+            return stored in INTEGER_DIGITS
+        return kind in ("text", "uuid") and stored in (kind, "text")
+
+    def _kind(self, name: str) -> str:
+        return self.table.types[name]
+
+    def _select(self, values: Sequence[str]) -> str:
+        return f"select {', '.join(values)} from {self.database.quote(*self.table.name)}"
 
 
-def scan_postgres(connection: Connection, query: str) -> Iterator[CopyLines]:
-    """Yield the rows of a query."""
-    _wait(run(connection, f"copy ({query}) to stdout"))
-    has_ended = False
-    while not has_ended:
-        lines, has_ended = copy_data(connection)
-        if lines:
-            yield CopyLines(tuple(lines))
-        elif not has_ended:
-            receive(connection)
-    _wait(finish(connection))
+class _Postgres(Scanner):
+    def columns(self, names: Sequence[str]) -> Iterator[Columns]:
+        types = {name: self._kind(name) for name in names}
+        return (columns_of(lines, types) for lines in self.lines(types))
+
+    def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
+        query = f"select {', '.join(map(quoted, kinds))} from {quoted(*self.table.name)}"
+        return (batch.lines for batch in _copy(self.database.connection, query) if batch)
+
+    def has_lines(self, name: str, kind: str, *, is_key: bool) -> bool:
+        is_alike = self._kind(name) == kind and not (is_key and kind.startswith("json"))
+        return is_alike or super().has_lines(name, kind, is_key=is_key)
+
+
+class _Sqlite(Scanner):
+    def columns(self, names: Sequence[str]) -> Iterator[Columns]:
+        return scan_sqlite(self.database.connection, self.table.name[0], names)
+
+    def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
+        connection, table = self.database.connection, self.table.name[0]
+        # SQLite's own text of a real has only 15 digits.
+        connection.create_function("_pabal_text", 1, lambda value: unpadded(str(value)))
+        fields = []
+        for name, kind in kinds.items():
+            column = text = quoted(table, name)
+            if kind == "bytes":
+                text = f"quote({column})"  # Or text could pass for bytes.
+            elif kind.startswith("timestamp"):
+                is_padded = f"rtrim({column}, 'Z') glob '*.*0'"
+                text = f"case when {is_padded} then _pabal_text({column}) else {column} end"
+            text = (
+                f"case typeof({column}) when 'text' then {text} "
+                f"when 'real' then _pabal_text({column}) "
+                f"when 'blob' then '\\x' || lower(hex({column})) else cast({column} as text) end"
+            )
+            fields.append(field_in_sql(text, kind, is_plain=False))
+        while len(fields) > 1:  # An expression may be only 1000 levels deep.
+            groups = (fields[at : at + 30] for at in range(0, len(fields), 30))
+            fields = ["(" + " || '\t' || ".join(group) + ")" for group in groups]
+        values = [f"cast({fields[0]} || '\n' as blob)"]
+        return (lines for (lines,) in _select_in_sqlite(connection, table, values))
+
+    def _kind(self, name: str) -> str:
+        return affinity(self.table.sql_types[name])
+
+
+class _Mysql(Scanner):
+    def columns(self, names: Sequence[str]) -> Iterator[Columns]:
+        return self._run(list(map(self._value, names)))
+
+    def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
+        fields = []
+        for name, kind in kinds.items():
+            column, stored = self.database.quote(name), self._kind(name)
+            text = f"cast({self._value(name)} as char)"
+            if stored == "bytes":
+                text = f"concat('\\x', lower(hex({column})))"
+            elif stored == "timestamp":
+                text = f"cast(cast({column} as datetime(6)) as char)"
+                text = f"trim(trailing '.' from trim(trailing '0' from {text}))"
+                text = f"concat({text}, '+00')" if kind == "timestamptz" else text
+            fields.append(field_in_sql(text, kind, is_plain=_is_plain(stored)))
+        self.database.execute("set sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'")
+        for (lines,) in self._run([f"cast({_concatenation(fields)} as binary)"]):
+            if None in lines:
+                raise ValueError(f"a row of {self.table} is larger than max_allowed_packet")
+            yield lines
+
+    def _value(self, name: str) -> str:
+        column, kind = self.database.quote(name), self._kind(name)
+        if kind == "float32":  # A FLOAT itself is printed with six digits.
+            return f"cast({column} as double)"
+        if kind == "int64":  # Also for BIT and ZEROFILL.
+            return f"{column} + 0"
+        return column if kind in ("bytes", "float64") else f"cast({column} as char)"
+
+    def _run(self, values: Sequence[str]) -> Iterator[Columns]:
+        cursor = self.database.connection.cursor(pymysql().cursors.SSCursor)
+        cursor.execute(self._select(values), ())
+        return _batches(cursor)
+
+
+class _Duckdb(Scanner):
+    def columns(self, names: Sequence[str]) -> Iterator[Columns]:
+        def value(name: str) -> str:
+            kind = self._kind(name)
+            as_text = f"cast({quoted(name)} as varchar{'[]' * kind.count('[]')})"
+            return quoted(name) if kind.startswith(("bytes", "float")) else as_text
+
+        return _batches(self.database.execute(self._select(list(map(value, names)))))
+
+    def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
+        fields = []
+        for name, kind in kinds.items():
+            text, stored = f"cast({quoted(name)} as varchar)", self._kind(name)
+            if stored == "bytes":
+                text = f"'\\x' || lower(hex({quoted(name)}))"
+            elif stored in FLOATS:
+                text = f"regexp_replace({text}, '[.]0$', '')"
+            fields.append(field_in_sql(text, kind, is_plain=_is_plain(stored)))
+        cursor = self.database.execute(self._select([f"encode({_concatenation(fields)})"]))
+        return (lines for (lines,) in _batches(cursor))
+
+
+SCANNERS: dict[type[SqlSink], type[Scanner]] = {
+    PostgresSink: _Postgres,
+    MysqlSink: _Mysql,
+    SqliteSink: _Sqlite,
+    DuckdbSink: _Duckdb,
+}
 
 
 def scan_sqlite(
     database: sqlite3.Connection, table: str, columns: Sequence[str]
 ) -> Iterator[Columns]:
-    """Yield the rows of a temporary copy, because a reader can block the writers of SQLite."""
-    values = ", ".join(f"+{quoted(table, name)}" for name in columns)  # Without their affinity.
-    database.execute("drop table if exists temp._pabal_scan")
-    database.execute(f"create temp table _pabal_scan as select {values} from {quoted(table)}")
-    with closing(database.execute("select * from temp._pabal_scan")) as cursor:
+    """Yield the values of some columns of a table."""
+    values = [f"+{quoted(table, name)}" for name in columns]  # Without their affinity.
+    return _select_in_sqlite(database, table, values)
+
+
+def _select_in_sqlite(
+    database: sqlite3.Connection, table: str, values: Sequence[str]
+) -> Iterator[Columns]:
+    query = f"select {', '.join(values)} from {quoted(table)}"
+    if database.execute("pragma journal_mode").fetchall() != [("wal",)]:  # Readers block writers.
+        database.execute("drop table if exists temp._pabal_scan")
+        database.execute(f"create temp table _pabal_scan as {query}")
+        query = "select * from temp._pabal_scan"
+    with closing(database.execute(query)) as cursor:
         yield from _batches(cursor)
 
 
-def _sqlite_copy(database: Database, table: Table, columns: Sequence[str]) -> Iterator[Columns]:
-    return scan_sqlite(database.connection, table.name[0], columns)
+def _is_plain(stored: str) -> bool:
+    return stored.startswith(("int", "float", "decimal(", "bool", "date", "time", "uuid"))
 
 
-def postgres_lines(database: Database, table: Table, names: Sequence[str]) -> Iterator[CopyLines]:
-    """Yield the rows of a copy in PostgreSQL."""
-    query = f"select {', '.join(map(quoted, names))} from {quoted(*table.name)}"
-    return scan_postgres(database.connection, query)
-
-
-def postgres_columns(lines: Sequence[bytes], types: Mapping[str, str]) -> Columns:
-    """Return the values in lines of COPY as a change record has them, but bytes as they are."""
-    row = JsonObject([(at, name, to_json(types[name])) for at, name in enumerate(types)])
-    columns = json_columns(keys_and_values(CopyLines(tuple(lines)), None, row)[1], list(types))
-    return [
-        [None if one is None else base64.b64decode(one) for one in values]
-        if kind == "bytes"
-        else values
-        for kind, values in zip(types.values(), columns, strict=True)
-    ]
-
-
-def _postgres_copy(database: Database, table: Table, columns: Sequence[str]) -> Iterator[Columns]:
-    types = {name: table.types[name] for name in columns}
-    return (postgres_columns(one.lines, types) for one in postgres_lines(database, table, columns))
-
-
-def _mysql_copy(database: Database, table: Table, columns: Sequence[str]) -> Iterator[Columns]:
-    def value(column: str) -> str:
-        name, kind = database.quote(column), table.types[column]
-        if kind == "float32":  # A FLOAT itself is printed with six digits.
-            return f"cast({name} as double)"
-        if kind == "int64":  # Also for BIT and ZEROFILL.
-            return f"{name} + 0"
-        return name if kind in ("bytes", "float64") else f"cast({name} as char)"
-
-    cursor = database.connection.cursor(pymysql().cursors.SSCursor)
-    cursor.execute(
-        f"select {', '.join(map(value, columns))} from {database.quote(*table.name)}", ()
-    )
-    return _batches(cursor)
-
-
-def _duckdb_copy(database: Database, table: Table, columns: Sequence[str]) -> Iterator[Columns]:
-    def value(column: str) -> str:
-        name, kind = database.quote(column), table.types[column]
-        as_text = f"cast({name} as varchar{'[]' * kind.count('[]')})"
-        return name if kind.startswith(("bytes", "float")) else as_text
-
-    query = f"select {', '.join(map(value, columns))} from {database.quote(*table.name)}"
-    return _batches(database.execute(query))
-
-
-COPY_SCANS = {
-    PostgresSink: _postgres_copy,
-    MysqlSink: _mysql_copy,
-    SqliteSink: _sqlite_copy,
-    DuckdbSink: _duckdb_copy,
-}
+def _concatenation(fields: Sequence[str]) -> str:
+    return "concat(" + ", '\t', ".join(fields) + ", '\n')"
 
 
 def _batches(cursor: Any) -> Iterator[Columns]:
@@ -124,8 +204,3 @@ def _batches(cursor: Any) -> Iterator[Columns]:
         yield list(zip(*rows, strict=True))
         row_bytes = max(len(repr(row)) for row in rows[::64])
         count = min(2 * count, _MAX_BATCH_ROWS, BATCH_BYTES // row_bytes + 1)
-
-
-def _wait(steps: Iterable[None]) -> None:
-    for _ in steps:
-        pass

@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from pabal.connect.definition import Definition
-from pabal.connect.status import ConnectorFailed, ConnectorStatus, UnknownConnector
+from pabal.connect.status import ConnectorFailed, ConnectorStatus
 from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import monotonic
+from pabal.plurals import counted
+from pabal.real_time import is_true_by, monotonic
 from pabal.records import Record, TopicPartition
-from pabal.rows.changes import Row
+from pabal.rows.changes import Change
 from pabal.rows.decoding import decode
 
 _Decoder = Callable[[ConnectRecord], ConnectRecord]
-_START_SECONDS = 2.0  # For a worker to take up a connector that was just created.
 
 
 class Control(Protocol):
@@ -39,7 +39,7 @@ class Control(Protocol):
 
 
 @dataclass
-class Pipeline:
+class Flow:
     """Waits for two connectors, and tells which rows they have passed on."""
 
     connectors: Control
@@ -48,12 +48,23 @@ class Pipeline:
     topic: str
     sink: Definition
     timeout: float
-    halted: dict[str, str]  # Why connectors cannot catch up, by name. All pipelines share it.
+    start_deadline: float  # Until then, a worker may be about to take up a new connector.
 
-    def obstacles(self) -> list[str]:
-        """Return why the copy may lack changes although `catch_up` has returned."""
-        names = self.source.name, self.sink.name
-        return [self.halted[name] for name in names if name in self.halted]
+    def obstacles(self, table: str) -> list[str]:
+        """Return why the copy of a table may lack changes although `catch_up` has returned."""
+        reasons = []
+        for status in map(self.connectors.status, (self.source.name, self.sink.name)):
+            name = f"connector {status.name}"
+            if status.state == "UNASSIGNED":
+                reasons.append(f"no worker runs {name}")
+            elif status.state != "RUNNING":
+                error = f": {status.error}" if status.error else ""
+                reasons.append(f"{name} is {status.state.lower()}{error}")
+            elif problem := status.problems.get(table) or status.problems.get(self.topic):
+                reasons.append(f"{name} does not copy it: {problem}")
+            elif status.rejected:
+                reasons.append(f"{name} has rejected {counted(status.rejected, 'record')}")
+        return [f"possible cause: {reason}" for reason in reasons]
 
     def catch_up(self) -> None:
         """Wait until the copy has what the table has now, as far as the connectors run."""
@@ -66,8 +77,8 @@ class Pipeline:
             return {}
         return {at: end or 0 for at, end in self.clients.admin.list_offsets(self.topic).items()}
 
-    def rows_since(self, mark: Mapping[TopicPartition, int]) -> Iterator[list[Row]]:
-        """Yield the old and new rows, or their keys, of the changes from a mark until now."""
+    def changes_since(self, mark: Mapping[TopicPartition, int]) -> Iterator[list[Change]]:
+        """Yield the table's changes from a mark until now."""
         self._wait_for(self.source.name)
         ends = {at: end for at, end in self.mark().items() if end > mark.get(at, 0)}
         if not ends:
@@ -81,20 +92,14 @@ class Pipeline:
             while any(consumer.position(at) < end for at, end in ends.items()):
                 if monotonic() > deadline:
                     raise TimeoutError(f"topic {self.topic} was not read to its end in time")
-                yield [row for record in consumer.poll(0.1) for row in _rows(record, decoders)]
+                if records := consumer.poll(0.1):
+                    yield [_change(record, decoders) for record in records]
 
     def _wait_for(self, name: str) -> None:
-        connectors = self.connectors
-        try:
-            if connectors.status(name).state == "UNASSIGNED" and name not in self.halted:
-                with suppress(TimeoutError):
-                    connectors.wait_until_caught_up(name, timeout=_START_SECONDS)
-            if connectors.status(name).state == "UNASSIGNED":
-                self.halted[name] = f"no worker runs connector {name}"
-            else:
-                connectors.wait_until_caught_up(name, timeout=self.timeout)
-        except (ConnectorFailed, UnknownConnector) as error:
-            self.halted[name] = str(error)
+        status = self.connectors.status
+        if is_true_by(self.start_deadline, lambda: status(name).state != "UNASSIGNED"):
+            with suppress(ConnectorFailed):  # `obstacles` tells it, if it matters.
+                self.connectors.wait_until_caught_up(name, timeout=self.timeout)
 
     def _decoders(self) -> Iterator[_Decoder]:
         options = self.source.options
@@ -105,9 +110,8 @@ class Pipeline:
                 yield AvroDecoder(side, options.registry_client())
 
 
-def _rows(record: Record, decoders: list[_Decoder]) -> list[Row]:
+def _change(record: Record, decoders: list[_Decoder]) -> Change:
     plain = ConnectRecord(record.topic, record.value, record.key, list(record.headers))
     for decoder in decoders:
         plain = decoder(plain)
-    change = decode(plain.key, plain.value, plain.headers)
-    return [row for row in (change.row, change.before, change.key_fields()) if row]
+    return decode(plain.key, plain.value, plain.headers)
