@@ -17,7 +17,7 @@ import pytest
 
 import pabal
 from connect.databases import Mariadb
-from pabal.connect import ConfigError, Connectors, Verification, Worker
+from pabal.connect import ConfigError, ConnectorFailed, Connectors, Verification, Worker
 from pabal.connect.verify import checksums, comparing, examination, scans
 from pabal.connect.verify.scans import Scanner
 
@@ -402,6 +402,23 @@ def test_a_repair_sends_the_rows_again(
         copy.run("update orders set id = 9 where id = 2")
         verification = worker.verify(repair=True)
         assert (verification.result, verification.tables[0].repaired) == ("equal", 3), verification
+
+
+@pytest.mark.parametrize(
+    "statement", ["truncate orders", "vacuum full orders"]
+)
+def test_a_repair_ends_the_doubt_that_retention_leaves(
+    make: Make, worker: Worker, cluster: pabal.Cluster, statement: str
+) -> None:
+    shop, _ = orders(make, worker, "postgres")
+    with cluster.admin() as admin:
+        admin.alter_configs("topic", "shop.public.orders", {"cleanup.policy": "delete"})
+        admin.delete_records(admin.list_offsets("shop.public.orders"))
+    shop.run(statement)
+    with pytest.raises(ConnectorFailed, match="verify --repair"):
+        worker.wait_until_caught_up()
+    assert worker.verify(repair=True)
+    worker.wait_until_caught_up()
 
 
 def test_a_password_has_to_be_given_again(

@@ -82,22 +82,20 @@ class Examination:
         result.notes = pair.gaps() + self.flow.obstacles(self.original.name) if counts else []
 
     def _send_again(self, pair: Pair, findings: Findings) -> None:
-        connectors, source, table = self.flow.connectors, self.flow.source.name, self.original.name
+        flow, source, table = self.flow, self.flow.source.name, self.original.name
         if not pair.key or set(pair.key) != set(self.original.key):
             raise ConfigError("not repaired: that needs the same key in the table and its copy")
         differences = findings.differences
         self.progress(f"repairing {table}")
         if len(differences) > _MAX_REPAIRED_KEYS or not findings.is_complete:
-            connectors.snapshot(source, table)
-            self.flow.catch_up()
+            flow.send_again(table, None)
             # The source knows nothing of rows that only the copy has.
             differences = [one for one in differences if one.kind == "extra"]
         keys = [one.key for one in differences]
         step = _REQUEST_BYTES // max((len(to_json(key)) + 1 for key in keys), default=1) or 1
         for start in range(0, len(keys), step):
-            connectors.snapshot(source, table, keys=keys[start : start + step])
-            self.flow.catch_up()
-        if connectors.status(source).state != "RUNNING":
+            flow.send_again(table, keys[start : start + step])
+        if flow.connectors.status(source).state != "RUNNING":
             raise ConfigError(f"not repaired yet: connector {source} sends the rows when it runs")
 
 

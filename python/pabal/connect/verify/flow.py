@@ -31,8 +31,8 @@ class Control(Protocol):
         """Return when connectors have copied what is there now."""
         ...
 
-    def snapshot(
-        self, name: str, table: str, keys: Iterable[Mapping[str, Any]] | None = None
+    def _request_snapshot(
+        self, name: str, table: str, keys: Iterable[Mapping[str, Any]] | None, *, is_verified: bool
     ) -> None:
         """Have a source send a table again, or some of its rows."""
         ...
@@ -70,6 +70,11 @@ class Flow:
         """Wait until the copy has what the table has now, as far as the connectors run."""
         self._wait_for(self.source.name)
         self._wait_for(self.sink.name)
+
+    def send_again(self, table: str, keys: Iterable[Mapping[str, Any]] | None) -> None:
+        """Have the source send or delete the rows with some keys, or send all; wait for that."""
+        self.connectors._request_snapshot(self.source.name, table, keys, is_verified=True)
+        self.catch_up()
 
     def mark(self) -> dict[TopicPartition, int]:
         """Return the offsets after the topic's last records."""

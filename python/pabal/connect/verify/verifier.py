@@ -82,11 +82,10 @@ class Verifier:
             if lost and not failures:
                 hint = suggestion(lost[0], [*defined, *(one.original.name for one in copies)])
                 raise ConfigError(f"there is no connector or copied table {lost[0]}{hint}")
-            results = [
-                self._verify(copy, copies)
-                for copy in copies
-                if not tables or any(map(copy.is_named, tables))
-            ]
+            chosen = [copy for copy in copies if not tables or any(map(copy.is_named, tables))]
+            results = [self._verify(copy, copies) for copy in chosen]
+        if self.repair:
+            self._end_doubts(chosen, results, sinks)
         gaps = [TableResult(table=name, error="no copy of it was found") for name in lost]
         if not tables and not named_sources:
             gaps += [gap for sink in readers for gap in self._other_topics(sink, copies)]
@@ -119,7 +118,7 @@ class Verifier:
 
     def _other_topics(self, sink: Definition, copies: Sequence[_Copy]) -> Iterator[TableResult]:
         admin = self.clients.admin
-        read = [topic for topic in admin.list_topics() if re.fullmatch(sink.options.pattern, topic)]
+        read = [topic for topic in admin.list_topics() if _reads(sink, topic)]
         topics = {topic for topic in read if any(admin.list_offsets(topic).values())}
         if others := {*topics, *sink.options.topics} - {one.original.topic for one in copies}:
             error = f"no table of a database source was found for topic {', '.join(sorted(others))}"
@@ -137,14 +136,34 @@ class Verifier:
                 is_sibling = other.sink is sink and other is not copy
                 if is_sibling and pair.shares_copy_with(other.original):
                     raise ConfigError(f"the copy also gets the rows of {other.original.name}")
-            limits = self.timeout, self._start_deadline
-            flow = Flow(self.connectors, self.clients, source, original.topic, sink, *limits)
+            flow = self._flow(copy)
             if (source.name, sink.name) not in self._awaited:
                 flow.catch_up()
                 self._awaited.add((source.name, sink.name))
             examination = Examination(original, flow, result, self.max_rows, self.progress)
             examination.run(repair=self.repair)
         return result
+
+    def _flow(self, copy: _Copy) -> Flow:
+        way = copy.source, copy.original.topic, copy.sink
+        return Flow(self.connectors, self.clients, *way, self.timeout, self._start_deadline)
+
+    def _end_doubts(
+        self, copies: Sequence[_Copy], results: Sequence[TableResult], sinks: _ByName
+    ) -> None:
+        """Tell sources that have a problem with a table if all of its copies are equal."""
+        equal = {(one.source, one.table, one.sink) for one in results if one.result == "equal"}
+        by_table = {(one.source.name, one.original.name): one for one in copies}
+        for (source, table), copy in by_table.items():
+            topic = copy.original.topic
+            readers = [name for name, sink in sinks.items() if not sink or _reads(sink, topic)]
+            is_equal = all((source, table, name) in equal for name in readers)
+            if is_equal and table in self.connectors.status(source).problems:
+                self._flow(copy).send_again(table, [])
+
+
+def _reads(sink: Definition, topic: str) -> bool:
+    return re.fullmatch(sink.options.pattern, topic) is not None
 
 
 def _copies(
@@ -154,7 +173,7 @@ def _copies(
         _Copy(source, original, sink)
         for original in originals
         for sink in sinks
-        if re.fullmatch(sink.options.pattern, original.topic)
+        if _reads(sink, original.topic)
     ]
 
 
