@@ -21,19 +21,23 @@ from collections.abc import (
     MutableSet,
     Sequence,
 )
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import dataclass, field
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias
 
 from pabal.connect.config_error import ConfigError as ConfigError
 from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.source_items import Headers as Headers
+from pabal.connect.source_items import Offset as Offset
+from pabal.connect.source_items import OffsetT as OffsetT
+from pabal.connect.source_items import SourceBatch as SourceBatch
+from pabal.connect.source_items import SourceItem as SourceItem
+from pabal.connect.source_items import SourceRecord as SourceRecord
 from pabal.connect.table_topics import TableTopics
 
 if TYPE_CHECKING:
     from pabal.records import Record, TopicPartition
 
-OffsetT = TypeVar("OffsetT")
-Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
 # A part of a source, e.g. {"table": "orders"}. Kafka Connect calls it a source partition.
 Part = Mapping[str, Any]
 # A record, or its topic, partition and offset.
@@ -58,59 +62,6 @@ class Rejected(Exception):
         super().__init__(reason)
         self.record = record
         self.reason = reason
-
-
-@dataclass(slots=True)
-class SourceRecord(Generic[OffsetT]):
-    """A record that a source has read, and the offset that stands after it.
-
-    Keys and values that are bytes, str or None are sent as they are, all others as JSON. An offset
-    is a value that JSON can hold; do not change it after yielding it. None keeps the last offset.
-
-    Examples
-    --------
-    >>> SourceRecord("orders", {"item": "tea"}, key="table-7", offset=1).offset
-    1
-    """
-
-    topic: str
-    value: object
-    key: object = None
-    _: KW_ONLY
-    offset: OffsetT
-    headers: Headers | None = None
-    timestamp: int | None = None
-    partition: int | None = None
-
-
-@dataclass(slots=True)
-class SourceBatch(Generic[OffsetT]):
-    """Many records, and the offset that stands after the last one. They are committed together.
-
-    All records get the same ``headers``. A batch without headers is sent fastest.
-
-    Examples
-    --------
-    >>> SourceBatch("orders", [b"tea", b"coffee"], offset=2).offset
-    2
-    """
-
-    topic: str
-    values: Sequence[object]
-    keys: Sequence[object] | None = None
-    _: KW_ONLY
-    offset: OffsetT
-    headers: Headers | None = None
-
-
-@dataclass(slots=True)
-class Offset(Generic[OffsetT]):
-    """Yielded by a source that has nothing to send, but has read up to this offset."""
-
-    offset: OffsetT
-
-
-SourceItem: TypeAlias = SourceRecord[OffsetT] | SourceBatch[OffsetT] | Offset[OffsetT] | None
 
 
 def _raise_rejected(record: Any, reason: str) -> None:

@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from pabal.connect.api import Offset, SourceBatch
+from pabal.connect.source_items import Offset, SourceBatch
 
 __all__ = ["Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
 

@@ -1,0 +1,65 @@
+"""What a source yields."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import Generic, TypeAlias, TypeVar
+
+__all__ = ["Headers", "Offset", "OffsetT", "SourceBatch", "SourceItem", "SourceRecord"]
+
+OffsetT = TypeVar("OffsetT")
+Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
+
+
+@dataclass(slots=True)
+class SourceRecord(Generic[OffsetT]):
+    """A record that a source has read, and the offset that stands after it.
+
+    Keys and values that are bytes, str or None are sent as they are, all others as JSON. An offset
+    is a value that JSON can hold; do not change it after yielding it. None keeps the last offset.
+
+    Examples
+    --------
+    >>> SourceRecord("orders", {"item": "tea"}, key="table-7", offset=1).offset
+    1
+    """
+
+    topic: str
+    value: object
+    key: object = None
+    _: KW_ONLY
+    offset: OffsetT
+    headers: Headers | None = None
+    timestamp: int | None = None
+    partition: int | None = None
+
+
+@dataclass(slots=True)
+class SourceBatch(Generic[OffsetT]):
+    """Many records, and the offset that stands after the last one. They are committed together.
+
+    All records get the same ``headers``. A batch without headers is sent fastest.
+
+    Examples
+    --------
+    >>> SourceBatch("orders", [b"tea", b"coffee"], offset=2).offset
+    2
+    """
+
+    topic: str
+    values: Sequence[object]
+    keys: Sequence[object] | None = None
+    _: KW_ONLY
+    offset: OffsetT
+    headers: Headers | None = None
+
+
+@dataclass(slots=True)
+class Offset(Generic[OffsetT]):
+    """Yielded by a source that has nothing to send, but has read up to this offset."""
+
+    offset: OffsetT
+
+
+SourceItem: TypeAlias = SourceRecord[OffsetT] | SourceBatch[OffsetT] | Offset[OffsetT] | None
