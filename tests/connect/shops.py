@@ -76,5 +76,4 @@ class Shop:
     def expire(self, table: str = "t") -> None:
         """Does to a table's topic what retention does in time."""
         with self.cluster.admin() as admin:
-            admin.alter_configs("topic", f"shop.public.{table}", {"cleanup.policy": "delete"})
             admin.delete_records(admin.list_offsets(f"shop.public.{table}"))

@@ -22,7 +22,8 @@ __all__ = ["LiveTopics"]
 # record. The odd number of milliseconds marks a topic that was compacted by this choice.
 _LAG = str(7 * 86_400_000 + 1)
 _COMPACTION = {
-    "cleanup.policy": "compact",
+    "cleanup.policy": "compact,delete",  # Without `delete`, brokers refuse DeleteRecords.
+    "retention.ms": "-1",
     "min.compaction.lag.ms": _LAG,
     "delete.retention.ms": _LAG,
 }

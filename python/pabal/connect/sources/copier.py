@@ -261,7 +261,7 @@ class Copier:
         followed = set(self._offset["tables"])
         for each in followed - tables.keys():
             self._agenda.add(each, "is gone")
-        for each, table in tables.items():
+        for each, table in tables.items():  # Invariant: copy-equal-or-said.
             shape, known = source._shape(table), self._known_shape(each)
             if known is None or shape.name != known.name or not self.follows(each):
                 self._agenda.add(each, shape.difference(known) if known else "is new")
