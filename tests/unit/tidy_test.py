@@ -412,13 +412,12 @@ def test_documents_name_files_that_exist() -> None:
 def test_every_invariant_names_the_code_that_ensures_it() -> None:
     page = (ROOT / "docs" / "INVARIANTS.md").read_text(encoding="utf-8")
     ids = set(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE))
+    paths = [path for folder in RINGS if folder != "sim" for path in sources(folder)]
     upheld = {
         name
-        for folder in RINGS
-        if folder != "sim"
-        for path in sources(folder)
+        for path in [*paths, *(ROOT / "python").rglob("*.py")]
         for _, line in lines(path)
-        if (comment := re.search(r"// .*\bInvariant: ([a-z, -]+)", line))
+        if (comment := re.search(r"(?://|#) .*\bInvariant: ([a-z, -]+)", line))
         for name in comment[1].split(", ")
     }
     assert ids
