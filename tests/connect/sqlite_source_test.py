@@ -15,6 +15,7 @@ from connect.reading import Reader, summary
 from connect.samples import values_of
 from pabal import Cluster
 from pabal.connect import ConfigError, ConnectorFailed, SqliteSink, SqliteSource, Worker
+from pabal.connect.sources.sqlite import lulls
 
 
 @pytest.fixture
@@ -74,6 +75,24 @@ def test_two_connectors_clean_up_only_their_own(
     assert (
         database.execute("select * from sqlite_master where name like '_pabal%'").fetchall() == []
     )
+
+
+def test_the_source_writes_only_while_the_application_rests(
+    database: sqlite3.Connection, reader: Reader, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lulls, "QUIET_SECONDS", 3600)
+    database.execute("pragma journal_mode = wal")
+    with closing(reader.instance()) as source:
+        source.open()
+        *_, last = source.read(None)
+        database.executescript("alter table orders add cups; begin; select * from orders")
+        source.committed(last.offset)
+        assert list(source.read(last.offset)) == []
+        add(database, "tea")  # This fails if another connection has written since the select.
+        database.execute("commit")
+        assert "pause of the writers" in source.status()["waiting_for"]
+        monkeypatch.setattr(lulls, "QUIET_SECONDS", 0)
+        assert any("cups" in getattr(item, "value", "") for item in source.read(last.offset))
 
 
 def test_a_rebuilt_table_is_copied_again(database: sqlite3.Connection, reader: Reader) -> None:

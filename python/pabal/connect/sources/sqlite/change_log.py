@@ -91,8 +91,8 @@ class ChangeLog:
         select = f"select 1 from _pabal_changes where {where}"
         return bool(self._query(select, change_id, time, self._connector))
 
-    def discard_before(self, change_id: int) -> None:
-        """Delete older changes, unless that has to wait for a writer."""
+    def discard_before(self, change_id: int) -> bool:
+        """Delete older changes. Return False if that would have to wait for a lock."""
         self._query("pragma busy_timeout = 0")
         try:
             delete = f"delete from _pabal_changes where id < ? and {_OWN}"
@@ -100,8 +100,10 @@ class ChangeLog:
         except sqlite3.OperationalError as error:
             if "locked" not in str(error):
                 raise
+            return False
         finally:
             self._query(f"pragma busy_timeout = {BUSY_MILLISECONDS}")
+        return True
 
     @contextmanager
     def transaction(self) -> Iterator[None]:

@@ -24,6 +24,7 @@ from pabal.connect.sources.rows import HeaderList, signature, topic_name
 from pabal.connect.sources.sqlite import catalog
 from pabal.connect.sources.sqlite.catalog import SqliteTable
 from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
+from pabal.connect.sources.sqlite.lulls import Lulls
 from pabal.connect.table_topics import Origin, SnapshotRequest, stamped
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
@@ -74,6 +75,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._with_null_keys: set[int] = set()  # The layouts whose keys have to be checked.
         self._offset: ChangeOffset = {}
         self._position = 0  # The id up to which changes are read.
+        self._committed = 0  # The id before which changes are to be deleted; 0 if they are.
+        self._is_awaited = False  # Somebody waits until the source has caught up.
         self._request = 0  # The id of the last request that is in the log.
 
     def is_local(self) -> bool:
@@ -93,6 +96,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._database = self._resources.enter_context(closing(database))
         database.text_factory = _text_or_bytes
         self._log = ChangeLog(database, self.context.name)
+        self._lulls = Lulls(database)
         try:
             self._schema_version()
         except sqlite3.OperationalError:  # E.g. it is locked.
@@ -114,8 +118,20 @@ class SqliteSource(PollingSource[ChangeOffset]):
     def status(self) -> Mapping[str, object]:
         if self._followed_version is None:
             return {}
-        problems = {"problems": dict(self._problems)} if self._problems else {}
-        return {"pending_changes": max(0, self._log.last_id() - self._position), **problems}
+        facts: dict[str, object] = {"pending_changes": max(0, self._log.last_id() - self._position)}
+        if self._problems:
+            facts["problems"] = dict(self._problems)
+        if self._schema_version() != self._followed_version:
+            facts["waiting_for"] = "a pause of the writers, to follow a change of the schema"
+        return facts
+
+    def end(self) -> float:
+        self._is_awaited = True
+        return super().end()
+
+    def has_reached(self, end: float) -> bool:
+        self._is_awaited = not super().has_reached(end)
+        return not self._is_awaited
 
     def release(self) -> None:
         """Drop this connector's triggers and changes."""
@@ -131,10 +147,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if Path(self.path).stat().st_ino != self._inode:
             raise OSError(f"{self.path} was replaced by another file")
         now, topics = real_time.monotonic(), self.context._topics
-        if self._schema_version() != self._followed_version:
-            self._install(offset)
-        self._offset = offset or {}
-        self._take_requests()
+        self._offset = offset if isinstance(offset, dict) else {}  # `_install` refuses others.
+        self._maintain(offset)
         last = self._log.last_id()
         unread = self._log.between(max(self._position, self._offset.get("id", 0)), last)
         for change in unread:
@@ -152,7 +166,23 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._position, self._complete_at = max(self._position, last), now
 
     def committed(self, offset: ChangeOffset) -> None:
-        self._log.discard_before(offset["id"])
+        self._committed = offset["id"]
+        if self._is_awaited:  # The worker may stop before the next read, as with --once.
+            self._discard()
+
+    def _maintain(self, offset: ChangeOffset | None) -> None:
+        """Do what writes to the database: in a lull, or at once if somebody waits for it."""
+        is_altered = self._schema_version() != self._followed_version
+        is_urgent = self._followed_version is None or self._is_awaited or self._new_requests()
+        if is_urgent or ((is_altered or self._committed) and self._lulls.may_write()):
+            if is_altered:
+                self._install(offset)
+            self._take_requests()
+            self._discard()
+
+    def _discard(self) -> None:
+        if self._committed and self._log.discard_before(self._committed):
+            self._committed = 0
 
     def _schema_version(self) -> int:
         return int(self._database.execute("pragma schema_version").fetchall()[0][0])
@@ -215,11 +245,12 @@ class SqliteSource(PollingSource[ChangeOffset]):
             headers.append((changes.BEFORE, to_json(row)))
         return SourceRecord(topic, value, key, offset=self._offset, headers=headers)
 
+    def _new_requests(self) -> list[SnapshotRequest]:
+        done = max(self._offset.get("request", 0), self._request)
+        return [request for request in self.context._topics.requests() if request.id > done]
+
     def _take_requests(self) -> None:
-        topics = self.context._topics
-        for request in topics.requests():
-            if request.id <= max(self._offset.get("request", 0), self._request):
-                continue
+        for request in self._new_requests():
             with self._log.transaction():
                 if self._schema_version() != self._followed_version:
                     return  # The next read renews the triggers first.
@@ -227,7 +258,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 if error:
                     self._log.log_refusal(request.id)
             self._request = request.id
-            topics.answer(request, error)
+            self.context._topics.answer(request, error)
 
     def _take(self, request: SnapshotRequest) -> str | None:
         """Log the snapshot for a request, or return why there is none."""
