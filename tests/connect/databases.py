@@ -284,6 +284,7 @@ class Mariadb(Server):
             password=PASSWORD,
             database=database,
             autocommit=True,
+            ssl_disabled=not isinstance(self, Mysql),  # Otherwise PyMySQL loads all certificates.
         )
 
 

@@ -65,7 +65,7 @@ class Shop:
             self.connection.query(statement)
 
     def start(self, **settings: Any) -> None:
-        self.worker.create("shop", MysqlSource(self.dsn, **settings))
+        self.worker.create("shop", {"class": "mysql", "dsn": self.dsn, **settings})
         self.worker.wait_until_caught_up()
 
     def copy(self, table: str) -> list[tuple[Any, ...]]:
@@ -156,6 +156,35 @@ def test_rows_that_a_foreign_key_changes_are_repaired(shop: Shop) -> None:
     for statement in ("delete from a where id = 1", "update a set id = 5"):
         shop.run(statement)
         shop.assert_equal("c")
+
+
+def test_only_a_change_that_removes_rows_needs_the_whole_topic(shop: Shop) -> None:
+    shop.run(
+        f"create table a {PLAIN}; create table t {PLAIN}; insert into a values (1, 1), (2, 2); "
+        "insert into t select * from a; "
+        "alter table t add foreign key (v) references a (id) on delete set null"
+    )
+    shop.start(tables=["t"], topic_settings={"cleanup.policy": "delete"})
+    with shop.cluster.admin() as admin:
+        admin.delete_records(admin.list_offsets(f"shop.{shop.name}.t"))
+    shop.run("alter table t add w int default 7, rename column v to u; alter table a add w int")
+    shop.run("delete from a where id = 1")
+    shop.assert_equal("t")
+    shop.run("alter table t modify id tinyint")
+    with pytest.raises(ConnectorFailed, match="deletes may be missing"):
+        shop.worker.wait_until_caught_up()
+
+
+def test_a_lost_log_can_lead_to_a_new_snapshot(shop: Shop) -> None:
+    shop.run(f"create table t {PLAIN}; insert into t values (1, 1), (2, 2)")
+    shop.start(resnapshot=True)
+    shop.worker.stop("shop")
+    (stored,) = shop.worker.offsets("shop")
+    stored["offset"]["gtids"] += "000"  # As if the database had been restored.
+    shop.worker.set_offsets("shop", [stored])
+    shop.run("delete from t where id = 1")
+    shop.worker.resume("shop")
+    shop.assert_equal("t")
 
 
 def test_an_xa_transaction_from_before_the_start_leads_to_a_repair(

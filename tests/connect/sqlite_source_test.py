@@ -152,6 +152,31 @@ def test_a_copy_is_equal_after_each_migration(
             assert copy.execute(query).fetchall() == database.execute(query).fetchall(), migration
 
 
+@pytest.mark.parametrize("key", ["primary key", ""])
+def test_a_repair_after_retention_is_complete_or_a_problem(
+    database: sqlite3.Connection, cluster: Cluster, worker: Worker, tmp_path: Path, key: str
+) -> None:
+    database.executescript(f"create table t (id integer {key}); insert into t values (1), (2)")
+    source = SqliteSource(tmp_path / "shop.db", tables=["t"])
+    worker.create("shop", source, topic_settings={"cleanup.policy": "delete"})
+    worker.wait_until_caught_up()
+    with cluster.admin() as admin:
+        admin.delete_records(admin.list_offsets("shop.t"))
+    database.execute("alter table t add cups default 7")
+    if key:
+        worker.wait_until_caught_up()
+        database.executescript("drop table t; create table t (id integer primary key)")
+    for _ in range(2):
+        with pytest.raises(ConnectorFailed, match="copies may differ"):
+            worker.wait_until_caught_up()
+        worker.restart("shop")
+    assert len(values_of(cluster, "shop.t")) == (4 if key else 0)  # Two rows, and their deletes.
+    worker.snapshot("shop", "t")
+    worker.wait_until_caught_up()
+    with cluster.admin() as admin:
+        assert [topic for topic in admin.list_topics() if topic.startswith("shop")] == ["shop.t"]
+
+
 def test_a_refused_topic_stops_only_its_table(
     database: sqlite3.Connection, cluster: Cluster, worker: Worker, tmp_path: Path
 ) -> None:

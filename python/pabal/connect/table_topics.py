@@ -12,7 +12,7 @@ from typing import Any
 
 from pabal.connect.source_items import Offset, SourceBatch
 
-__all__ = ["Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
+__all__ = ["ALL_ROWS", "Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
 
 
 @dataclass(frozen=True)
@@ -24,6 +24,9 @@ class SnapshotRequest:
     keys: Sequence[Mapping[str, Any]] | None = None
     # `verify` has found that only these keys differ. So one that the table lacks is not misspelled.
     is_verified: bool = False
+
+
+ALL_ROWS = SnapshotRequest(0, "")  # Has a snapshot sent whole, not only its difference.
 
 
 @dataclass(frozen=True)

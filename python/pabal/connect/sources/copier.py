@@ -30,7 +30,7 @@ from pabal.connect.sources.database_source import DatabaseSource, Items, Snapsho
 from pabal.connect.sources.held import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
 from pabal.connect.sources.shapes import Shape
-from pabal.connect.table_topics import Replacement, SnapshotRequest, TableTopics, stamped
+from pabal.connect.table_topics import ALL_ROWS, Replacement, SnapshotRequest, TableTopics, stamped
 from pabal.real_time import monotonic
 
 __all__ = ["Copier", "Route"]
@@ -40,7 +40,6 @@ _LOG_TURN_SECONDS = 0.08  # That the log gets in between.
 _DISCOVERY_SECONDS = 1.0, 5.0  # Between two looks at the catalog; longer if they are slow.
 _TABLES_PER_SNAPSHOT = 200
 _TO_THE_LOG = Offset[Any](None)  # Ends a turn.
-_ALL_ROWS = SnapshotRequest(0, "")  # Has a snapshot sent whole, not only its difference.
 
 
 class Route(NamedTuple):
@@ -126,7 +125,7 @@ class Copier:
             )
         resend = self._offset.get("resend", ())
         for each in dict.fromkeys([*resend, *self._offset.get("stale", ())]):
-            request = _ALL_ROWS if each in resend else None
+            request = ALL_ROWS if each in resend else None
             self._agenda.add(each, "was being copied at the last stop", request)
         for each in followed if self._topics.refused else ():
             if each not in tables:  # Its changes are dropped from now on.
@@ -298,7 +297,7 @@ class Copier:
         if request.is_verified or request.keys is None:
             self._store_entry("doubts", each, None)
         if request.keys is None or request.keys:
-            chosen = request if table.key else _ALL_ROWS
+            chosen = request if table.key else ALL_ROWS
             self._agenda.add(each, "was asked for", chosen, keeps_rows=True)
             self._agenda.hurry()
 
@@ -320,7 +319,7 @@ class Copier:
         self._take_requests()  # This snapshot serves those that were made so far.
         for each, table in self._tables.items():
             is_empty = self._topics.is_empty(self._source._topic(table))
-            self._agenda.add(each, "is copied anew", None if is_empty else _ALL_ROWS)
+            self._agenda.add(each, "is copied anew", None if is_empty else ALL_ROWS)
             self._copies[each] = _Copy(table, self._agenda.begin(each))
         self._store()
         for each, copy in list(self._copies.items()):

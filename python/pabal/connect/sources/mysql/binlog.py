@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from uuid import UUID
 
-from pabal.connect.api import ConfigError, require
-from pabal.connect.sources.log_source import RESNAPSHOT
+from pabal.connect.api import require
+from pabal.connect.sources.log_source import LogLost
 from pabal.connect.sources.mysql.table_map import TableMap
 from pabal.connect.sources.mysql.values import Reader, Unreadable, decompressed
 from pabal.connect.sources.rows import Row, Transaction
@@ -160,9 +160,8 @@ def parse(events: Iterable[bytes | None]) -> Iterator[Event | None]:
         elif kind == _Kind.ROTATE:
             file = reader.read()[8:].decode(errors="replace")
         elif kind == _Kind.ANONYMOUS_GTID:
-            raise ConfigError(
-                f"the binary log {file} has a transaction without a GTID: set gtid_mode=ON; "
-                f"{RESNAPSHOT}"
+            raise LogLost(
+                f"the binary log {file} has a transaction without a GTID: set gtid_mode=ON"
             )
 
 

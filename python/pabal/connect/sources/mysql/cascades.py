@@ -24,6 +24,9 @@ _FOREIGN_KEY = re.compile(
     r"(?: ON UPDATE (?P<update>CASCADE|SET \w+))?"
 )
 
+# A table, and the columns that a cascade updates in it; None if it deletes rows.
+Reached = tuple[Name, frozenset[str] | None]
+
 
 class _ForeignKey(NamedTuple):
     child: Name
@@ -78,9 +81,9 @@ class Cascades:
         keys = self._of_parent.get(parent, ())
         return {column for key in keys if key.on_update for column in key.referenced}
 
-    def reached(self, parent: Name, updated: frozenset[str] | None) -> set[Name]:
+    def reached(self, parent: Name, updated: frozenset[str] | None) -> set[Reached]:
         """Return the tables that an update of some columns changes, or with None a delete."""
-        seen: set[tuple[Name, frozenset[str] | None]] = set()
+        seen: set[Reached] = set()
         waiting = [(parent, updated)]
         while waiting:
             table, columns = waiting.pop()
@@ -91,9 +94,9 @@ class Cascades:
                     if change not in seen:
                         seen.add(change)
                         waiting.append(change)
-        return {table for table, _ in seen}
+        return seen
 
-    def reachable(self, parent: Name) -> set[Name]:
+    def reachable(self, parent: Name) -> set[Reached]:
         """Return the tables that any change of a table could change."""
         updated = frozenset(self.watched_columns(parent))
         return self.reached(parent, None) | self.reached(parent, updated)

@@ -11,7 +11,7 @@ from typing import Any
 from pabal import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.mysql import DENIED, connect, parse_dsn, pymysql
-from pabal.connect.sources.log_source import RESNAPSHOT, WAIT
+from pabal.connect.sources.log_source import WAIT, LogLost
 from pabal.connect.sources.mysql.gtids import MysqlPosition, Position
 
 _SILENCE_LIMIT = 60  # Seconds after which a server counts as gone.
@@ -159,5 +159,5 @@ def _stream_error(packet: bytes, position: Position) -> Exception:
     if code in DENIED:
         return ConfigError(f"cannot read the binary log ({text}): GRANT REPLICATION SLAVE")
     if code == _CANNOT_READ_LOG and any(word in text for word in ("GTID", "truncated", "purged")):
-        return ConfigError(f"the binary log does not continue at {position} ({text}); {RESNAPSHOT}")
+        return LogLost(f"the binary log does not continue at {position} ({text})")
     return ConnectionError(f"cannot read the binary log: {text}")

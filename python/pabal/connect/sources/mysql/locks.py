@@ -7,15 +7,14 @@ only briefly, and ends when someone else waits for the one that it holds.
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import closing, suppress
 
 from pabal.connect.drivers.mysql import pymysql
 from pabal.connect.sources.mysql.connection import Connection, Denied, error_code
 
 _BEGIN = "start transaction with consistent snapshot, read only"
 _TRIES_WITHOUT_LOCK = 50
-_PROBE_INTERVAL = 0.2  # Seconds.
 GAVE_UP = {1205, 1213, 1317, 3024}  # Errors: lock time-out, deadlock, killed, statement time-out.
 
 
@@ -77,33 +76,11 @@ def _interrupt(connection: Connection, other: Connection) -> None:
         connection.query(f"kill query {other.id}")
 
 
-@contextmanager
-def giving_way(prober: Connection, reader: Connection, name: str) -> Iterator[threading.Event]:
-    """Kill ``reader`` when a statement waits to have a table to itself; the event tells of that.
+def is_awaited(prober: Connection, name: str) -> bool:
+    """Return whether DDL waits for a table, which shows in that a new reader has to wait too.
 
-    A thread does this, because the worker may leave the snapshot unread for long.
+    Seeing the other sessions would take a privilege.
     """
-    is_over, gave_way = threading.Event(), threading.Event()
-
-    def watch() -> None:
-        with suppress(pymysql().MySQLError, Denied):
-            while not is_over.wait(_PROBE_INTERVAL):
-                if _is_contested(prober, name):
-                    gave_way.set()
-                    prober.query(f"kill {reader.id}")
-                    return
-
-    thread = threading.Thread(target=watch, name="pabal-mysql-snapshot", daemon=True)
-    thread.start()
-    try:
-        yield gave_way
-    finally:
-        is_over.set()
-        thread.join()
-
-
-def _is_contested(prober: Connection, name: str) -> bool:
-    """Return whether a new reader has to wait. Seeing other sessions would take a privilege."""
     query = f"select /*+ max_execution_time(300) */ 1 from {name} limit 0"
     try:
         prober.query(

@@ -12,6 +12,7 @@ from pabal.connect.api import ConfigError
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.mysql import pymysql
 from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.giving_way import giving_way
 from pabal.connect.sources.log_source import BATCH_BYTES, TableId
 from pabal.connect.sources.mysql import catalog, locks, values
 from pabal.connect.sources.mysql.connection import Connection, error_code
@@ -49,7 +50,7 @@ class MysqlSnapshot:
         warn: Callable[[str], None] = lambda warning: None,
     ) -> None:
         connection = self._connection = stack.enter_context(closing(Connection(dsn)))
-        self._today = stack.enter_context(closing(Connection(dsn)))  # Outside of the snapshot.
+        self._current = stack.enter_context(closing(Connection(dsn)))  # Outside of the snapshot.
         self._without_transactions = without_transactions
         self._warn = warn
         names = [quoted(table.schema, table.name) for table in tables.values()]
@@ -62,7 +63,7 @@ class MysqlSnapshot:
         details = {"server_id": 0, "file": "", "pos": 0, "row": 0}
         self.transaction = Transaction(position, int(real_time.since_1970() * 1e6), details)
         self.tables: Mapping[TableId, Table] = {
-            each: catalog.describe(self._today, table.schema, table.name)
+            each: catalog.describe(self._current, table.schema, table.name)
             for each, table in tables.items()
         }
 
@@ -75,15 +76,10 @@ class MysqlSnapshot:
             yield from self._batches(described, f"select sql_buffer_result {query}")
             self._connection.query("rollback to unlocked")
             return
-        with locks.giving_way(self._today, self._connection, name) as gave_way:
-            try:
-                yield from self._batches(described, f"select {query}")
-                self._connection.query("rollback to unlocked")
-            except pymysql().MySQLError:
-                if not gave_way.is_set():
-                    raise
-        if gave_way.is_set():
-            raise Postponed(_ALTERED)
+        current, kill = self._current, f"kill {self._connection.id}"
+        with giving_way(lambda: locks.is_awaited(current, name), lambda: current.query(kill)):
+            yield from self._batches(described, f"select {query}")
+            self._connection.query("rollback to unlocked")
 
     def _lock(self, table: Table, name: str) -> None:
         """Keep a table from being altered, unless that has happened already."""
@@ -96,7 +92,7 @@ class MysqlSnapshot:
             if error_code(error) in (_REBUILT, *catalog.MISSING):
                 raise Postponed(_ALTERED) from None
             raise
-        if catalog.describe(self._today, table.schema, table.name) != table:
+        if catalog.describe(self._current, table.schema, table.name) != table:
             raise Postponed(_ALTERED)
 
     def _batches(self, table: Table, query: str) -> Iterator[Sequence[Row]]:

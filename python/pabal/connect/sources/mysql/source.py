@@ -22,16 +22,16 @@ from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.debezium.config import mysql_settings
 from pabal.connect.sources.log_source import (
-    RESNAPSHOT,
     WAIT,
     Items,
+    LogLost,
     LogOffset,
     LogSource,
     Snapshot,
     TableId,
 )
 from pabal.connect.sources.mysql import binlog, catalog, charsets, transactions
-from pabal.connect.sources.mysql.cascades import Cascades
+from pabal.connect.sources.mysql.cascades import Cascades, Reached
 from pabal.connect.sources.mysql.catalog import Name, Storage
 from pabal.connect.sources.mysql.connection import Connection, Denied
 from pabal.connect.sources.mysql.gtids import MariadbPosition, MysqlPosition, Position
@@ -58,7 +58,7 @@ class MysqlSource(LogSource):
     tables : sequence of str
         Names such as ``orders`` or ``shop.orders``. By default, all tables of the dsn's database,
         or of the server if it names none.
-    table_pattern, column_pattern, topic_prefix, snapshot, repair, format, debezium
+    table_pattern, column_pattern, topic_prefix, snapshot, repair, resnapshot, format, debezium
         As for `PostgresSource`, with the database in place of the schema.
     server_id : int, optional
         The id of this reader among the server's replicas. By default it is random.
@@ -132,6 +132,8 @@ class MysqlSource(LogSource):
 
     def _find_tables(self) -> Mapping[TableId, Table]:
         connection, rules = self._connection, LoggingRules(self._connection)
+        if not self._offset:  # A lost part of the log may have had DDL.
+            self._descriptions, self._cascades = {}, Cascades()
         is_all = not self.tables and not self.table_pattern
         stored = catalog.storages(connection, connection.database if is_all else "")
         names = [
@@ -180,9 +182,9 @@ class MysqlSource(LogSource):
         offset = {"transaction": "", "row": 0, "record": 0} | offset
         sent, end = self._position(f"{offset['gtids']},{offset['transaction']}"), self._log_end()
         if not self._position(end).includes(str(sent)):
-            raise ConfigError(
+            raise LogLost(
                 f"the database is at {end or 'its beginning'}, but the changes up to {sent} were "
-                f"sent: it was restored, or failed over to a replica that is behind; {RESNAPSHOT}"
+                "sent: it was restored, or failed over to a replica that is behind"
             )
         return offset
 
@@ -293,9 +295,17 @@ class MysqlSource(LogSource):
             )
             self._mark_children(parent, self._cascades.reached(parent, updated))
 
-    def _mark_children(self, parent: Name, children: Iterable[Name]) -> None:
-        for child in children:
-            self._mark_stale(_id(child), f"may have been changed by a cascade from {_id(parent)}")
+    def _mark_children(self, parent: Name, reached: Iterable[Reached]) -> None:
+        reason = f"may have been changed by a cascade from {_id(parent)}"
+        for child, columns in reached:
+            if self._copier.follows(_id(child)):
+                keeps_rows = columns is not None and columns.isdisjoint(self._key(child))
+                self._mark_stale(_id(child), reason, keeps_rows=keeps_rows)
+
+    def _key(self, name: Name) -> list[str]:
+        """Return the columns of a table's key, in lower case."""
+        table = self._descriptions.get(name) or catalog.describe(self._connection, *name)
+        return [column.lower() for column in table.key]
 
     def _notice(self, statement: binlog.Statement) -> None:
         """Have the tables repaired that a statement may have changed."""
@@ -303,8 +313,11 @@ class MysqlSource(LogSource):
         names = [*self._selected, *cascades.parents]
         for name in names:
             if effect.changes(*name):
-                self._mark_stale(_id(name), f"may have been changed by {effect.verb}")
-                if not self._logs_cascades:
+                keeps_rows = effect.is_plain and effect.words.isdisjoint(self._key(name))
+                reason = f"may have been changed by {effect.verb}"
+                self._mark_stale(_id(name), reason, keeps_rows=keeps_rows)
+                # The catalog is ahead of the log, so it may lack a way that a cascade has taken.
+                if not (self._logs_cascades or effect.keeps_foreign_keys):
                     self._mark_children(name, cascades.reachable(name))
         if redefined := [name for name in names if effect.redefines(*name)]:
             for name in redefined:
@@ -318,7 +331,7 @@ class MysqlSource(LogSource):
         if prepared := self._offset.get("prepared"):
             _, start = prepared[0]
             read, sent = self._position(start), self._position(self._offset["gtids"])
-            with suppress(ConfigError):  # If that part is purged, the commit counts as a gap.
+            with suppress(LogLost):  # If that part is purged, the commit counts as a gap.
                 yield from transactions.unsent(self._events_after(start), read, sent)
             self._offset.pop("prepared", None)
         yield from self._events_after(self._offset["gtids"])

@@ -24,6 +24,8 @@ _TOKEN = re.compile(
 _CHANGING_ROWS = {"insert", "update", "delete", "replace", "load", "select", "with", "do", "call"}
 _CHANGING_TABLES = {"alter", "create", "rename", "repair", "truncate"}
 _MODIFIERS = {"or", "replace", "online", "ignore", "local", "no_write_to_binlog"}
+# With these, ALTER TABLE can remove rows or change their keys.
+_NOT_PLAIN = {"ignore", "partition", "tablespace", "convert", "primary", "versioning"}
 _BEFORE_TABLE = {"table", "tables", "truncate", "exists", "rename", "to", "as"}
 
 
@@ -36,6 +38,15 @@ class _Name(NamedTuple):
 
 class Effect:
     """What a statement may have changed.
+
+    Attributes
+    ----------
+    words : set of str
+        Its names and keywords, in lower case.
+    is_plain : bool
+        Whether it keeps all rows of a table, and their keys unless it names one of those columns.
+    keeps_foreign_keys : bool
+        Whether it is plain, and neither drops nor renames anything.
 
     Examples
     --------
@@ -70,6 +81,16 @@ class Effect:
         elif verb in ("create", "drop") and subject in ("index", "unique"):  # It may be the key.
             pairs = itertools.pairwise(names)
             self._indexed = {(default, *b.parts)[-2:] for a, b in pairs if a.keyword == "on"}
+        self.words = {name.parts[-1] for name in names}
+        renamed = {after for word, after in itertools.pairwise(keywords) if word == "rename"}
+        self.is_plain = (
+            verb == "alter"
+            and _NOT_PLAIN.isdisjoint(keywords)
+            and renamed <= {"column", "index", "key"}
+        )
+        self.keeps_foreign_keys = self.is_plain and {"drop", "rename", "change"}.isdisjoint(
+            keywords
+        )
         # A name in another encoding than UTF-8 could be any that is not ASCII.
         self._has_foreign_name = not all(
             part.isprintable() for name in (self._databases, *self._tables) for part in name

@@ -11,7 +11,7 @@ import json
 import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers import quoted
@@ -43,11 +43,13 @@ class Layout:
     types: dict[str, str]  # Empty for the layout of the first change, which has no table.
     key: list[str]
     definition: str = ""
+    # The triggers before these have seen all deletes of the table, with the same key.
+    keeps_rows: bool = field(default=False, compare=False)
 
     @classmethod
-    def of(cls, table: SqliteTable) -> Layout:
+    def of(cls, table: SqliteTable, *, keeps_rows: bool = False) -> Layout:
         """Return the layout of a table as it is now."""
-        return cls(table.name, table.types, table.key, table.definition)
+        return cls(table.name, table.types, table.key, table.definition, keeps_rows)
 
 
 class Change(NamedTuple):
@@ -136,15 +138,24 @@ class ChangeLog:
 
         A table whose triggers may have missed something gets new ones, and a snapshot.
         """
-        unfollowed, followed = {table.name: table for table in tables}, {}
+        unfollowed, followed, complete = {table.name: table for table in tables}, {}, set()
         for number, layout in self.layouts.items():
-            if layout.table in unfollowed and self._is_current(number, unfollowed[layout.table]):
-                followed[number] = unfollowed.pop(layout.table)
-            else:
-                self._drop_triggers(number)
+            table = unfollowed.get(layout.table)
+            if table and self._sees_all_rows(number, table):
+                complete.add(table.name)
+                if layout == Layout.of(table):
+                    followed[number] = unfollowed.pop(table.name)
+                    continue
+            self._drop_triggers(number)
         for table in unfollowed.values():  # First, as each new column has all triggers parsed.
             self._widen(Triggers(table, 0).slots)
-        return followed | {self._capture(table): table for table in unfollowed.values()}
+        for table in unfollowed.values():
+            number = self._add(Layout.of(table, keeps_rows=table.name in complete))
+            for statement in Triggers(table, number).definitions().values():
+                self._query(statement)
+            self.log_snapshot(number, table)
+            followed[number] = table
+        return followed
 
     def log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
         """Add all rows of a table, whose layout has this ``number``."""
@@ -152,15 +163,17 @@ class ChangeLog:
         self._query(Triggers(table, number).snapshot())
         self._mark(number, END, request)
 
-    def log_refusal(self, request: int) -> None:
-        """Add the end of a request that gets no snapshot."""
-        self._mark(min(self.layouts), END, request)
+    def log_request(self, number: int | None, request: int) -> None:
+        """Add the end of a request that gets no snapshot, for a layout or for none."""
+        self._mark(number or min(self.layouts), END, request)
 
     def _query(self, statement: str, *parameters: object) -> list[Any]:
         return self._database.execute(statement, parameters).fetchall()
 
-    def _is_current(self, number: int, table: SqliteTable) -> bool:
-        if self.layouts[number] != Layout.of(table):
+    def _sees_all_rows(self, number: int, table: SqliteTable) -> bool:
+        """Return whether the triggers of a layout are right, except perhaps for their columns."""
+        layout, triggers = self.layouts[number], self._triggers(number)
+        if not triggers or layout.key != table.key:
             return False
         # The newest trigger fires first, and RAISE(IGNORE) in one skips all that follow.
         newest = self._query(
@@ -169,8 +182,8 @@ class ChangeLog:
             table.name,
             _trigger_names(number),
         )
-        triggers = self._triggers(number)
-        return triggers == Triggers(table, number).definitions() and newest[0][0] in triggers
+        expected = Triggers(replace(table, types=layout.types), number).definitions()
+        return triggers == expected and newest[0][0] in triggers
 
     def _triggers(self, number: int) -> dict[str, str]:
         select = "select name, sql from sqlite_master where type = 'trigger' and name glob ?"
@@ -198,13 +211,6 @@ class ChangeLog:
         for slot in slots:
             if (slot,) not in present:
                 self._query(f"alter table _pabal_changes add column {slot}")
-
-    def _capture(self, table: SqliteTable) -> int:
-        number = self._add(Layout.of(table))
-        for statement in Triggers(table, number).definitions().values():
-            self._query(statement)
-        self.log_snapshot(number, table)
-        return number
 
     def _mark(self, number: int, operation: str, request: int = 0) -> None:
         insert = "insert into _pabal_changes (layout, operation, v0) values (?, ?, ?)"

@@ -2,7 +2,8 @@
 
 The offset is a change's ``id`` and ``time``. That change stays in the log: if it is missing, the
 file was replaced or restored. While a snapshot is compared with the topic, the offset stays before
-it. ``request`` is the last `SnapshotRequest` that was met.
+it. ``request`` is the last `SnapshotRequest` that was met, and ``doubts`` says why the copies of
+some tables may differ although they were repaired as far as possible.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from pabal import real_time
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
@@ -25,12 +26,12 @@ from pabal.connect.sources.sqlite import catalog
 from pabal.connect.sources.sqlite.catalog import SqliteTable
 from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
 from pabal.connect.sources.sqlite.lulls import Lulls
-from pabal.connect.table_topics import Origin, SnapshotRequest, stamped
+from pabal.connect.table_topics import ALL_ROWS, Origin, SnapshotRequest, stamped
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 from pabal.rows.json_values import to_json
 
-ChangeOffset = dict[str, int]
+ChangeOffset = dict[str, Any]
 
 _OPERATIONS = ("snapshot", "insert", "update", "delete")  # The others only provide an offset.
 
@@ -119,8 +120,14 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if self._followed_version is None:
             return {}
         facts: dict[str, object] = {"pending_changes": max(0, self._log.last_id() - self._position)}
-        if self._problems:
-            facts["problems"] = dict(self._problems)
+        doubts = self._offset.get("doubts", {})
+        problems = {
+            table.name: f"its changes are sent, but its copies may differ: {doubts[table.name]}"
+            for table in self._followed.values()
+            if table.name in doubts
+        }
+        if problems := problems | self._problems:
+            facts["problems"] = problems
         if self._schema_version() != self._followed_version:
             facts["waiting_for"] = "a pause of the writers, to follow a change of the schema"
         return facts
@@ -160,6 +167,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 record.offset = self._advance(change)
                 yield record
             else:
+                if change.operation == END:
+                    self._end_doubt(change)
                 yield Offset(self._advance(change))
         while self._with_null_keys:
             self._check_keys(self._with_null_keys.pop())
@@ -205,8 +214,18 @@ class SqliteSource(PollingSource[ChangeOffset]):
         """Take the changes up to the end of a snapshot, and yield what its topic lacks of them."""
         yield None  # The comparison has to find the earlier changes in the topic.
         topics, (topic, _) = self.context._topics, self._destinations[begin.layout]
-        request = next((one for one in topics.requests() if one.id == begin.values[0]), None)
-        origin = Origin(self._log.layouts[begin.layout].table, topic)
+        layouts, request = self._log.layouts, self._request_of(begin)
+        layout = layouts[begin.layout]
+        is_first = all(n >= begin.layout for n, one in layouts.items() if one.table == layout.table)
+        if (request and not layout.key) or (is_first and not begin.values[0]):
+            request = ALL_ROWS
+        if not (request or layout.key or topics.is_whole(topic)):  # Its rows would be doubled.
+            end = next(change for change in unread if change.operation == END)
+            doubt = "it was altered, has no key, and its topic has lost records: empty its copies"
+            self._store_doubt(layout.table, f"{doubt} and run pabal connect snapshot")
+            yield Offset(self._advance(end))
+            return
+        origin = Origin(layout.table, topic)
         with closing(topics.replacement(origin, is_live=False, request=request)) as replacement:
             yield from stamped(replacement.begin(), lambda: self._offset)
             while (change := next(unread)).operation != END:
@@ -221,7 +240,25 @@ class SqliteSource(PollingSource[ChangeOffset]):
                     record.offset = self._advance(change)
                     yield record
             yield from stamped(replacement.finish(str(change.id)), lambda: self._offset)
+        if begin.values[0]:
+            self._end_doubt(change)
+        elif replacement.doubt and not layout.keeps_rows:
+            doubt = f"it was copied anew, and {replacement.doubt}, so deletes may be missing"
+            self._store_doubt(layout.table, f"{doubt}: run pabal connect verify --repair")
         yield Offset(self._advance(change))
+
+    def _request_of(self, mark: Change) -> SnapshotRequest | None:
+        requests = self.context._topics.requests()
+        return next((request for request in requests if request.id == mark.values[0]), None)
+
+    def _end_doubt(self, end: Change) -> None:
+        request = self._request_of(end)
+        if request and (request.is_verified or request.keys is None):
+            self._store_doubt(self._log.layouts[end.layout].table, None)
+
+    def _store_doubt(self, table: str, doubt: str | None) -> None:
+        doubts = self._offset.get("doubts", {}) | {table: doubt}
+        self._offset = self._offset | {"doubts": {name: one for name, one in doubts.items() if one}}
 
     def _record(self, change: Change) -> SourceRecord[ChangeOffset]:
         layout = self._log.layouts[change.layout]
@@ -256,7 +293,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
                     return  # The next read renews the triggers first.
                 error = self._take(request)
                 if error:
-                    self._log.log_refusal(request.id)
+                    self._log.log_request(None, request.id)
             self._request = request.id
             self.context._topics.answer(request, error)
 
@@ -266,9 +303,14 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if (number := numbers.get(request.table.lower().removeprefix("main."))) is None:
             return f"it does not copy {request.table}{suggestion(request.table, numbers)}"
         table = self._followed[number]
-        if any(set(key) != set(table.key) for key in request.keys or ()):
+        if not request.is_verified and any(
+            set(one) != set(table.key) for one in request.keys or ()
+        ):
             return f"the key of {request.table} is {', '.join(table.key) or 'missing'}"
-        self._log.log_snapshot(number, table, request.id)
+        if request.keys is None or request.keys:
+            self._log.log_snapshot(number, table, request.id)
+        else:
+            self._log.log_request(number, request.id)
         return None
 
     def _check_keys(self, number: int) -> None:
