@@ -99,6 +99,17 @@ def test_snapshot_and_log_agree_on_every_type(database: Any, reader: Reader) -> 
     assert "c13 of" in reader.status["warning"]  # Its date has a zero.
 
 
+def test_a_zero_date_fits_debeziums_schema(mariadb: Mariadb, database: Any) -> None:
+    database.query("set sql_mode = ''")
+    database.query("create table t (optional date, required date not null)")
+    reader = Reader(MysqlSource(mariadb.dsn(database.db.decode()), format="debezium"))
+    for _ in ("snapshot", "log"):
+        database.query("insert into t values (0, 0)")
+        (record,) = reader.read()
+        value = record.value.get("payload", record.value)
+        assert value["after"] == {"optional": None, "required": 0}
+
+
 @pytest.mark.parametrize("held_bytes", [1, transactions.HELD_BYTES])
 def test_rows_that_were_rolled_back_are_not_sent(
     database: Any, reader: Reader, monkeypatch: pytest.MonkeyPatch, held_bytes: int

@@ -67,9 +67,9 @@ def _counted(rows: Iterable[Iterable[object]]) -> Rows:
 
 def _spelled(value: object) -> str | None:
     """Returns one spelling of a value, because the copy's column may have a wider type."""
-    if value is None:
-        return None
     text = str(value)
+    if value is None or text in ("0000-00-00", "1970-01-01"):  # What becomes of MySQL's zero dates.
+        return None
     text = {"true": "1", "false": "0"}.get(text.lower(), text)
     return f"{Decimal(text).normalize():f}" if re.fullmatch(r"-?\d+\.\d+", text) else text
 

@@ -17,6 +17,7 @@ from pabal.connect.sources.debezium.values import Schema, representation
 from pabal.connect.sources.rows import (
     Batch,
     Column,
+    CopyLines,
     HeaderList,
     JsonObject,
     Message,
@@ -100,12 +101,21 @@ class DebeziumEncoder:
             types = {name: type_of(field) for name, field in row.items()}
             self.announcement = Announcement(types, list(map(str, key)), "debezium")
         self._zeros = [None if column.nullable else _zero(column) for column in table.columns]
+        # MySQL's dates such as 0000-00-00 come as null, which these fields do not allow.
+        self._required_dates = [
+            index
+            for index, column in enumerate(table.columns)
+            if column.type in ("date", "timestamp", "timestamptz") and not column.nullable
+        ]
         # What `_frame` returned for each operation of the latest transaction.
         self._frames: dict[str, tuple[str, HeaderList | None]] = {}
         self._transaction: Transaction | None = None
 
     def snapshot(self, batch: Batch, transaction: Transaction) -> Messages:
         tail, headers = self._frame("r", transaction)
+        for index in self._required_dates:
+            if not isinstance(batch, CopyLines):
+                batch[index][:] = [text or self._zeros[index] for text in batch[index]]
         keys, rows = keys_and_values(batch, self._key if self._key.fields else None, self._value)
         values = [self._wrap("null", row.decode(), tail) for row in rows]
         return keys and [self._finish_key(key.decode()) for key in keys], values, headers
@@ -126,6 +136,8 @@ class DebeziumEncoder:
             old, old_key = self._value.of_row(filled), self._key_of(filled)
         if after is None:
             return self._delete(old_key, old, transaction)
+        for index in self._required_dates:
+            after[index] = after[index] or self._zeros[index]
         key, messages = self._key_of(after), []
         if before and key != old_key:
             messages = self._delete(old_key, old, transaction)

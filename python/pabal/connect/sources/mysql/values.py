@@ -81,7 +81,10 @@ def valid_date(text: str) -> str | None:
 
 def zero_date_warning(table: Table, column: str) -> str:
     """Return the warning for a column in which `valid_date` has found no date."""
-    return f"column {column} of {table} has dates such as 0000-00-00, which are sent as null"
+    return (
+        f"column {column} of {table} has dates such as 0000-00-00, which are sent as null, or as "
+        "1970-01-01 where Debezium's format allows no null"
+    )
 
 
 def or_warn(
