@@ -70,6 +70,10 @@ class _Row:
         cells = enumerate(self.cells[:MAX_COLUMNS])
         return {index: family for index, cell in cells if (family := looks_like(cell))}
 
+    @property
+    def line_count(self) -> int:
+        return self.last_line - self.first_line + 1
+
     def cell(self, index: int) -> str:
         return self.cells[index] if index < len(self.cells) else ""
 
@@ -119,6 +123,8 @@ def layout_of(
             f"the header is line {header.first_line}; the text from {rows[0].filled[0][:30]!r} to "
             "there is skipped: set header_line if that is wrong"
         )
+    elif not header_line and _may_be_title(*rows[:3]):
+        notes.append(f"line {header.first_line} is the header: set header_line if it is a title")
     if header.width == 1 and (shared := _shared_separators(rows[index:])):
         notes.append(f"has only one column, although each row has {shared[0]!r}")
     cells = [re.sub(r"\s*[\r\n]\s*", " ", cell) for cell in header.cells[:MAX_COLUMNS]]
@@ -168,13 +174,12 @@ def _delimiter(lines: Sequence[str], skipped: int, starts_table: bool, notes: li
     samples = {one: _rows(lines, skipped, one) for one in _DELIMITERS}
     scores = {one: _fitness(rows, starts_table) for one, rows in samples.items()}
     top = max(scores.values())
-    whole = [line.strip() for line in lines[skipped:] if line.strip()]
+    rivals = [one for one in _DELIMITERS if scores[one] == top]
     # A spreadsheet whose delimiter is the semicolon does not quote the commas of a single column.
-    has_decimals = whole and "," not in whole[0] and all(map(looks_like, whole[1:_JUDGED_ROWS]))
-    if not any(top) or has_decimals:
+    has_decimals = rivals == [","] and all(row.values for row in samples[";"][1:_JUDGED_ROWS])
+    if not any(top) or (has_decimals and len(samples[","][0].cells) == 1):
         unused = (one for one in ",;\t|" if all(len(row.cells) == 1 for row in samples[one]))
         return next(unused, ",")
-    rivals = [one for one in _DELIMITERS if scores[one] == top]
     if len(rivals) == 1:
         return rivals[0]
     best = max(
@@ -187,7 +192,7 @@ def _delimiter(lines: Sequence[str], skipped: int, starts_table: bool, notes: li
 
 
 def _fitness(rows: Sequence[_Row], starts_table: bool = False) -> tuple[int, int]:
-    """Return how many rows in sequence a delimiter splits, and how many into equally many cells."""
+    """Return how many lines in sequence a delimiter splits, and how many into equally many cells."""
     split = [row for row in rows if len(row.cells) > 1]
     if not split:
         return 0, 0
@@ -195,8 +200,8 @@ def _fitness(rows: Sequence[_Row], starts_table: bool = False) -> tuple[int, int
     if split[0] is not rows[0] and (starts_table or len(split) == 1 or 2 * len(split) <= after):
         return 0, 0  # A single column, with this character in a few cells.
     runs = groupby((row for row in rows if not row.is_malformed), lambda row: len(row.cells) > 1)
-    longest = max(len(list(run)) for is_split, run in runs if is_split)
-    return longest, max(Counter(len(row.cells) for row in split).values())
+    longest = max(sum(row.line_count for row in run) for is_split, run in runs if is_split)
+    return longest, max(Counter(len(r.cells) for r in split for _ in range(r.line_count)).values())
 
 
 def _shared_separators(rows: Sequence[_Row]) -> list[str]:
@@ -210,7 +215,9 @@ def _usage(rows: Sequence[_Row]) -> tuple[list[int], list[int]]:
     filled = Counter(index for row in rows for index, cell in enumerate(row.cells) if cell)
     values = Counter(index for row in rows for index in row.values)
     typed = sorted(index for index, count in values.items() if 2 * count >= filled[index])
-    ordinary = [row for row in rows if row.values and row.cell(min(filled))] or rows
+    # A total without a label has values too, but lacks the first cell.
+    first = next((index for index in sorted(filled) if 2 * filled[index] > len(rows)), 0)
+    ordinary = [row for row in rows if row.values and row.cell(first)] or rows
     return typed, [index for index in sorted(filled) if all(row.cell(index) for row in ordinary)]
 
 
@@ -235,6 +242,13 @@ def _header_index(rows: Sequence[_Row]) -> int:
     return index
 
 
+def _may_be_title(first: _Row, *below: _Row) -> bool:
+    """Return whether an empty row parts a row from a table that has no values in its first row."""
+    if len(below) < 2:
+        return False
+    return not (below[0].values or below[0].follows(first)) and below[1].follows(below[0])
+
+
 def _unclear(first: _Row, second: _Row) -> UnreadableText:
     return UnreadableText(
         f"line {first.first_line} or line {second.first_line} may be the header: set header_line, "
@@ -254,18 +268,25 @@ def _heads(header: _Row, row: _Row) -> bool:
 
 def _first_full_row(rows: Sequence[_Row]) -> int:
     """Return the index of the first row that is not too short or too sparse for a header."""
+    # A list of facts, each a label and a value, may be longer than the table below it.
+    if index := next((at for at, row in enumerate(rows[:-1]) if len(row.filled) > 2), 0):
+        above, row, below = rows[index - 1 : index + 2]
+        if not (row.values or row.follows(above)) and _heads(row, below):
+            return index
     wide = [row for row in rows if len(row.filled) > 1]
     if not wide or not any(_fitness(rows)):
         wide = list(rows)
     filled, length = _usual(len(row.filled) for row in wide), _usual(len(r.cells) for r in wide)
 
     def is_title(row: _Row) -> bool:
+        if row.filled[0].endswith(":") and len(row.filled) == 2 and row.values:
+            return True
         if len(row.filled) >= filled or (not row.cells[0] and len(row.filled) == filled - 1):
             return False
         is_sparse = len(row.cells) < length or 2 * len(row.filled) <= filled
         return is_sparse or bool(row.values) or row.filled[0].endswith(":")
 
-    return next(index for index, row in enumerate(rows) if not is_title(row))
+    return next((index for index, row in enumerate(rows) if not is_title(row)), 0)
 
 
 def _later_header(rows: Sequence[_Row]) -> int:

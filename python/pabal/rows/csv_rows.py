@@ -154,7 +154,7 @@ class CsvRows(FileRows):
         missing = [index for index in layout.required if index not in filled]
         if not (missing or is_total(label)) or start in self._texts:
             return True
-        if is_total(label) and others and all(looks_like(text) for _, text in others):
+        if is_total(label) and {looks_like(text) for _, text in others} == {"number"}:
             is_certain = bool(missing) or start in layout.typed
             fate = "and is skipped" if is_certain else "but is sent as a row"
             self._remarks.setdefault(f"looks like a total, {fate}", number)
@@ -166,7 +166,7 @@ class CsvRows(FileRows):
                 f"looks like a remark or a row of units, since {typed[0][:30]!r} is no value: "
                 "remove it, or give that column the type text"
             )
-        if lacks_first and all(map(looks_like, filled.values())):
+        if lacks_first and set(map(looks_like, filled.values())) == {"number"}:
             self._remarks.setdefault("looks like a total, but is sent as a row", number)
         return True
 
