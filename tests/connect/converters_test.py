@@ -104,6 +104,7 @@ def test_a_column_may_take_each_type_in_turn(worker: Worker, avro: dict) -> None
         *[("date", "2026-01-02"), ("timestamp", "2026-01-02T03:04:05"), ("int32", 7)],
         *[("bytes", "AP8="), ("float32", 1.5), ("float64", 0.1), ("boolean", True)],
         *[("text", "tea"), ("int32[]", [1]), ("text[]", ["a"]), ("decimal(8,2)", "1.00")],
+        *[("variant", "tea"), ("variant", {"a": [1]})],
     ]
 
     def declare(record):
@@ -115,6 +116,18 @@ def test_a_column_may_take_each_type_in_turn(worker: Worker, avro: dict) -> None
     worker.create("out", sink := Collect(), topics=["orders"], **avro)
     worker.wait_until_caught_up(retries=0)
     assert list(map(json.loads, sink.values)) == rows
+
+
+def test_long_numbers_keep_their_digits(worker: Worker, avro: dict) -> None:
+    def declare(record):
+        columns = '{"sum":"decimal","real":"float64"}'
+        value = b'{"sum":12345678901234567.89,"real":9007199254740993}'
+        return record.replace(value=value, headers=[("columns", columns)])
+
+    worker.create("in", Values([{}]), **avro, transforms=[declare])
+    worker.create("out", sink := Collect(), topics=["orders"], **avro)
+    worker.wait_until_caught_up(retries=0)
+    assert json.loads(sink.values[0]) == {"sum": "12345678901234567.89", "real": 2**53 + 1}
 
 
 def test_an_incompatible_schema_names_its_field(worker: Worker, avro: dict) -> None:

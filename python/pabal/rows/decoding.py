@@ -80,7 +80,9 @@ def _as_row(document: object) -> Row | None:
 def restore_variants(row: Row, declared: Mapping[str, str], written: Mapping[str, str]) -> None:
     """Parse the columns of the type variant, which a format with a schema holds as text."""
     for name, kind in declared.items():
-        if kind == "variant" and written.get(name) in ("text", "json") and row.get(name):
+        is_text = isinstance(row.get(name), str) and row[name]
+        # After a change of its type, a column is a union, which is read as a variant.
+        if kind == "variant" and written.get(name) in ("text", "json", "variant") and is_text:
             row[name] = from_json(row[name], f"column {name}")
 
 

@@ -18,7 +18,7 @@ from pabal.rows.avro import Schema, UnfitSchema, base_type, named_field, own_nam
 from pabal.rows.column_types import Type, type_named
 from pabal.rows.connect_json import DECIMAL
 from pabal.rows.counts import DAY, day_count, decimal_bytes, microsecond_count
-from pabal.rows.json_values import ExactNumber, to_json
+from pabal.rows.json_values import ExactNumber, to_json, to_text
 from pabal.rows.type_names import INT64, is_real
 
 __all__ = ["GrowingSchema"]
@@ -43,12 +43,16 @@ def _long(value: Any) -> Any:
 
 
 def _real(value: Any) -> float:
-    is_number = isinstance(value, float) or type(value) is int
+    is_number = isinstance(value, float) or (type(value) is int and is_real(value))
     return float(_checked(value, is_number or value in ("NaN", "Infinity", "-Infinity")))
 
 
 def _exact_real(value: Any) -> float:
     return float(_checked(value, isinstance(value, float) and is_real(value)))
+
+
+def _digits(value: Any) -> str:
+    return to_text(_checked(value, isinstance(value, str | float) or type(value) is int))
 
 
 def _day(text: str) -> int:
@@ -95,6 +99,7 @@ _DECLARED: dict[str, list[Choice]] = {
     "int64": [("long", _long)],
     "float32": [("float", _real), ("double", _real)],
     "float64": [("double", _real)],
+    "decimal": [("string", _digits)],
     "duration": [("double", lambda seconds: _exact_real(ExactNumber(to_json(seconds))))],
     "bytes": [("bytes", lambda text: base64.b64decode(text, validate=True))],
     "date": [(_logical("int", "date"), _day)],
