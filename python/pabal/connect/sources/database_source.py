@@ -204,6 +204,7 @@ class DatabaseSource(Source[LogOffset]):
         prefix = self.topic_prefix or self.context.name
         columns = [column for column in table.columns if self._is_selected(table, column)]
         if self.format == "debezium":
+            prefix = self.topic_prefix or topic_name(prefix)  # Names may differ in an accent only.
             return DebeziumEncoder(prefix, table, columns, self._origin(table), self._options)
         topic = self.context._topics.free_name(topic_name(prefix, table.schema, table.name))
         return RowEncoder(topic, table, columns, self.context.name)
