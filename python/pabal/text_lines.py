@@ -115,6 +115,7 @@ class LineReader:
         self.guess: str | None = None  # The encoding of the lines that are not UTF-8.
         self.is_line_open = False  # Whether the last line that was given has no line end.
         self._file = file
+        self._read = file.read if file.seekable() else file.read1  # That does not wait for more.
         self._block: list[bytes] = []  # The lines around the current one.
         self._rest = head[len(mark) :]
         self._start = Place(len(mark), 0, zlib.crc32(mark))
@@ -154,6 +155,34 @@ class LineReader:
 
     def lines(self, *, is_complete: bool = True) -> Iterator[bytes]:
         """Yield the lines with their ends; one without an end only if the file is complete."""
+        for block in self._blocks(is_complete):
+            self._block = block
+            for line in block:
+                self._position += len(line)
+                self.line += 1
+                self._checksum = zlib.crc32(line, self._checksum)
+                yield line
+
+    def next_values(self, *, is_complete: bool) -> list[bytes]:
+        """Return the `value` of some lines, which is faster than one by one. Then `seek` again."""
+        block = next(self._blocks(is_complete), [])
+        values: list[bytes] = []
+        try:
+            if self.encoding in (None, "utf-8"):
+                values = b"".join(block).splitlines()
+            else:
+                values += map(self.value, block)
+        except ValueError:
+            if not values:  # Otherwise these come first.
+                raise
+        data = b"".join(block[: len(values)])
+        self._position += len(data)
+        self.line += len(values)
+        self._checksum = zlib.crc32(data, self._checksum)
+        return values
+
+    def _blocks(self, is_complete: bool) -> Iterator[list[bytes]]:
+        """Yield lists of one line or more."""
         ends, has_more = (self._lf, self._cr), True
         while True:
             data = self._rest
@@ -161,32 +190,26 @@ class LineReader:
             last = lines[-1] if lines else b""
             is_whole = not len(last) % len(self._lf) and last.endswith(ends[: 2 - has_more])
             self._rest = b"" if is_whole or not lines else lines.pop()
-            self._block = lines
-            for line in lines:
-                yield self._passed(line)
-            self._check_size(self._rest)
+            suspects = lines if len(data) > self.max_line_bytes else []
+            if long := next(filter(self._is_long, suspects), b""):
+                lines, self._rest = lines[: lines.index(long)], long
+            if lines:
+                yield lines
+            if self._is_long(self._rest):
+                raise UnreadableText(
+                    f"the line at byte {self._position} is too long, with more than "
+                    f"{self.max_line_bytes} bytes: raise max_line_bytes"
+                )
             if not has_more:
                 break
-            block = self._file.read1(max(_BLOCK_BYTES, len(self._rest)))
+            block = self._read(max(_BLOCK_BYTES, len(self._rest)))
             self._rest, has_more = self._rest + block, bool(block)
         if is_complete and self._rest:
             line, self._rest, self.is_line_open = self._rest, b"", True
-            yield self._passed(line)
+            yield [line]
 
-    def _passed(self, line: bytes) -> bytes:
-        if len(line) > self.max_line_bytes:
-            self._check_size(line)
-        self._position += len(line)
-        self.line += 1
-        self._checksum = zlib.crc32(line, self._checksum)
-        return line
-
-    def _check_size(self, line: bytes) -> None:
-        if len(line.removesuffix(self._lf).removesuffix(self._cr)) > self.max_line_bytes:
-            raise UnreadableText(
-                f"the line at byte {self._position} is too long, with more than "
-                f"{self.max_line_bytes} bytes: raise max_line_bytes"
-            )
+    def _is_long(self, line: bytes) -> bool:
+        return len(line.removesuffix(self._lf).removesuffix(self._cr)) > self.max_line_bytes
 
     def text(self, line: bytes) -> str:
         """Decode a line, or raise a `ValueError`. The default is UTF-8, or else a guess."""

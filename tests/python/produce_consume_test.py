@@ -163,6 +163,13 @@ def test_lines_may_end_in_a_carriage_return(run: Run, pabal_topic: pabal.Topic) 
     assert run(f"consume {pabal_topic.name}") == "Käse\ntea\n"
 
 
+def test_a_bad_row_of_csv_stops_all(run: Run, pabal_topic: pabal.Topic) -> None:
+    line = f"produce {pabal_topic.name} -f csv --type sum=int32"
+    assert "line 3: 'many' is not of the type" in run(line, b"id,sum\n1,$2\n2,many", status=1)
+    run(line, b"id,sum\n1,$2")
+    assert run(f"consume {pabal_topic.name}") == '{"id":1,"sum":2}\n'
+
+
 def test_rows_of_csv_become_objects(run: Run, pabal_topic: pabal.Topic) -> None:
     run(f"produce {pabal_topic.name} -f csv --decimal ,", "zip;sum\r00501;1,50".encode("utf-16"))
     assert run(f"consume {pabal_topic.name}") == '{"zip":"00501","sum":1.50}\n'

@@ -9,7 +9,7 @@ from argparse import Namespace
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from io import BufferedReader
-from itertools import groupby, islice
+from itertools import groupby
 from typing import Any, cast
 
 from pabal.command.clients import add_producer_options, open_producer
@@ -21,14 +21,16 @@ from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.producer import Producer
 from pabal.rows import changes
+from pabal.rows.csv_cells import Cells
 from pabal.rows.csv_rows import CsvFormat, CsvRows
-from pabal.rows.file_rows import BadRow
+from pabal.rows.file_rows import BadRow, Writer, written
 from pabal.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 
 __all__ = ["add_options"]
 
 _UPDATE_EVERY = 1000  # Records between two looks at the clock.
 _RANGES_SHOWN = 10
+_BATCH_BYTES = 128 << 10
 _MAX_LINE_BYTES = 128 << 20
 
 # The number of a line, and the arguments of `Producer.send` or why there are none.
@@ -134,23 +136,44 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
 def _csv_records(name: str, reader: LineReader, form: CsvFormat) -> Iterator[_Line]:
     """The rows of a CSV file. If one is bad, none is sent."""
     table = CsvRows(reader, form)
-    rows = table.rows(reader, is_complete=True)
-    while batch := list(islice(rows, 100)):
-        if bad := next((row for row in batch if isinstance(row, BadRow)), None):
-            raise PabalError(f"line {bad.line}: {bad.reason}; nothing was sent")
-        table.observe([row for row in batch if not isinstance(row, BadRow)])
+    for batch in _batches(table, reader):
+        table.observe([row for _, row in batch])
     for note in (*reader.notes(), *table.notes()):
         print(f"warning: {name}: {note}", file=sys.stderr)
     types = {column: kind or "text" for column, kind in table.kinds().items()}
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
+    for batch in _batches(table, reader) if form.types else ():  # Only these can refuse a cell.
+        _values(write, batch)
+    for batch in _batches(table, reader):
+        for (number, _), value in zip(batch, _values(write, batch), strict=True):
+            yield number, {"value": value, "headers": headers}
+
+
+def _batches(table: CsvRows, reader: LineReader) -> Iterator[list[tuple[int, Cells]]]:
+    """All rows, with the numbers of their lines."""
     reader.seek(Place())
+    batch: list[tuple[int, Cells]] = []
+    start = 0
     for row in table.rows(reader, is_complete=True):
-        try:
-            if isinstance(row, BadRow):  # The file has changed meanwhile.
-                raise ValueError(row.reason)
-            yield reader.line, {"value": write([row])[0].encode(), "headers": headers}
-        except ValueError as error:
-            yield reader.line, error
+        if isinstance(row, BadRow):
+            raise _refusal(row)
+        batch.append((reader.line, row))
+        if reader.place.position - start > _BATCH_BYTES:
+            yield batch
+            batch, start = [], reader.place.position
+    yield batch
+
+
+def _values(write: Writer, batch: Sequence[tuple[int, Cells]]) -> list[bytes]:
+    bad: list[BadRow] = []
+    [values] = written([write], batch, bad)
+    if bad:
+        raise _refusal(bad[0])
+    return values
+
+
+def _refusal(row: BadRow) -> PabalError:
+    return PabalError(f"line {row.line}: {row.reason}; nothing was sent")
 
 
 def _send_lines(lines: Iterable[_Line], producer: Producer, options: Namespace) -> int:

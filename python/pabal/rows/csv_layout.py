@@ -192,7 +192,7 @@ def _delimiter(lines: Sequence[str], skipped: int, starts_table: bool, notes: li
 
 
 def _fitness(rows: Sequence[_Row], starts_table: bool = False) -> tuple[int, int]:
-    """Return how many lines in sequence a delimiter splits, and how many into equally many cells."""
+    """Return how many lines in sequence a delimiter splits, and how many it splits alike."""
     split = [row for row in rows if len(row.cells) > 1]
     if not split:
         return 0, 0

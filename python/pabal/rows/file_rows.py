@@ -18,7 +18,7 @@ from pabal.rows.json_values import from_json, to_json
 from pabal.rows.type_names import inferred_type, is_real, is_type, widened
 from pabal.text_lines import LineReader, UnreadableText
 
-__all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json"]
+__all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json", "written"]
 
 Writer = Callable[[Sequence[Any]], list[str]]  # Gets one row or more.
 
@@ -60,6 +60,22 @@ class FileRows(ABC):
     def notes(self) -> list[str]:
         """Return what was guessed, skipped or renamed."""
         return []
+
+
+def written(
+    writers: Sequence[Writer], rows: Sequence[tuple[int, Any]], bad: list[BadRow]
+) -> list[list[bytes]]:
+    """Return what each writer makes of numbered rows. Those that one refuses go to ``bad``."""
+    try:
+        bare = [row for _, row in rows]
+        return [list(map(str.encode, write(bare))) if bare else [] for write in writers]
+    except ValueError as error:
+        if len(rows) == 1:
+            bad.append(BadRow(rows[0][0], to_json(rows[0][1]).encode(), str(error)))
+            return [[] for _ in writers]
+    half = len(rows) // 2
+    first, second = written(writers, rows[:half], bad), written(writers, rows[half:], bad)
+    return [start + end for start, end in zip(first, second, strict=True)]
 
 
 class JsonRows(FileRows):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from datetime import date
+from datetime import date, datetime, timedelta
 from decimal import Context, Decimal
 from functools import lru_cache
 
@@ -139,6 +139,16 @@ def _day(text: str, convention: str, guesses_century: bool) -> str:
     return ""
 
 
+def _in_utc(minute: str, zone: str) -> str:
+    if zone == "Z":
+        return minute
+    shift = timedelta(hours=int(zone[:3]), minutes=int(zone[0] + (zone[3:][-2:] or "0")))
+    try:
+        return (datetime.fromisoformat(minute) - shift).isoformat(timespec="minutes")
+    except OverflowError:
+        return ""
+
+
 def _moment(kind: str, convention: str, guesses_century: bool = False) -> Spelling:
     def standard(cell: str) -> str:
         if kind == "date" or not (match := _CLOCK.fullmatch(cell)):
@@ -152,10 +162,12 @@ def _moment(kind: str, convention: str, guesses_century: bool = False) -> Spelli
             hour = str(int(hour) % 12 + 12 * (half in "Pp"))
         if bool(zone) != (kind == "timestamptz"):
             return ""
-        if len(zone) > 1:
-            zone = f"{zone[:3]}:{zone[3:][-2:] or '00'}"
-        day = _day(day, convention, guesses_century)
-        return day and f"{day}T{hour.zfill(2)}{minute}{second or ':00'}{zone}"
+        if not (day := _day(day, convention, guesses_century)):
+            return ""
+        start, second = f"{day}T{hour.zfill(2)}{minute}", second or ":00"
+        if not zone:
+            return start + second
+        return (start := _in_utc(start, zone)) and f"{start}{second}Z"
 
     return Spelling(kind, standard, standard, convention)
 

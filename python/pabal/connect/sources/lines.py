@@ -25,7 +25,6 @@ from pabal.text_lines import LineReader, Place, check_encoding
 FileOffset = dict[str, int]
 
 _HEAD_BYTES = 1024
-_BATCH_BYTES = 128 << 10
 _WARNING_SECONDS = 10.0  # A writer may take so long to end a line.
 
 
@@ -161,20 +160,12 @@ class LinesSource(PollingSource[FileOffset]):
         """Return a batch of lines, the position after it, and whether a part of a line is left."""
         file.seek(0, os.SEEK_END)  # Empties the buffer, which may be out of date.
         file.seek(0)
-        reader, lines = LineReader(file, self.encoding, self.max_line_bytes), list[bytes]()
-        is_whole = reader.seek(Place(position))
-        start = end = reader.place.position
-        try:
-            for line in reader.lines(is_complete=is_complete):
-                lines.append(reader.value(line))
-                if (end := end + len(line)) - start >= _BATCH_BYTES:
-                    break
-        except ValueError:
-            if not lines:  # Otherwise these are sent first.
-                raise
+        reader = LineReader(file, self.encoding, self.max_line_bytes)
+        is_whole, start = reader.seek(Place(position)), reader.place.position
+        lines = reader.next_values(is_complete=is_complete)
         if lines and not is_whole:
             self.context.log.warning("%s: the line at byte %d is sent in two", self.path, start)
-        return lines, end, reader.has_rest
+        return lines, reader.place.position, reader.has_rest
 
     def _is_rotated(self, file: int) -> bool:
         """Return whether the writer has moved on to another file of this name."""

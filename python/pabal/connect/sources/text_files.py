@@ -32,8 +32,7 @@ from pabal.real_time import monotonic, since_1970
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 from pabal.rows.csv_rows import CsvFormat, CsvRows
-from pabal.rows.file_rows import BadRow, FileRows, JsonRows, Writer, check_types
-from pabal.rows.json_values import to_json
+from pabal.rows.file_rows import BadRow, FileRows, JsonRows, check_types, written
 from pabal.rows.type_names import widened
 from pabal.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 
@@ -78,7 +77,8 @@ class _FileSource(PollingSource[FilesOffset]):
         """Return the rows of a file."""
 
     def _wider(self, old: str, new: str) -> str:
-        return widened(old, new)
+        # A time without a zone is not taken for one in UTC.
+        return "text" if old != new and "timestamptz" in (old, new) else widened(old, new)
 
     def _check_settings(self) -> None:
         check_encoding(self.encoding)
@@ -323,7 +323,7 @@ class _FileSource(PollingSource[FilesOffset]):
         writers = [table.writer(types), *([table.writer(types, self._key)] if self._key else ())]
         bad = [row for _, row in rows if isinstance(row, BadRow)]
         good = [one for one in rows if not isinstance(one[1], BadRow)] if bad else rows
-        values, *keys = _written(writers, good, bad)
+        values, *keys = written(writers, good, bad)
         if types != self._announced:
             self._announced = types
             self.context._announce({self.topic: Announcement(types, self._key)})
@@ -333,22 +333,6 @@ class _FileSource(PollingSource[FilesOffset]):
         headers = {changes.COLUMNS: changes.encode_columns(types)}
         offset = self._store(name, progress)
         yield SourceBatch(self.topic, values, *keys, offset=offset, headers=headers)
-
-
-def _written(
-    writers: Sequence[Writer], rows: Sequence[tuple[int, Any]], bad: list[BadRow]
-) -> list[list[bytes]]:
-    """Return what each writer makes of the rows. Those that one refuses are added to ``bad``."""
-    try:
-        bare = [row for _, row in rows]
-        return [list(map(str.encode, write(bare))) if bare else [] for write in writers]
-    except ValueError as error:
-        if len(rows) == 1:
-            bad.append(BadRow(rows[0][0], to_json(rows[0][1]).encode(), str(error)))
-            return [[] for _ in writers]
-    half = len(rows) // 2
-    first, second = _written(writers, rows[:half], bad), _written(writers, rows[half:], bad)
-    return list(map(list.__add__, first, second))
 
 
 def _shown(name: str) -> str:
