@@ -38,8 +38,10 @@ def column_items(values: Iterable[object], name: str, *, keeps_nan: bool = False
     if _is_instance(column, "numpy", "ndarray") and column.ndim == 1 and column.dtype.kind in "SU":
         return list(column.tolist())  # Much faster than iterating.
     pandas = sys.modules.get("pandas")
-    if pandas and isinstance(
-        column, pandas.Series | pandas.Index | pandas.api.extensions.ExtensionArray
+    # Another thread may be in the middle of importing pandas.
+    if pandas and (
+        any(_is_instance(column, "pandas", name) for name in ("Series", "Index"))
+        or _is_instance(column, "pandas.api.extensions", "ExtensionArray")
     ):
         cells = list(column.tolist())
         has_nan = _is_instance(column.dtype, "numpy", "dtype") and column.dtype.kind == "f"
@@ -80,7 +82,9 @@ def is_missing(value: Any) -> bool:
     if _is_instance(value, "numpy", "generic"):
         return bool(value != value)  # True for NaN and NaT of every width.
     pandas = sys.modules.get("pandas")
-    return value is None or (pandas is not None and (value is pandas.NA or value is pandas.NaT))
+    if value is None or value is getattr(pandas, "NA", None):
+        return True
+    return value is getattr(pandas, "NaT", None)
 
 
 def _is_instance(value: object, library: str, class_name: str) -> bool:
