@@ -105,6 +105,10 @@ class Context:
     topic_ids: Mapping[str, str] = field(default_factory=dict)
     _announce: Callable[[Mapping[str, Any]], None] = lambda announcements: None
     _topics: TableTopics = field(default_factory=TableTopics)
+    # Logs a text once, and keeps it in the status.
+    _warn: Callable[[str], None] = logging.getLogger("pabal.connect").warning
+    # Whether the other partitions of a sink's topic have unwritten records before a timestamp.
+    _are_others_behind: Callable[[TopicPartition, int], bool] = lambda partition, timestamp: False
 
 
 class Connector:

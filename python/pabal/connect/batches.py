@@ -34,6 +34,10 @@ class Batch(Protocol):
         """Return a record as it is in its topic."""
         ...
 
+    def place(self, index: int) -> Place:
+        """Return the topic, partition and offset of a record."""
+        ...
+
 
 class RecordBatch:
     """Records as objects, each with what the transforms made of it.
@@ -81,6 +85,9 @@ class RecordBatch:
     def original(self, index: int) -> Record:
         return self._records[index]
 
+    def place(self, index: int) -> Place:
+        return place_of(self._records[index])
+
 
 class TableBatch:
     """Records as an Arrow table. Objects are only made when a record is rejected."""
@@ -111,6 +118,10 @@ class TableBatch:
         if not self._indexes:
             self._indexes = {place: at for at, place in enumerate(self.places())}
         return self._indexes.get(place_of(record))
+
+    def place(self, index: int) -> Place:
+        topic, partition, offset = (column[index].as_py() for column in self._table.columns[:3])
+        return topic, partition, offset
 
     def original(self, index: int) -> ConnectRecord:
         (row,) = self._table.slice(index, 1).drop_columns("timestamp").to_pylist()

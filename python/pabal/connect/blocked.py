@@ -85,4 +85,6 @@ class Blocks:
 
     def waiting_for(self) -> str:
         """Return what the other partitions wait for."""
-        return "; ".join(sorted({one.reason for one in self._blocks.values() if one.is_waiting}))
+        stopped = self.problems()  # The other partitions of these topics might wait for ever.
+        reasons = {one.reason for at, one in self._blocks.items() if at.topic not in stopped}
+        return "; ".join(sorted(reasons))

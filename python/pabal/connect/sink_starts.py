@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from pabal import real_time
 from pabal.connect.api import Sink
 from pabal.connect.blocked import Blocked
 from pabal.connect.calls import Caller
-from pabal.connect.losses import Losses
 from pabal.connect.offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
 from pabal.connect.task import Task
 from pabal.consumer import Consumer
@@ -22,13 +21,18 @@ class Starts:
     """Finds the offsets at which a task goes on, and commits those that it reaches."""
 
     def __init__(
-        self, task: Task, call: Caller, consumer: Consumer, sink: Sink, losses: Losses
+        self,
+        task: Task,
+        call: Caller,
+        consumer: Consumer,
+        sink: Sink,
+        report_loss: Callable[[TopicPartition, int, int], None],
     ) -> None:
         self._task = task
         self._call = call
         self._consumer = consumer
         self._sink = sink
-        self._losses = losses
+        self._report_loss = report_loss
         self._started: set[TopicPartition] = set()  # Their warnings need not be repeated.
         self._ids = sink.context.topic_ids
         self._admin = task.storage.clients.admin
@@ -85,7 +89,7 @@ class Starts:
             # The group is ahead of the target after transaction markers and dropped records.
             read = max(known.get(at, 0), committed[at].offset) if at in committed else offset
             if read < starts[at]:
-                self._losses.report(at, starts[at] - read, starts[at])
+                self._report_loss(at, starts[at] - read, starts[at])
             elif offset < starts[at] and at not in self._started:
                 message = "the target stands at offset %d of %s, which now starts at %d"
                 self._task.log.warning(message, offset, name, starts[at])
@@ -112,7 +116,7 @@ class Starts:
         if (in_target := self._sink.knows_topic(at)) is not None:
             is_same = in_target
         elif is_same is None and 0 < offset <= end:
-            self._losses.warn(
+            self._task.warn(
                 f"the target stands at offset {offset} of {name}, but neither it nor the cluster "
                 "knows whether that was this topic or an older one of its name; if the topic was "
                 "created again, reset the sink's offsets"
@@ -163,7 +167,7 @@ class Starts:
         safe_since = max(int(real_time.since_1970() * 1000) - kept_ms, 0)
         first_safe = self._admin.list_offsets([at], safe_since)[at]
         if offset < (end if first_safe is None else first_safe):
-            self._losses.warn(
+            self._task.warn(
                 f"the sink is further behind in {at.topic} than the topic keeps tombstones "
                 "(delete.retention.ms), so the target may keep rows that were deleted; empty it "
                 "and reset the sink's offsets"

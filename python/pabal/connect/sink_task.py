@@ -10,13 +10,13 @@ from functools import cached_property
 
 from pabal.connect.blocked import Blocked, Blocks
 from pabal.connect.calls import Caller
-from pabal.connect.losses import Losses
 from pabal.connect.offsets import sink_group
 from pabal.connect.sink_starts import Offsets, Starts
 from pabal.connect.sink_writer import Writer
 from pabal.connect.task import Task
 from pabal.consumer import Consumer
 from pabal.errors import OffsetOutOfRangeError, UnknownTopicOrPartitionError
+from pabal.plurals import counted
 from pabal.real_time import monotonic
 from pabal.records import TopicPartition
 
@@ -26,6 +26,7 @@ _DISCOVERY_SECONDS = 3.0
 _WAITING_SECONDS = 0.25
 # Brokers expire the offsets of a group without members, counting from their last commit.
 _RECOMMIT_SECONDS = 600.0
+_NAMED_TOPICS = 5
 
 
 class _TopicReplaced(Exception):
@@ -36,11 +37,7 @@ class SinkTask(Task):
     """Writes the partitions that fall to its number."""
 
     missing_topics: Sequence[str] = ()
-
-    @cached_property
-    def losses(self) -> Losses:
-        """The records that the sink has missed."""
-        return Losses(self.log)
+    _lost_offsets = 0
 
     @cached_property
     def blocks(self) -> Blocks:
@@ -53,18 +50,27 @@ class SinkTask(Task):
                 clients = self.storage.clients
                 consumer = stack.enter_context(clients.consumer(group_id=sink_group(self.name)))
                 topic_ids: dict[str, str] = {}
-                writer = Writer(self, call, consumer, stack, topic_ids)
+                with self.waiting_for("a connection to the target"):
+                    writer = Writer(self, call, consumer, stack, topic_ids)
                 _Feeder(self, call, consumer, writer, topic_ids).run()
 
     def facts(self) -> dict[str, object]:
         facts = {
             "waiting_for_topics": self.missing_topics,
-            "lost_offsets": self.losses.offset_count,
-            "warning": self.losses.warning,
+            "lost_offsets": self._lost_offsets,
             "problems": self.blocks.problems(),
             "waiting_for": self.blocks.waiting_for(),
         }
         return {name: value for name, value in facts.items() if value}
+
+    def report_loss(self, at: TopicPartition, count: int, log_start: int) -> None:
+        """Log that unread records were deleted, and keep that in the status."""
+        self._lost_offsets += count
+        self.warn(
+            f"up to {counted(count, 'record')} of {at.topic}-{at.partition} before offset "
+            f"{log_start} {'was' if count == 1 else 'were'} deleted before the sink read "
+            f"{'it' if count == 1 else 'them'}; raise the topic's retention"
+        )
 
     def find_partitions(self) -> tuple[list[TopicPartition], dict[str, str]]:
         """Return this task's share of the existing partitions, and the ids of all topics."""
@@ -103,7 +109,7 @@ class _Feeder:
         self._writer = writer
         self._sink = writer.sink
         self._ids = topic_ids  # An id never changes here; a new feeder takes over instead.
-        self._starts = Starts(task, call, consumer, writer.sink, task.losses)
+        self._starts = Starts(task, call, consumer, writer.sink, task.report_loss)
         self._admin = task.storage.clients.admin
         self._keeps_offsets = task.definition.defines("offsets")
         self._written: Offsets = {}  # The next offset of each partition that is being read.
@@ -157,7 +163,7 @@ class _Feeder:
     def _put_aside(self, blocked: Blocked) -> None:
         """Drop the batch, of which a part may be written, and go on where the target stands."""
         self._task.blocks.add(blocked)
-        self._writer.clear()
+        self._writer.drop()
         self._aside, self._written, self._next_discovery = self._aside | self._written, {}, 0.0
 
     def _discover(self) -> None:
@@ -172,7 +178,9 @@ class _Feeder:
             self._write(positions)
             self._written = positions.copy()
             if added := [partition for partition in partitions if partition not in positions]:
-                positions |= self._starts.find(added)
+                with self._task.waiting_for("the offsets in the target"):
+                    positions |= self._starts.find(added)
+                self._writer.count_dropped(positions)
             self._consumer.assign(partitions)
             self._written = {partition: positions[partition] for partition in partitions}
             for partition, offset in self._written.items():
@@ -214,9 +222,11 @@ class _Feeder:
                 self._check_ids([(topic, self._admin.describe_topic(topic).id)])
         self._check_not_ahead(positions)
         losses = list(self._losses(positions))
-        has_written = self._writer.write()
+        topics = ", ".join(sorted({at.topic for at in moved})[:_NAMED_TOPICS])
+        with self._task.waiting_for(f"the target to take a batch with records of {topics}"):
+            has_written = self._writer.write()
         for loss in losses:  # After a failed write, the next attempt finds them.
-            self._task.losses.report(*loss)
+            self._task.report_loss(*loss)
         done = {at for at, end in self._ends.items() if positions.get(at, -1) >= end}
         self._task.blocks.remove(moved | done)
         return has_written

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from pabal.connect.api import ConfigError, RecordOrPlace, Rejected, Sink, require
-from pabal.connect.batches import Batch, RecordBatch, TableBatch, place_of
+from pabal.connect.batches import Batch, Place, RecordBatch, TableBatch, place_of
 from pabal.connect.calls import Caller
+from pabal.connect.offsets import sink_group
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.consumer import Consumer
@@ -49,7 +51,15 @@ class Writer:
         self._due = 0.0
         self._batch: Batch = RecordBatch([], None)
         self._rejected: set[int] = set()  # Indexes into the batch.
-        opened = task.opened(call, reject=self._reject, topic_ids=topic_ids)
+        self._dead_letters: set[Place] = set()  # Of batches that may be read again.
+        self._dropped: dict[TopicPartition, list[int]] = {}  # The offsets in such batches.
+        opened = task.opened(
+            call,
+            reject=self._reject,
+            topic_ids=topic_ids,
+            _warn=task.warn,
+            _are_others_behind=self._are_others_behind,
+        )
         self.sink: Sink = stack.enter_context(opened)
 
     def _decoders(self) -> Iterator[Transform]:
@@ -87,9 +97,11 @@ class Writer:
 
     def count_before(self, at: TopicPartition, offset: int) -> int:
         """Return how many of the gathered records lie before an offset of a partition."""
+        return sum(place[:2] == at and place[2] < offset for place in self._places())
+
+    def _places(self) -> Iterator[Place]:
         is_table = self._polls_arrow and self._polled
-        places = TableBatch(self._polled).places() if is_table else map(place_of, self._polled)
-        return sum(place[:2] == at and place[2] < offset for place in places)
+        return TableBatch(self._polled).places() if is_table else map(place_of, self._polled)
 
     def is_due(self) -> bool:
         """Return whether the batch should not wait for more records."""
@@ -112,11 +124,28 @@ class Writer:
         timestamp = self._batch.original(self.record_count - 1).timestamp or 0
         topics = [partition.topic for partition in self._consumer.assignment()]
         self._task.count(self.record_count - len(self._rejected), self._bytes, timestamp, topics)
-        self.clear()
+        self._dead_letters -= {self._batch.place(index) for index in self._rejected}
+        self._clear()
         return True
 
-    def clear(self) -> None:
-        """Drop the batch."""
+    def drop(self) -> None:
+        """Give up the batch, of which the target may have taken a part."""
+        for place in self._places():
+            if place not in self._dead_letters:
+                self._dropped.setdefault(TopicPartition(*place[:2]), []).append(place[2])
+        self._clear()
+
+    def count_dropped(self, starts: Mapping[TopicPartition, int]) -> None:
+        """Count the records of dropped batches that lie before the places where reading goes on."""
+        for at, start in starts.items():
+            self._task.status.records += bisect_left(self._dropped.pop(at, []), start)
+        self._dead_letters = {
+            (topic, number, offset)
+            for topic, number, offset in self._dead_letters
+            if offset >= starts.get(TopicPartition(topic, number), 0)
+        }
+
+    def _clear(self) -> None:
         self._polled, self.record_count, self._bytes = [], 0, 0
         self._batch, self._rejected = RecordBatch([], None), set()
 
@@ -161,6 +190,20 @@ class Writer:
                 self._write_some(indexes[: len(indexes) // 2])
                 indexes = indexes[len(indexes) // 2 :]
 
+    def _are_others_behind(self, at: TopicPartition, timestamp: int) -> bool:
+        admin = self._task.storage.clients.admin
+        ends = admin.list_offsets(at.topic)
+        del ends[at]
+        if not ends:
+            return False
+        goals, starts = (admin.list_offsets(list(ends), place) for place in (timestamp, "earliest"))
+        written = admin.list_group_offsets(sink_group(self._task.name))
+        return any(
+            max(written.get(other, 0), starts[other] or 0)
+            < ((end if goals[other] is None else goals[other]) or 0)
+            for other, end in ends.items()
+        )
+
     def _reject(self, record: RecordOrPlace, reason: str) -> None:
         self._send_dead_letter(self._index_of(record, range(len(self._batch))), reason, "TASK_PUT")
 
@@ -171,10 +214,11 @@ class Writer:
         return index
 
     def _send_dead_letter(self, index: int, reason: str, stage: str) -> None:
-        if index in self._rejected:
-            return
-        if self._producer is None:
-            self._producer = self._stack.enter_context(self._task.storage.clients.producer())
-        self._task.send_dead_letter(self._producer, self._batch.original(index), reason, stage)
-        self._producer.flush()  # Before the sink can store an offset beyond the record.
+        if (place := self._batch.place(index)) not in self._dead_letters:
+            record = self._batch.original(index)
+            if self._producer is None:
+                self._producer = self._stack.enter_context(self._task.storage.clients.producer())
+            self._task.send_dead_letter(self._producer, record, reason, stage)
+            self._producer.flush()  # Before the sink can store an offset beyond the record.
+            self._dead_letters.add(place)
         self._rejected.add(index)

@@ -145,6 +145,7 @@ class Supervisor:
             for run, task in list(self._tasks.items()):
                 if run in wanted and task.ended_at is None:
                     task.update(wanted[run][2])
+                    task.notice_stall()
                 elif self._end(task):
                     del self._tasks[run]
                     self._host.changed.set()

@@ -29,6 +29,7 @@ from pabal.records import Record
 _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
 _WARNING_SECONDS = 60.0  # How often a lasting warning is logged.
+_STALL_SECONDS = 10.0
 _LONGEST_MESSAGE = 8000
 _SHOWN_WARNINGS = 5
 
@@ -46,8 +47,8 @@ class Host:
 class Task(ABC):
     """Makes attempts to run a connector until it is ended, with growing pauses after errors.
 
-    Only `start`, `update`, `end` and `join` are called from other threads, which also read
-    ``status``.
+    Only `start`, `update`, `notice_stall`, `end` and `join` are called from other threads, which
+    also read ``status``.
     """
 
     definition: Definition  # Set for each attempt.
@@ -66,6 +67,7 @@ class Task(ABC):
         self._wake = threading.Event()
         self._measured = (monotonic(), 0)  # When the rate was taken, and the records by then.
         self._next_details = self._next_warning = 0.0
+        self._awaited: tuple[str, float] | None = None  # And when that becomes a stall.
         self._warnings: dict[str, None] = {}  # An ordered set.
         self._has_dead_letter_topic = False
         self._thread = threading.Thread(target=self._run, name=f"pabal-{name}/{index}", daemon=True)
@@ -181,9 +183,29 @@ class Task(ABC):
             self._host.changed.set()
 
     def warn(self, warning: str) -> None:
-        """Log a warning, and keep it in the status."""
-        self._warnings[warning] = None
-        self.log.warning("%s", warning)
+        """Log a warning once, and keep it in the status."""
+        if warning not in self._warnings:
+            self._warnings[warning] = None
+            self.log.warning("%s", warning)
+
+    @contextlib.contextmanager
+    def waiting_for(self, what: str) -> Iterator[None]:
+        """Have the status name what the block waits for, if it takes long."""
+        self._awaited = what, monotonic() + _STALL_SECONDS
+        try:
+            yield
+        finally:
+            self._awaited = None
+            if self.status.waiting_for == what:
+                self.status.waiting_for = None
+
+    def notice_stall(self) -> None:
+        """Show what a block of `waiting_for` has waited too long for; its own thread cannot."""
+        what, deadline = self._awaited or (None, 0.0)
+        if what and monotonic() >= deadline and what != self.status.waiting_for:
+            self.status.waiting_for = what
+            self.log.warning("waiting for %s", what)
+            self._host.changed.set()
 
     def count(self, records: int, size_bytes: int, timestamp: int, topics: Iterable[str]) -> None:
         """Count records that are durable."""
