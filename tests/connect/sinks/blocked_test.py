@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import uuid
 from contextlib import closing
 from pathlib import Path
@@ -10,7 +11,7 @@ import pytest
 
 from connect.sinks.targets import FileTarget, ServerTarget, SqlTarget, numbered, record
 from pabal import Cluster
-from pabal.connect import Worker
+from pabal.connect import Sink, Worker
 from pabal.connect.sinks import mysql, patience, postgres
 from pabal.records import TopicPartition
 
@@ -27,15 +28,16 @@ def test_a_missing_table_stops_only_its_topic(
 ) -> None:
     target.execute("create table orders (id int)")
     for topic in ("bills", "orders"):
-        send(cluster, topic, '{"id": 1}', '{"id": 2}')
+        send(cluster, topic, '{"id": 1}', "no row", '{"id": 2}')
     worker.create("copy", {**target.config, "topics": ["bills", "orders"], "create_tables": False})
     cluster.wait_until(lambda: worker.status("copy").problems and target.ids() == [1, 2])
     assert "table bills does not exist" in worker.status("copy").problems["bills"]
-    assert worker.status("copy").lag == 2
+    assert worker.status("copy").lag == 3
     target.execute("create table bills (id int)")
     worker.wait_until_caught_up(retries=0)
     assert target.ids("bills") == target.ids() == [1, 2]
     assert worker.status("copy").problems == {}
+    assert (worker.status("copy").records, worker.status("copy").rejected) == (4, 2)
 
 
 @pytest.mark.parametrize("kind", ["jsonl"])
@@ -88,6 +90,43 @@ def test_a_child_waits_for_its_parent_but_an_orphan_is_rejected(
     worker.wait_until_caught_up(retries=0)
     assert target.ids("items") == [1, 1]
     assert worker.status("copy").tasks[0].rejected == 1
+
+
+@pytest.mark.parametrize("kind", ["sqlite"])
+def test_a_unique_value_waits_for_the_row_that_gives_it_up(
+    cluster: Cluster, worker: Worker, target: SqlTarget
+) -> None:
+    target.execute("create table orders (id int primary key, seat text unique)")
+    target.execute("insert into orders values (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd')")
+    cluster.create_topic("orders", partitions=2)
+    moves = [(1, "e"), (2, "a"), (3, "b"), (4, "c")]
+    with cluster.producer() as producer:
+        for number, seat in moves:
+            value, headers = f'{{"id": {number}, "seat": "{seat}"}}', {"op": b"update"}
+            place = {"partition": number % 2, "timestamp": 1000 + number}
+            producer.send("orders", value, key=f'{{"id": {number}}}', headers=headers, **place)
+    worker.create("copy", {**target.config, "topics": ["orders"]})
+    worker.wait_until_caught_up(retries=0)
+    assert [tuple(row.values()) for row in target.rows()] == moves
+    assert worker.status("copy").records == len(moves)
+
+
+def test_a_write_that_hangs_is_shown(
+    cluster: Cluster, worker: Worker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pabal.connect.task._STALL_SECONDS", 0)
+    released = threading.Event()
+
+    class Hanging(Sink):
+        def write(self, records: object) -> None:
+            released.wait(60)
+
+    send(cluster, "orders", "1")
+    worker.create("copy", Hanging(), topics=["orders"])
+    cluster.wait_until(lambda: "records of orders" in str(worker.status("copy").waiting_for))
+    released.set()
+    worker.wait_until_caught_up(retries=0)
+    cluster.wait_until(lambda: worker.status("copy").waiting_for is None)
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql"])

@@ -64,6 +64,13 @@ def test_partitions_in_any_order_end_with_the_newest_key(target: SqlTarget, seed
         [target.task(TopicPartition("orders", n)) for n in range(3)],
         random.Random(seed),
     )
+
+    def are_others_behind(at: TopicPartition, timestamp: int) -> bool:
+        others = [(one, log) for one, log in zip(tasks, logs, strict=True) if one.partition != at]
+        return any(r.timestamp < timestamp for one, log in others for r in log[one.offset :])
+
+    for task in tasks:
+        vars(task.sink.context)["_are_others_behind"] = are_others_behind
     for _ in range(500):
         task, log = generator.choice(list(zip(tasks, logs, strict=True)))
         if batch := log[task.offset :][: generator.choice([1, 4, 30])]:
@@ -83,7 +90,7 @@ def test_a_new_key_without_deletes_empties_nothing(
     target: SqlTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(patience, "_QUIET_SECONDS", 0)
-    with pytest.raises(Blocked, match=r"new key \(id, shop\).*drop the table") as raised:
+    with pytest.raises(Blocked, match=r"new key \(id, shop\).*change the table's") as raised:
         target.task().write(
             sent({"id": 1, "shop": 1}, ["id"]), sent({"id": 1, "shop": 2}, ["id", "shop"])
         )
@@ -149,3 +156,35 @@ def test_a_new_row_without_its_unchanged_columns_is_reported(
         assert "unchanged" not in caplog.text
         task.write(record({"id": number}, {"id": number}, op="update", unchanged=["doc"]))
     assert "table orders got a row without the columns doc" in caplog.text
+
+
+@every_database
+@pytest.mark.parametrize(("kind_of_key", "value"), [("text", "A4"), ("float64", 2.5)])
+def test_a_key_is_widened_and_indexes_stay(
+    target: SqlTarget, kind_of_key: str, value: object
+) -> None:
+    task = target.task()
+    task.write(sent({"id": 1, "shop": 1}, ["id"]))
+    target.execute("create unique index shops on orders (shop)")
+    rows = [{"id": value, "shop": 2}, {"id": value, "shop": 1}]
+    task.write(*(sent(row, ["id"], id=kind_of_key) for row in rows))
+    assert list(task.rejected) == [2]
+    assert {row["shop"]: row["id"] for row in target.read()} == {1: type(value)(1), 2: value}
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_bytes_in_a_column_of_text_are_reported(
+    target: SqlTarget, caplog: pytest.LogCaptureFixture
+) -> None:
+    task = target.task()
+    task.write(sent({"id": 1, "photo": "none"}, ["id"]))
+    task.write(sent({"id": 1, "photo": "AP8="}, ["id"], photo="bytes"))
+    assert "column photo of table orders is text" in caplog.text
+
+
+@every_database
+def test_a_key_is_renamed_only_in_its_case(target: SqlTarget) -> None:
+    task = target.task()
+    task.write(*(sent({"id": 1}, ["id"], op) for op in ("insert", "delete")))
+    task.write(sent({"ID": 1}, ["ID"]))
+    assert [row.get("ID") or row["id"] for row in target.read()] == [1]

@@ -49,6 +49,10 @@ class Table:
     def __str__(self) -> str:
         return ".".join(self.name)
 
+    def has_key(self, columns: Iterable[str]) -> bool:
+        """Return whether these columns are the key, in any order and case."""
+        return set(map(str.lower, columns)) == set(map(str.lower, self.key))
+
 
 class Database(ABC):
     """A connection that commits each statement, except within `transaction`."""
@@ -175,7 +179,9 @@ class Database(ABC):
         """Return a date or a timestamp of ISO 8601 as the database reads it."""
         return text.removeprefix("+")
 
-    def type_that_holds(self, table: Table, column: str, values: Iterable[object]) -> str | None:
+    def type_that_holds(
+        self, table: Table, column: str, values: Iterable[object], declared: str | None
+    ) -> str | None:
         """Return a wider type of SQL if some values of a column's own kind need it."""
         if table.types[column] != "time":
             return None
@@ -189,19 +195,24 @@ class Database(ABC):
         sql = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
         return bool(self.execute(sql).fetchall())
 
-    def definition(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> str:
+    def definition(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> str:
         """Return the statement that creates a table."""
-        in_key = self.key_types({one: types[one] for one in key})
-        parts = [f"{self.quote(one)} {in_key.get(one, self.sql_type(types[one]))}" for one in types]
+        parts = [f"{self.quote(column)} {sql_type}" for column, sql_type in sql_types.items()]
         if key:
             parts.append(f"PRIMARY KEY ({self.listed(key)})")
         return f"CREATE TABLE {self.quote(*name)} ({', '.join(parts)})"
 
     def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
-        """Create a table, and mark it as a sink's."""
+        """Create a table with these types of change records."""
+        sql_types = {column: self.sql_type(kind) for column, kind in types.items()}
+        sql_types |= self.key_types({column: types[column] for column in key})
         with self.transaction():
-            self.execute(self.definition(name, types, key))
-            self.execute(f"COMMENT ON TABLE {self.quote(*name)} IS '{COMMENT}'")
+            self.create_marked(name, sql_types, key)
+
+    def create_marked(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> None:
+        """Create a table, and mark it as a sink's."""
+        self.execute(self.definition(name, sql_types, key))
+        self.execute(f"COMMENT ON TABLE {self.quote(*name)} IS '{COMMENT}'")
 
     def add_column(self, table: Table, column: str, kind: str) -> None:
         """Add a column, which is null in all rows."""
@@ -221,13 +232,9 @@ class Database(ABC):
         """Return whether a table has no rows."""
         return not self.execute(f"SELECT 1 FROM {self.quote(*table.name)} LIMIT 1").fetchall()
 
+    @abstractmethod
     def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
         """Give a table a key with these types if it is empty, and return whether it was."""
-        with self.transaction():
-            if not self.is_empty(table):
-                return False
-            self.execute(f"DROP TABLE {self.quote(*table.name)}")  # The next row creates it.
-        return True
 
     # Rows
 

@@ -19,6 +19,7 @@ from pabal.connect.sinks.database import (
     Statement,
     Table,
 )
+from pabal.connect.sinks.embedded import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.values import Convert, checked
 
@@ -29,8 +30,7 @@ _KINDS = {
     **dict.fromkeys(("timestamp_s", "timestamp_ms", "timestamp_ns"), "timestamp"),
 }
 _IN_NANOSECONDS = re.compile(r"[\d-]{10}[T ][\d:]{8}\.\d{7,9}Z?")
-_COMMENT_OF_TABLE = """
-SELECT comment FROM duckdb_tables()
+_OF_TABLE = """
 WHERE database_name = current_database()
   AND lower(schema_name) = lower(coalesce(?, current_schema())) AND lower(table_name) = lower(?)
 """
@@ -65,10 +65,10 @@ class DuckdbSink(SqlSink):
         return _Duckdb(":memory:" if read_only and not path.exists() else str(path))
 
 
-class _Duckdb(Database):
+class _Duckdb(EmbeddedDatabase):
     SQL_TYPES: ClassVar[Mapping[str, str]] = {
         "boolean": "boolean",
-        # DuckDB cannot widen a key, and compresses small numbers anyway.
+        # DuckDB compresses small numbers, and a wider key needs a new table.
         **dict.fromkeys(("int16", "int32", "int64"), "bigint"),
         "float32": "float",
         "float64": "double",
@@ -95,8 +95,7 @@ class _Duckdb(Database):
         return int(self.cursor.fetchall()[0][0])
 
     def describe(self, name: Name) -> Table | None:
-        schema, table = [None, *name][-2:]
-        comments = self.execute(_COMMENT_OF_TABLE, schema, table).fetchall()
+        comments = self._look_up("SELECT comment FROM duckdb_tables()", name)
         if not comments:
             return None
         columns = self.execute(f"DESCRIBE {self.quote(*name)}").fetchall()
@@ -107,6 +106,18 @@ class _Duckdb(Database):
             key=[column for column, _, _, key, *_ in columns if key == "PRI"],
             is_ours=comments == [(COMMENT,)],
         )
+
+    def _look_up(self, query: str, name: Name) -> Rows:
+        return list(self.execute(query + _OF_TABLE, *[None, *name][-2:]).fetchall())
+
+    def attachments(self, table: Table) -> list[str]:
+        return [sql for (sql,) in self._look_up("SELECT sql FROM duckdb_indexes()", table.name)]
+
+    def widen_column(self, table: Table, column: str, sql_type: str) -> None:
+        if column in table.key:
+            self.widen_key(table, column, sql_type, f"{self.quote(column)}::text::{sql_type}")
+        else:
+            super().widen_column(table, column, sql_type)
 
     def kind_of(self, sql_type: str) -> str:
         return _KINDS.get(sql_type.lower()) or super().kind_of(sql_type)

@@ -69,8 +69,10 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
                 new = wider if _has_wider_number(edits, column, old, wider) else old
         if database.sql_type(new) != database.sql_type(old):
             narrow[column] = database.sql_type(new)
-        elif found := database.type_that_holds(table, column, _column(edits, column)):
-            narrow[column] = found
+        else:
+            values = _column(edits, column)
+            found = database.type_that_holds(table, column, values, declared.get(column))
+            narrow |= {} if found is None else {column: found}
         if column in declared and _is_retyped(database, table, column, declared[column]):
             sql_type = narrow.get(column, table.sql_types[column])
             convert = database.converter(database.kind_of(sql_type), sql_type)

@@ -1,24 +1,21 @@
-"""Follows a table whose key changes at its source.
+"""Finds the places in a batch at which a table's key has changed at its source.
 
-A source of pabal then deletes all rows by their old key, and sends them again with the new one.
-Partitions are not read in step, so a row with a new key waits until the deletes have emptied the
-table, and the records that still come with an older key are superseded.
+A source of pabal then deletes the rows by their old key, and sends all rows again with later
+timestamps. Partitions are not read in step, so the first row with a key waits until the older
+records of its topic are written. Records can only be late if a key has come back, and one partition
+had no row with the key in between, or if the source's clock has gone back.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from pabal.connect.sinks.database import Table
+from pabal.connect.sinks.messages import Key, Message
 from pabal.connect.sinks.offset_table import Stored
-from pabal.rows.changes import POSITION, Change
 from pabal.rows.json_values import from_json
-from pabal.rows.type_names import FLOATS, INTEGER_DIGITS, precision_and_scale
-
-Key = Mapping[str, str]  # The types of its columns; empty if the table has no key.
-_NUMBERS = {*INTEGER_DIGITS, *FLOATS}
-_MOMENTS = {"date", "timestamp", "timestamptz"}
 
 
 class KeyAt(NamedTuple):
@@ -30,56 +27,79 @@ class KeyAt(NamedTuple):
 
 @dataclass
 class KeyHistory:
-    """The key of the newest row that a table has got."""
+    """What is known of the key of a table that only one topic feeds."""
 
-    newest: KeyAt | None
+    newest: KeyAt | None  # Of the rows that are written.
+    table: Table | None  # None unless it exists, and the sink may change its key.
 
-    @classmethod
-    def of(cls, offsets: Iterable[Stored]) -> KeyHistory:
-        """Return what the offsets of a table's partitions say."""
-        known = [
-            KeyAt(from_json(one.key_types, "key_types"), one.key_timestamp or 0)
-            for one in offsets
-            if one.key_types
-        ]
-        return cls(max(known, key=lambda one: one.timestamp, default=None))
-
-    def differs(self, key: Key) -> bool:
-        """Return whether a key is another one than that of the newest row."""
-        if self.newest is None or (old := self.newest.key) == key:
+    def is_late(self, key: Key, message: Message) -> bool:
+        """Return whether a message has a former key, and a row with a later one is written."""
+        if self.newest is None or key == self.newest.key:
             return False
-        return old.keys() != key.keys() or any(_is_respelled(old[one], key[one]) for one in key)
+        if message.has_row:
+            return message.timestamp < self.newest.timestamp
+        return message.timestamp <= self.newest.timestamp  # Deletes are sent first.
 
-    def supersedes(self, change: KeyAt, is_row: bool) -> bool:
-        """Return whether a row has a former key, or a delete one that no row of the table has."""
-        return self.differs(change.key) and (not is_row or self.is_older(change.timestamp))
+    def has_columns_of(self, key: Key) -> bool:
+        """Return whether a key differs from the newest one at most in its types."""
+        return self.newest is not None and key.keys() == self.newest.key.keys()
 
-    def is_older(self, timestamp: int) -> bool:
-        """Return whether a record was sent before the newest row."""
-        return self.newest is not None and timestamp < self.newest.timestamp
-
-
-def key_of(change: Change) -> Key:
-    """Return the columns of a change's key with their types."""
-    return {
-        name: change.types.get(name) or ("int64" if isinstance(value, int | float) else "text")
-        for name, value in change.key_fields().items()
-    }
+    def is_current(self, key: Key) -> bool:
+        """Return whether a key is that of the newest row, and of the table."""
+        is_newest = self.newest is not None and key == self.newest.key
+        return is_newest and (self.table is None or self.table.has_key(key))
 
 
-def is_from_pabal(change: Change, headers: Iterable[tuple[str, object]]) -> bool:
-    """Return whether a change comes from a source that sends all rows again with a new key."""
-    if change.envelope:
-        return bool(change.envelope["source"].get("version") == "pabal")
-    is_of_table = any(name == POSITION for name, _ in headers)
-    return is_of_table and not change.has_named_key
+def newest_key(offsets: Iterable[Stored]) -> KeyAt | None:
+    """Return the key of the newest row that the partitions of a table have written."""
+    known = [
+        KeyAt(from_json(one.key_types, "key_types"), one.key_timestamp or 0)
+        for one in offsets
+        if one.key_types
+    ]
+    return max(known, key=lambda one: one.timestamp, default=None)
 
 
-def _is_respelled(old: str, new: str) -> bool:
-    """Return whether every value is other JSON after this change of its type."""
-    if "any" in (old, new):
-        return False
-    first, second = precision_and_scale(old), precision_and_scale(new)
-    if first and second:
-        return first[1] != second[1]
-    return (old in _NUMBERS) != (new in _NUMBERS) or (old != new and {old, new} <= _MOMENTS)
+def count_before_change(
+    messages: Sequence[Message],
+    history_of: Callable[[Message], KeyHistory | None],
+    change_key: Callable[[Message, Key, KeyHistory], None],
+    warn: Callable[[str], None],
+) -> int:
+    """Return how many messages one transaction can write; only the first may change a key.
+
+    Late messages with other columns in their key lose their changes.
+    """
+    histories: dict[str, KeyHistory | None] = {}
+    columns: dict[str, Mapping[str, str]] = {}  # Of each topic without a key.
+    passed: Key | None = None  # The key of the last message, if nothing is in its way.
+    for index, message in enumerate(messages):
+        if (key := message.key) is None or (key and key is passed):
+            continue
+        topic, passed = message.place[0], None
+        # Without a key, deletes have to find their rows before the columns get other types.
+        if not key and columns.setdefault(topic, types := message.changes[-1].types) != types:
+            return index
+        if topic not in histories:
+            histories[topic] = history_of(message)
+        if (history := histories[topic]) is None or history.is_current(key):
+            passed = key
+        elif history.is_late(key, message):
+            if message.has_row:
+                warn(
+                    f"rows of {topic} with the former key {named(key)} came after newer ones of "
+                    "another partition, so the copy may differ; run pabal connect verify --repair"
+                )
+            if not history.has_columns_of(key):
+                message.changes = []  # The source has sent its row again, if that still exists.
+        elif message.has_row:
+            if index > 0:
+                return index
+            change_key(message, key, history)
+            histories[topic] = KeyHistory(KeyAt(key, message.timestamp), None)
+    return len(messages)
+
+
+def named(key: Iterable[str]) -> str:
+    """Return the columns of a key for a message."""
+    return f"({', '.join(key)})" if key else "(none)"

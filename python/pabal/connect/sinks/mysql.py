@@ -174,11 +174,13 @@ class _Mysql(Database):
             return lambda value: checked(text := convert(value), text.replace("'", "''") in labels)
         return convert
 
-    def type_that_holds(self, table: Table, column: str, values: Iterable[object]) -> str | None:
+    def type_that_holds(
+        self, table: Table, column: str, values: Iterable[object], declared: str | None
+    ) -> str | None:
         is_boolean = table.sql_types[column] == "tinyint(1)"
         if is_boolean and any(type(value) is int and abs(value) > 1 for value in values):
             return "bigint"
-        return super().type_that_holds(table, column, values)
+        return super().type_that_holds(table, column, values, declared)
 
     def spelled_moment(self, text: str) -> str:
         # The session's time zone is UTC, and years have four digits.
@@ -216,12 +218,12 @@ class _Mysql(Database):
             self.execute("UNLOCK TABLES")
         return is_empty
 
-    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
+    def create_marked(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> None:
         # With other collations, keys that differ in case or in trailing spaces are equal.
         is_mariadb = "MariaDB" in self.connection.get_server_info()
         collation = "utf8mb4_nopad_bin" if is_mariadb else "utf8mb4_0900_bin"
         options = f"ENGINE InnoDB COLLATE {collation} COMMENT '{COMMENT}'"
-        self.execute(f"{self.definition(name, types, key)} {options}")
+        self.execute(f"{self.definition(name, sql_types, key)} {options}")
 
     def widen_column(self, table: Table, column: str, sql_type: str) -> None:
         if column in table.key and sql_type in _INDEXABLE:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Any, NamedTuple
 
-from pabal.connect.sinks.database import Database
+from pabal.connect.sinks.database import Database, Rows
 from pabal.records import TopicPartition
 
 _NAME = "_pabal_offsets"
@@ -48,19 +48,25 @@ class OffsetTable:
                 self._columns = ["next_offset"]
                 added = ", ".join(f"{one} {database.sql_type(_VALUES[one])}" for one in _VALUES)
                 log.warning(
-                    "cannot add columns to %s (%s), so a topic that is created again may go "
-                    "unnoticed; its owner should give it these: %s",
+                    "cannot add columns to %s (%s), so a topic that is created again or a changed "
+                    "key may go unnoticed; its owner should give it these: %s",
                     *(_NAME, error, added),
                 )
                 return
 
+    @property
+    def has_all_columns(self) -> bool:
+        """Whether more than the offsets can be stored."""
+        return len(self._columns) == len(_VALUES)
+
     def of_connector(self, connector: str) -> dict[TopicPartition, Stored]:
         """Return all offsets of a connector."""
-        return dict(self._select("connector", connector))
+        rows = self._select("connector", connector)
+        return {TopicPartition(*row[1:3]): Stored(*row[3:]) for row in rows}
 
-    def of_table(self, table: str) -> list[tuple[TopicPartition, Stored]]:
-        """Return the offsets of all connectors that write a table."""
-        return self._select("target_table", table) if "target_table" in self._columns else []
+    def of_table(self, table: str) -> list[tuple[str, str, Stored]]:
+        """Return the offsets of all that write a table, each after its connector and topic."""
+        return [(row[0], row[1], Stored(*row[3:])) for row in self._select("target_table", table)]
 
     def swap(self, connector: str, at: TopicPartition, old: Stored | None, new: Stored) -> bool:
         """Store ``new`` if the stored offset is that of ``old``, and return whether it was."""
@@ -71,17 +77,16 @@ class OffsetTable:
             self._execute(f"{sql} {self._database.on_conflict(key, key)}", connector, *at, *values)
         else:
             equal = dict(zip([*key, "next_offset"], (connector, *at, old.next_offset), strict=True))
-            if "topic_id" in self._columns:
+            if self.has_all_columns:
                 equal["coalesce(topic_id, '')"] = old.topic_id or ""
             changes = ", ".join(f"{column} = ?" for column in self._columns)
             where = " AND ".join(f"{column} = ?" for column in equal)
             self._execute(f"UPDATE {_NAME} SET {changes} WHERE {where}", *values, *equal.values())
         return self._database.changed_count() == 1
 
-    def _select(self, column: str, value: str) -> list[tuple[TopicPartition, Stored]]:
-        sql = f"SELECT topic, topic_partition, {', '.join(self._columns)} FROM {_NAME}"
-        rows = self._execute(f"{sql} WHERE {column} = ?", value).fetchall()
-        return [(TopicPartition(*row[:2]), Stored(*row[2:])) for row in rows]
+    def _select(self, column: str, value: str) -> Rows:
+        sql = f"SELECT {', '.join([*_KEY, *self._columns])} FROM {_NAME} WHERE {column} = ?"
+        return list(self._execute(sql, value).fetchall())
 
     def _execute(self, sql: str, *parameters: object) -> Any:
         return self._database.execute(sql.replace("?", self._database.PARAMETER), *parameters)

@@ -168,12 +168,14 @@ class _Postgres(Database):
             return f"{1 - int(match[0]):04}{text[match.end() :]} BC"
         return text.removeprefix("+")
 
-    def type_that_holds(self, table: Table, column: str, values: Iterable[object]) -> str | None:
+    def type_that_holds(
+        self, table: Table, column: str, values: Iterable[object], declared: str | None
+    ) -> str | None:
         if table.sql_types[column] == "jsonb":
             texts = (to_text(value) for value in values)
             has_nul = any("\0" in one or "\\u0000" in one.replace("\\\\", "") for one in texts)
             return "json" if has_nul else None
-        return super().type_that_holds(table, column, values)
+        return super().type_that_holds(table, column, values, declared)
 
     def refusal(self, error: Any) -> str | None:
         if not isinstance(error, self._psycopg.Error):

@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from decimal import Decimal
-from itertools import groupby
 from typing import Literal
 
 from pabal.connect.api import ConfigError, Sink
@@ -16,7 +15,8 @@ from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks import evolution, jdbc
 from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared
-from pabal.connect.sinks.sql_writer import Message, SqlWriter
+from pabal.connect.sinks.messages import Message, messages_of
+from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
 from pabal.connect.sinks.values import check_choices, check_types
 from pabal.records import Record, TopicPartition
@@ -101,7 +101,6 @@ class SqlSink(Sink, ABC):
             prepare=self._prepared,
             follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
             may_alter=self.alter_tables and self.create_tables,
-            lower_case=self.lower_case,
         )
 
     def close(self) -> None:
@@ -113,10 +112,11 @@ class SqlSink(Sink, ABC):
         with closing(self.connect(read_only=True)) as database:
             for topic in self.context.topics:
                 name = self._table_of(topic, database)
-                if table := self._describe(name, database):
+                if table := database.describe(name):
                     key = ", ".join(self.key or table.key) or "none"
                     lines.append(f"would write {topic} to table {table} (key: {key})")
                 else:
+                    self._check_may_create(name)
                     lines.append(f"would create table {'.'.join(name)} for {topic}")
         return lines
 
@@ -131,7 +131,8 @@ class SqlSink(Sink, ABC):
         self._writer.set_offsets(offsets)
 
     def write(self, records: Sequence[Record]) -> None:
-        self._writer.write(records)
+        messages = messages_of(records, self.context.reject, lower_case=self.lower_case)
+        self._writer.write(list(messages))
 
     def _table_of(self, topic: str, database: Database) -> Name:
         text = table_name(self.table, topic) if isinstance(self.table, str) else self.table(topic)
@@ -147,18 +148,19 @@ class SqlSink(Sink, ABC):
         name = table_name(str(self.table), topic)
         return name.lower() if self.lower_case or self._database.IGNORES_CASE else name
 
-    def _describe(self, name: Name, database: Database) -> Table | None:
-        table = database.describe(name)
-        if table is None and not self.create_tables:
+    def _check_may_create(self, name: Name) -> None:
+        if not self.create_tables:
             raise ConfigError(
                 f"table {'.'.join(name)} does not exist: create it, or set create_tables "
                 "(auto.create or schema.evolution in Kafka Connect's format)"
             )
-        return table
 
-    def _prepared(self, name: Name, messages: Sequence[Message]) -> tuple[Table | None, list[Edit]]:
+    def _prepared(
+        self, name: Name, table: Table | None, messages: Sequence[Message]
+    ) -> tuple[Table | None, list[Edit]]:
         """Return a table and its edits, after creating or altering it as they require."""
-        table = self._describe(name, self._database)
+        if table is None:
+            self._check_may_create(name)
         edits = [
             edit
             for message in messages
@@ -167,7 +169,17 @@ class SqlSink(Sink, ABC):
         ]
         if table := self._fitted(name, table, edits):
             read_as_declared(table, edits, self.types)
+            if table.is_ours and messages[-1].key is not None:
+                self._warn_of_base64(table, edits)
         return table, edits
+
+    def _warn_of_base64(self, table: Table, edits: Sequence[Edit]) -> None:
+        for column, kind in edits[-1].types.items() if edits else ():
+            if (kind, table.types.get(column)) == ("bytes", "text") and column not in self.types:
+                self.context._warn(
+                    f"column {column} of table {table} is text, so it gets the source's bytes as "
+                    "base64; give it a binary type, and run pabal connect snapshot"
+                )
 
     def _fitted(self, name: Name, table: Table | None, edits: list[Edit]) -> Table | None:
         database = self._database
@@ -214,7 +226,8 @@ class SqlSink(Sink, ABC):
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
         is_plain = change.operation is None
-        unchanged = [one for one in change.unchanged if one in self.columns or not self.columns]
+        if (unchanged := change.unchanged) and self.columns:
+            unchanged = [one for one in unchanged if one in self.columns]
         if key:
             row = key if change.row is None else self._selected(change.row) | key
             yield Edit(row, tuple(key), types, change.row is None, is_plain, unchanged)
@@ -232,7 +245,9 @@ class SqlSink(Sink, ABC):
             return ()
         if change.operation is None and not change.has_named_key:
             return tuple(table.key)  # The key of a plain record may only choose its partition.
-        if own := set(map(str.lower, change.key_fields())):
+        if list(fields := change.key_fields()) == table.key:  # The usual case, and a quick test.
+            return tuple(fields)
+        if own := set(map(str.lower, fields)):
             theirs = set(map(str.lower, table.key))
             is_safe = own == theirs or own < theirs and not table.is_ours
         else:

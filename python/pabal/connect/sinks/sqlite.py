@@ -6,7 +6,7 @@ import hashlib
 import math
 import re
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
@@ -14,10 +14,12 @@ from typing import Any, ClassVar
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.sqlite import affinity
 from pabal.connect.sinks.database import COMMENT, Cause, Database, Name, Table
+from pabal.connect.sinks.embedded import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.values import Convert, converter, fits
 from pabal.rows.json_values import to_text
 
+_EXACT_IN_REAL = 2**53
 _BUSY_TIMEOUT = 10.0  # Seconds to wait for another writer.
 _MARK = f"/* {COMMENT} */"
 # The texts that a column for numbers turns into one.
@@ -59,7 +61,7 @@ class SqliteSink(SqlSink):
             raise ConfigError(f"cannot open {path}: {error}") from None
 
 
-class _Sqlite(Database):
+class _Sqlite(EmbeddedDatabase):
     SQL_TYPES: ClassVar[Mapping[str, str]] = {
         **dict.fromkeys(("int16", "int32", "int64"), "integer"),
         **dict.fromkeys(("float32", "float64", "duration"), "real"),
@@ -120,6 +122,8 @@ class _Sqlite(Database):
             return _stored
 
         def to_number(value: Any) -> object:
+            if type(value) is int and abs(value) <= _EXACT_IN_REAL:  # The usual case, for speed.
+                return value
             stored = _stored(value)
             if not (_NUMERIC.fullmatch(stored) if isinstance(stored, str) else type(stored) is int):
                 return stored
@@ -127,6 +131,16 @@ class _Sqlite(Database):
             return _to_integer(stored) if is_whole else _to_real(stored)
 
         return to_number
+
+    def type_that_holds(
+        self, table: Table, column: str, values: Iterable[object], declared: str | None
+    ) -> str | None:
+        # A single integer as the key is the rowid, which takes nothing else.
+        is_rowid = table.key == [column] and table.sql_types[column].lower() == "integer"
+        if not (is_rowid and declared) or self.sql_type(declared) == "integer":
+            return None
+        is_whole = all(fits(value, _to_integer) for value in values if value is not None)
+        return None if is_whole else self.sql_type(declared)
 
     def refusal(self, error: Exception) -> str | None:
         return str(error) if isinstance(error, sqlite3.IntegrityError | sqlite3.DataError) else None
@@ -138,17 +152,22 @@ class _Sqlite(Database):
         is_of_table = isinstance(error, sqlite3.OperationalError) and _OF_TABLE.search(text)
         return "table" if is_of_table else None
 
-    def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
-        self.execute(f"{self.definition(name, types, key).removesuffix(')')} {_MARK})")
+    def create_marked(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> None:
+        self.execute(f"{self.definition(name, sql_types, key).removesuffix(')')} {_MARK})")
+
+    def attachments(self, table: Table) -> list[str]:
+        sql = "SELECT sql FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE AND type <> 'table'"
+        return [text for (text,) in self.execute(sql, *table.name).fetchall() if text]
 
     def widen_column(self, table: Table, column: str, sql_type: str) -> None:
-        if column in table.key:
-            return  # SQLite cannot drop it, so what does not fit is rejected.
         name, old = self.quote(*table.name), self.quote(column)
+        # SQLite's own conversion keeps only 15 digits of a real.
+        value = f"CASE typeof({old}) WHEN 'real' THEN quote({old}) ELSE {old} END"
+        if column in table.key:
+            self.widen_key(table, column, sql_type, value)
+            return
         with self.transaction():
             self.execute(f"ALTER TABLE {name} ADD COLUMN _pabal_wider {sql_type}")
-            # SQLite's own conversion keeps only 15 digits of a real.
-            value = f"CASE typeof({old}) WHEN 'real' THEN quote({old}) ELSE {old} END"
             self.execute(f"UPDATE {name} SET _pabal_wider = {value}")
             self.execute(f"ALTER TABLE {name} DROP COLUMN {old}")
             self.execute(f"ALTER TABLE {name} RENAME COLUMN _pabal_wider TO {old}")

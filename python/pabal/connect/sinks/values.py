@@ -236,8 +236,13 @@ def converted(
     ValueError: column cups has the type int64, which cannot hold 2.5
     """
     convert = convert or converter(kind)
-    if set(map(type, values)) <= {_UNCHANGED_BY.get(convert), type(None)}:
+    classes = set(map(type, values)) - {type(None)}
+    if classes <= {_UNCHANGED_BY.get(convert)}:
         return list(values)
+    if classes == {int} and convert is _to_integer:
+        numbers: list[Any] = [value for value in values if value]
+        if min(numbers, default=0) in INT64 and max(numbers, default=0) in INT64:
+            return list(values)
     result = []
     for value in values:
         try:

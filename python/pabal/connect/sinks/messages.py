@@ -1,0 +1,73 @@
+"""The records of a SQL sink's batch, read as changes of rows."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+
+from pabal.connect.batches import Place
+from pabal.records import Record, TopicPartition
+from pabal.rows.changes import POSITION, Change
+from pabal.rows.decoding import decode
+
+Key = Mapping[str, str]  # The types of its columns; empty if the table has no key.
+
+
+@dataclass(slots=True)
+class Message:
+    """The changes at one offset of a partition; transforms can make several of one record."""
+
+    place: Place
+    changes: list[Change]
+    timestamp: int = 0
+    key: Key | None = None  # Only if it may come from a source of pabal.
+
+    @property
+    def partition(self) -> TopicPartition:
+        return TopicPartition(*self.place[:2])
+
+    @property
+    def has_row(self) -> bool:
+        return bool(self.changes) and self.changes[-1].row is not None
+
+
+def messages_of(
+    records: Sequence[Record], reject: Callable[[Place, str], None], *, lower_case: bool
+) -> Iterator[Message]:
+    """Yield a message for each offset. That of a rejected record has no changes."""
+    key: Key | None = None
+    known: object = None  # What that key was found for. Most records are like the one before.
+    for place, group in groupby(records, lambda one: (one.topic, one.partition, one.offset)):
+        run = list(group)
+        try:
+            changes = [decode(one.key, one.value, one.headers) for one in run]
+        except ValueError as error:
+            reject(place, str(error))
+            yield Message(place, [])
+            continue
+        if lower_case:
+            changes = [change.renamed(str.lower) for change in changes]
+        last = changes[-1]
+        names = last.key.keys() if isinstance(last.key, dict) else last.key
+        kind = (place[0], last.types, names, last.row is None)
+        if kind != known or not last.types:
+            key, known = _key_of(last, run[-1]), kind
+        yield Message(place, changes, run[0].timestamp or 0, key)
+
+
+def _key_of(change: Change, record: Record) -> Key | None:
+    if not isinstance(change.key, dict | None):
+        return None
+    if change.envelope:
+        is_from_pabal = change.envelope["source"].get("version") == "pabal"
+    elif change.row is None and change.key:  # Debezium's tombstones do not name their source.
+        is_from_pabal = True
+    else:
+        is_from_pabal = POSITION in dict(record.headers) and not change.has_named_key
+    if not is_from_pabal:
+        return None
+    return {
+        name: change.types.get(name) or ("int64" if isinstance(value, int | float) else "text")
+        for name, value in change.key_fields().items()
+    }
