@@ -94,7 +94,7 @@ class Application(ABC):
     def rehearse(self, step: Step) -> bool:
         """Returns whether a step is possible now, and if so executes the application's part."""
         if step.actor == OPERATOR:  # A snapshot may have to wait for open transactions.
-            return step != CATCH_UP or not self.in_transaction
+            return not (self.in_transaction and step.text.startswith((CATCH_UP.text, "snapshot")))
         try:
             self.execute(step)
         except REFUSALS:

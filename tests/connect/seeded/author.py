@@ -29,6 +29,7 @@ _OPERATIONS = {
     "pause sink": 1,
     "resume source": 2,
     "resume sink": 1,
+    **{f"snapshot {name}": 0.7 for name in TABLE_NAMES[:3]},
 }
 
 

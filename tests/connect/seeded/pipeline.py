@@ -9,7 +9,7 @@ import sys
 import tempfile
 import threading
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +20,7 @@ from connect.samples import QUICK_BROKERS
 from connect.seeded.application import Application
 from connect.seeded.script import Fault, Setup
 from pabal import watchdog
-from pabal.connect import ConnectorFailed, Connectors
+from pabal.connect import ConfigError, ConnectorFailed, Connectors
 from pabal.registry_client import RegistryClient
 
 _NAMES = ("source", "sink")
@@ -110,6 +110,11 @@ class Pipeline:
     def restart(self, name: str) -> None:
         if self._worker:
             self._connectors.restart(name)
+
+    def snapshot(self, table: str) -> None:
+        if self._worker:
+            with suppress(ConfigError):  # The source may not know the table yet, or refuse it.
+                self._connectors.snapshot("source", table)
 
     def catch_up(self) -> None:
         if not self._worker:
