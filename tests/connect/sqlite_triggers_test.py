@@ -120,6 +120,13 @@ def test_only_a_replaced_row_is_deleted(
     assert summary(reader.read()) == expected
 
 
+def test_a_default_can_replace_a_row(database: sqlite3.Connection, reader: Reader) -> None:
+    database.execute("create table t (id integer primary key, a not null default 'x' unique)")
+    reader.read()
+    database.execute("replace into t values (1, 'x'), (2, null)")
+    assert replayed(reader.read()) == [(2, "x")]
+
+
 @pytest.mark.parametrize("key", ["integer primary key", "text primary key", ""])
 def test_the_application_can_migrate_while_the_source_is_stopped(
     database: sqlite3.Connection, reader: Reader, key: str
@@ -161,12 +168,14 @@ def test_a_wide_table_can_be_written(database: sqlite3.Connection, reader: Reade
 def test_what_cannot_be_followed_is_a_problem(database: sqlite3.Connection, reader: Reader) -> None:
     database.executescript(
         """create table nulls (id text primary key); insert into nulls values (null), (null);
+        create table hidden (_rowid_);
         create table t (a, b); create trigger early update on t begin update "T" set b = 1; end"""
     )
     reader.read()
     assert "null" in reader.status["problems"]["nulls"]
     assert "trigger early" in reader.status["problems"]["t"]
-    database.executescript("update nulls set id = rowid; drop trigger early")
+    assert "_rowid_" in reader.status["problems"]["hidden"]
+    database.executescript("update nulls set id = rowid; drop trigger early; drop table hidden")
     assert len(replayed(reader.read())) == 2
     assert "problems" not in reader.status
 

@@ -19,6 +19,7 @@ _TOKEN = re.compile(
 )
 _BUILT_IN_MODULE = re.compile(r"\busing\s+(fts[345]|rtree|geopoly)", re.IGNORECASE)
 _SHADOWS = "config|content|data|docsize|idx|node|parent|rowid|segdir|segments|stat"
+_CONSTANT = re.compile(r"-?\d+(\.\d+)?|('[^']*')+")
 _MAX_COLUMNS = 1995  # SQLite allows 2000, and a change has five more than its row.
 
 
@@ -39,6 +40,7 @@ class SqliteTable:
     key: list[str]
     key_collations: dict[str, str]  # Empty if the key is the rowid.
     unique: list[UniqueIndex]  # Without a key that is the rowid.
+    substitutes: dict[str, str]  # The constant defaults that ``OR REPLACE`` stores for a null.
     definition: str
     early_writers: list[str]  # The BEFORE triggers that update rows of the table itself.
 
@@ -86,7 +88,10 @@ def describe(database: sqlite3.Connection, name: str) -> SqliteTable:
         unique.append(UniqueIndex([("_pabal_row._rowid_", "binary")]))
     types = {column: affinity(declared) for column, declared, _ in described}
     writers = [trigger for trigger, sql in triggers.items() if _updates_early(sql, name)]
-    return SqliteTable(name, types, key, key_collations, unique, tables[name], writers)
+    required = 'select name, dflt_value from pragma_table_info(?) where "notnull"'
+    defaults = database.execute(required, [name]).fetchall()
+    substitutes = {column: sql for column, sql in defaults if _CONSTANT.fullmatch(sql or "")}
+    return SqliteTable(name, types, key, key_collations, unique, substitutes, tables[name], writers)
 
 
 def obstacle(database: sqlite3.Connection, table: SqliteTable) -> str:
@@ -96,6 +101,8 @@ def obstacle(database: sqlite3.Connection, table: SqliteTable) -> str:
             f"the BEFORE trigger {table.early_writers[0]} updates this table without a key, so old "
             "rows are not known: use AFTER, or add a primary key"
         )
+    if not table.key and "_rowid_" in map(str.lower, table.types):
+        return "its column _rowid_ hides the rowid: rename it, or add a primary key"
     if len(table.types) > _MAX_COLUMNS:
         return f"it has more than {_MAX_COLUMNS} columns: leave it out"
     try:

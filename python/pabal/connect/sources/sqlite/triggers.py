@@ -104,7 +104,7 @@ class Triggers:
         return [f"{self._insert(len(self.slots))} {found}"]
 
     def _collides(self, index: UniqueIndex) -> str:
-        row = ", ".join(f"(select new.{name}) as {name}" for name in map(quoted, self._table.types))
+        row = ", ".join(f"{self._to_store(name)} as {quoted(name)}" for name in self._table.types)
         tests = [f"({index.condition})"]
         for term, collation in index.terms:
             if term == "_pabal_row._rowid_":
@@ -113,6 +113,10 @@ class Triggers:
                 new = f"(select {term} from (select {row} from {self._nulls()} as new))"
             tests.append(f"({term}) = {new} collate {quoted(collation)}")
         return " and ".join(tests)
+
+    def _to_store(self, name: str) -> str:
+        value, default = f"(select {quoted('new', name)})", self._table.substitutes.get(name)
+        return f"coalesce({value}, {default})" if default else value
 
     def _delete_noted(self, condition: str) -> list[str]:
         slots = self.slots[: len(self._table.types)]
