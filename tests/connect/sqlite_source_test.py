@@ -102,6 +102,25 @@ def test_a_rebuilt_table_is_copied_again(database: sqlite3.Connection, reader: R
     assert summary(reader.read()) == [("snapshot", 1, "tea")]
 
 
+def test_a_new_topic_gets_all_rows(database: sqlite3.Connection, reader: Reader) -> None:
+    add(database, "tea")
+    reader.read()
+    reader.source = SqliteSource(reader.source.path, topic_prefix="new")
+    assert [record.topic for record in reader.read()] == ["new.orders"]
+
+
+def test_an_earlier_versions_triggers_are_renewed_without_a_snapshot(
+    database: sqlite3.Connection, reader: Reader
+) -> None:
+    add(database, "tea")
+    reader.read()
+    fields = "'$.definition', '$.destination', '$.keeps_rows'"
+    database.execute(f"update _pabal_layouts set layout = json_remove(layout, {fields})")
+    assert reader.read() == []
+    add(database, "milk")
+    assert summary(reader.read()) == [("insert", 2, "milk")]
+
+
 def test_a_restored_file_is_noticed(database: sqlite3.Connection, reader: Reader) -> None:
     reader.read()
     backup = shutil.copy(reader.source.path, f"{reader.source.path}.backup")

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
@@ -42,14 +42,10 @@ class Layout:
     table: str
     types: dict[str, str]  # Empty for the layout of the first change, which has no table.
     key: list[str]
-    definition: str = ""
+    definition: str = ""  # Earlier versions of pabal stored none of the fields from here on.
+    destination: str = ""  # The setting that names the topic.
     # The triggers before these have seen all deletes of the table, with the same key.
     keeps_rows: bool = field(default=False, compare=False)
-
-    @classmethod
-    def of(cls, table: SqliteTable, *, keeps_rows: bool = False) -> Layout:
-        """Return the layout of a table as it is now."""
-        return cls(table.name, table.types, table.key, table.definition, keeps_rows)
 
 
 class Change(NamedTuple):
@@ -133,28 +129,16 @@ class ChangeLog:
             self._query("drop table _pabal_changes")
             self._query("drop table _pabal_layouts")
 
-    def follow(self, tables: Iterable[SqliteTable]) -> dict[int, SqliteTable]:
+    def follow(self, tables: Collection[SqliteTable], destination: str) -> dict[int, SqliteTable]:
         """Have triggers on just these tables, and return them by the numbers of their layouts.
 
         A table whose triggers may have missed something gets new ones, and a snapshot.
         """
-        unfollowed, followed, complete = {table.name: table for table in tables}, {}, set()
-        for number, layout in self.layouts.items():
-            table = unfollowed.get(layout.table)
-            if table and self._sees_all_rows(number, table):
-                complete.add(table.name)
-                if layout == Layout.of(table):
-                    followed[number] = unfollowed.pop(table.name)
-                    continue
-            self._drop_triggers(number)
-        for table in unfollowed.values():  # First, as each new column has all triggers parsed.
+        for table in tables:  # First, because each new column has all triggers parsed again.
             self._widen(Triggers(table, 0).slots)
-        for table in unfollowed.values():
-            number = self._add(Layout.of(table, keeps_rows=table.name in complete))
-            for statement in Triggers(table, number).definitions().values():
-                self._query(statement)
-            self.log_snapshot(number, table)
-            followed[number] = table
+        followed = {self._follow(table, destination): table for table in tables}
+        for number in self.layouts.keys() - followed.keys():
+            self._drop_triggers(number)
         return followed
 
     def log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
@@ -169,6 +153,25 @@ class ChangeLog:
 
     def _query(self, statement: str, *parameters: object) -> list[Any]:
         return self._database.execute(statement, parameters).fetchall()
+
+    def _follow(self, table: SqliteTable, destination: str) -> int:
+        layout = Layout(table.name, table.types, table.key, table.definition, destination)
+        old = max((n for n, one in self.layouts.items() if one.table == table.name), default=0)
+        layout.keeps_rows = bool(old) and self._sees_all_rows(old, table)
+        if layout.keeps_rows and layout == self.layouts[old]:
+            return old
+        number = self._add(layout)
+        for statement in Triggers(table, number).definitions().values():
+            self._query(statement)
+        if not self._is_of_earlier_version(old, table):
+            self.log_snapshot(number, table)
+        return number
+
+    def _is_of_earlier_version(self, number: int, table: SqliteTable) -> bool:
+        """Return whether an earlier version of pabal has followed the table as it is."""
+        select = "select 1 from sqlite_master where tbl_name = ? and name glob ?"
+        is_same = self.layouts.get(number) == Layout(table.name, table.types, table.key)
+        return is_same and bool(self._query(select, table.name, _trigger_names(number)))
 
     def _sees_all_rows(self, number: int, table: SqliteTable) -> bool:
         """Return whether the triggers of a layout are right, except perhaps for their columns."""

@@ -8,7 +8,6 @@ some tables may differ although they were repaired as far as possible.
 
 from __future__ import annotations
 
-import math
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
@@ -21,15 +20,15 @@ from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, Sour
 from pabal.connect.kafka_config import suggestion
 from pabal.connect.sources.log_source import RESNAPSHOT
 from pabal.connect.sources.polling import PollingSource
-from pabal.connect.sources.rows import HeaderList, signature, topic_name
+from pabal.connect.sources.rows import Message, topic_name
 from pabal.connect.sources.sqlite import catalog
 from pabal.connect.sources.sqlite.catalog import SqliteTable
 from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
+from pabal.connect.sources.sqlite.encoder import ChangeEncoder
 from pabal.connect.sources.sqlite.lulls import Lulls
 from pabal.connect.table_topics import ALL_ROWS, Origin, SnapshotRequest, stamped
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
-from pabal.rows.json_values import to_json
 
 ChangeOffset = dict[str, Any]
 
@@ -71,7 +70,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._resources = ExitStack()
         self._followed: dict[int, SqliteTable] = {}  # By the numbers of their layouts.
         self._followed_version: int | None = None  # Of the schema for which the triggers are right.
-        self._destinations: dict[int, tuple[str, bytes]] = {}  # Each layout's topic and columns.
+        self._encoders: dict[int, ChangeEncoder] = {}  # Of all layouts, also the former ones.
         self._problems: dict[str, str] = {}  # By table.
         self._with_null_keys: set[int] = set()  # The layouts whose keys have to be checked.
         self._offset: ChangeOffset = {}
@@ -159,13 +158,12 @@ class SqliteSource(PollingSource[ChangeOffset]):
         last = self._log.last_id()
         unread = self._log.between(max(self._position, self._offset.get("id", 0)), last)
         for change in unread:
-            topic, _ = self._destinations[change.layout]
+            topic = self._encoders[change.layout].topic
             if change.operation == BEGIN and topic not in topics.refused:
                 yield from self._snapshot(change, unread)
             elif change.operation in _OPERATIONS and topic not in topics.refused:
-                record = self._record(change)
-                record.offset = self._advance(change)
-                yield record
+                key, value, headers = self._message(change)
+                yield SourceRecord(topic, value, key, offset=self._advance(change), headers=headers)
             else:
                 if change.operation == END:
                     self._end_doubt(change)
@@ -188,6 +186,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 self._install(offset)
             self._take_requests()
             self._discard()
+        elif is_altered and offset:  # Restoring a backup also counts as a change of the schema.
+            self._check_offset(offset)
 
     def _discard(self) -> None:
         if self._committed and self._log.discard_before(self._committed):
@@ -213,7 +213,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
     ) -> Iterator[SourceItem[ChangeOffset]]:
         """Take the changes up to the end of a snapshot, and yield what its topic lacks of them."""
         yield None  # The comparison has to find the earlier changes in the topic.
-        topics, (topic, _) = self.context._topics, self._destinations[begin.layout]
+        topics, topic = self.context._topics, self._encoders[begin.layout].topic
         layouts, request = self._log.layouts, self._request_of(begin)
         layout = layouts[begin.layout]
         is_first = all(n >= begin.layout for n, one in layouts.items() if one.table == layout.table)
@@ -229,16 +229,14 @@ class SqliteSource(PollingSource[ChangeOffset]):
         with closing(topics.replacement(origin, is_live=False, request=request)) as replacement:
             yield from stamped(replacement.begin(), lambda: self._offset)
             while (change := next(unread)).operation != END:
-                record = self._record(change)
-                keys = None if record.key is None else [record.key]
-                batch = SourceBatch(
-                    topic, [record.value], keys, offset=None, headers=record.headers
-                )
-                if replacement.add(batch) is None:
+                key, value, headers = self._message(change)
+                keys = None if key is None else [key]
+                row = SourceBatch(topic, [value], keys, offset=self._offset, headers=headers)
+                if replacement.add(row) is None:
                     yield Offset(self._offset)
                 else:  # The topic is new. After a stop, the other rows follow as plain changes.
-                    record.offset = self._advance(change)
-                    yield record
+                    offset = self._advance(change)
+                    yield SourceRecord(topic, value, key, offset=offset, headers=headers)
             yield from stamped(replacement.finish(str(change.id)), lambda: self._offset)
         if begin.values[0]:
             self._end_doubt(change)
@@ -260,27 +258,12 @@ class SqliteSource(PollingSource[ChangeOffset]):
         doubts = self._offset.get("doubts", {}) | {table: doubt}
         self._offset = self._offset | {"doubts": {name: one for name, one in doubts.items() if one}}
 
-    def _record(self, change: Change) -> SourceRecord[ChangeOffset]:
-        layout = self._log.layouts[change.layout]
-        topic, columns = self._destinations[change.layout]
-        row = dict(zip(layout.types, change.values, strict=False))
-        key = to_json({name: row[name] for name in layout.key}) if layout.key else None
-        if layout.table in self._problems or any(row[name] is None for name in layout.key):
+    def _message(self, change: Change) -> Message:
+        encoder = self._encoders[change.layout]
+        message = key, _, _ = encoder.message(change)
+        if encoder.layout.table in self._problems or ":null" in (key or ""):
             self._with_null_keys.add(change.layout)
-        if other := _other_types(layout.types, row):
-            columns = changes.encode_columns(layout.types | other)
-        headers: HeaderList = [
-            (changes.OPERATION, change.operation),
-            (changes.TABLE, layout.table),
-            (changes.COLUMNS, columns),
-            (changes.POSITION, str(change.id)),
-            (changes.TIME, str(change.time)),
-            *signature(self.context.name, topic),
-        ]
-        value = None if change.operation == "delete" else to_json(row)
-        if key is None and value is None:
-            headers.append((changes.BEFORE, to_json(row)))
-        return SourceRecord(topic, value, key, offset=self._offset, headers=headers)
+        return message
 
     def _new_requests(self) -> list[SnapshotRequest]:
         done = max(self._offset.get("request", 0), self._request)
@@ -303,9 +286,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if (number := numbers.get(request.table.lower().removeprefix("main."))) is None:
             return f"it does not copy {request.table}{suggestion(request.table, numbers)}"
         table = self._followed[number]
-        if not request.is_verified and any(
-            set(one) != set(table.key) for one in request.keys or ()
-        ):
+        are_keys = all(set(key) == set(table.key) for key in request.keys or ())
+        if not (are_keys or request.is_verified):
             return f"the key of {request.table} is {', '.join(table.key) or 'missing'}"
         if request.keys is None or request.keys:
             self._log.log_snapshot(number, table, request.id)
@@ -348,6 +330,13 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 self._problems[table.name] = problem
         return [table for table in tables.values() if table.name not in self._problems]
 
+    def _check_offset(self, offset: object) -> None:
+        if not (isinstance(offset, dict) and self._log.has(offset.get("id"), offset.get("time"))):
+            raise ConfigError(
+                f"{self.path} lacks the change at offset {offset}: the file was replaced or "
+                f"restored, or another connector named {self.context.name} reads it; {RESNAPSHOT}"
+            )
+
     def _install(self, offset: ChangeOffset | None) -> None:
         """Follow the tables as they are now, after checking that the log goes on from an offset."""
         log = self._log
@@ -355,32 +344,17 @@ class SqliteSource(PollingSource[ChangeOffset]):
             tables = self._find_tables(is_first=offset is None)
             if offset is None:
                 log.rewind()
-            elif not (isinstance(offset, dict) and log.has(offset.get("id"), offset.get("time"))):
-                raise ConfigError(
-                    f"{self.path} lacks the change at offset {offset}: the file was replaced or "
-                    f"restored, or another connector named {self.context.name} reads it; "
-                    f"{RESNAPSHOT}"
-                )
-            self._followed = log.follow(tables)
+            else:
+                self._check_offset(offset)
+            self._followed = log.follow(tables, self.topic or self.topic_prefix or "")
             version = self._schema_version()
         self._followed_version, self._with_null_keys = version, set(self._followed)
         for number, layout in log.layouts.items():
             topic = self._topic(layout.table) if layout.types else ""
-            self._destinations[number] = topic, changes.encode_columns(layout.types)
+            self._encoders[number] = ChangeEncoder(layout, topic, self.context.name)
             # In a topic for all tables, the records of another one may have no key.
             self.context._topics.watch(topic, has_key=bool(layout.key) and not self.topic)
         self.context._announce({self._topic(t.name): Announcement(t.types, t.key) for t in tables})
-
-
-def _other_types(types: Mapping[str, str], row: changes.Row) -> dict[str, str]:
-    """Any column can hold any value. Return the types of those that JSON does not show."""
-    other = {}
-    for name, value in row.items():
-        if value in (math.inf, -math.inf):
-            other[name] = "float64"
-        elif isinstance(value, bytes) != (types[name] == "bytes") and value is not None:
-            other[name] = "any" if types[name] == "bytes" else "bytes"
-    return other
 
 
 def _text_or_bytes(data: bytes) -> str | bytes:
