@@ -112,6 +112,11 @@ def make(request: pytest.FixtureRequest, tmp_path: Path, worker: Worker) -> Make
     return made
 
 
+@pytest.fixture(autouse=True)
+def commits_are_logged_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(comparing, "_LOG_DELAY_SECONDS", 0)
+
+
 def release(worker: Worker) -> None:
     if "shop" in worker.statuses():
         worker.delete("shop", release=True)
@@ -275,6 +280,19 @@ def test_rows_are_named(make: Make, worker: Worker, monkeypatch: pytest.MonkeyPa
     assert str(worker.verify(max_rows=1)).endswith("and 4 more")
 
 
+def test_a_copy_may_spell_keys_and_infinity_otherwise(make: Make, worker: Worker) -> None:
+    shop, copy = make("postgres"), make("duckdb")
+    shop.run(
+        "create table t (id int, ok boolean, r real, primary key (id, ok))",
+        "create table u (id int primary key, r real)",
+        "insert into t values (1, true, 'NaN')",
+        "insert into u values (1, 'NaN'), (2, '-Infinity')",
+    )
+    start(worker, shop, copy)
+    copy.run("insert into t values (2, false, 0)")
+    assert found(worker.verify()) == ['extra: {"id":2,"ok":false}']
+
+
 def test_a_missing_column_or_table_is_a_difference(make: Make, worker: Worker) -> None:
     _, copy = orders(make, worker)
     copy.run("alter table orders drop column note")
@@ -404,9 +422,7 @@ def test_a_repair_sends_the_rows_again(
         assert (verification.result, verification.tables[0].repaired) == ("equal", 3), verification
 
 
-@pytest.mark.parametrize(
-    "statement", ["truncate orders", "vacuum full orders"]
-)
+@pytest.mark.parametrize("statement", ["truncate orders", "vacuum full orders"])
 def test_a_repair_ends_the_doubt_that_retention_leaves(
     make: Make, worker: Worker, cluster: pabal.Cluster, statement: str
 ) -> None:

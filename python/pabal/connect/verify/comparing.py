@@ -19,14 +19,17 @@ from typing import Any
 
 from pabal.connect.verify.checksums import Checksums
 from pabal.connect.verify.flow import Flow
+from pabal.connect.verify.meanings import respelled
 from pabal.connect.verify.pages import Page, Row
 from pabal.connect.verify.pair import Pair
 from pabal.connect.verify.report import Difference
+from pabal.real_time import monotonic
 from pabal.rows.changes import Change
 from pabal.rows.json_values import from_json, to_json, to_text
 
 HELD_VALUES = 1_000_000  # About how many values of a table are compared one by one at a time.
 _ROUNDS = 4  # How often a changing row is read.
+_LOG_DELAY_SECONDS = 0.7  # With synchronous_commit off, PostgreSQL shows rows before it logs them.
 _SHOWN_CHARACTERS = 100  # Of a value in a table without a key.
 
 _Hashes = tuple[int, ...]  # Of the values of a row.
@@ -73,6 +76,7 @@ def _settle(pair: Pair, flow: Flow, suspects: set[int]) -> Iterator[Difference]:
     for _ in range(_ROUNDS):
         mark = flow.mark()
         original = _hold(pair, pair.scan_original(), suspects)
+        logged_at = monotonic() + _LOG_DELAY_SECONDS
         flow.catch_up()
         copy = _hold(pair, pair.scan_copy(), suspects)
         found = {
@@ -81,7 +85,7 @@ def _settle(pair: Pair, flow: Flow, suspects: set[int]) -> Iterator[Difference]:
             if (difference := _difference(pair, original.get(identity), copy.get(identity)))
         }
         changing = {}
-        for changes in flow.changes_since(mark) if found else ():
+        for changes in flow.changes_since(mark, logged_at) if found else ():
             for identity, change in _identified(pair, changes):
                 if identity in found:
                     changing[identity] = Difference("changing", found.pop(identity).key)
@@ -148,12 +152,12 @@ def _difference(pair: Pair, original: _Held | None, copy: _Held | None) -> Diffe
     ours, theirs = (held.rows if held else [] for held in (original, copy))
     if ours == theirs or not (held := original or copy):
         return None
-    # The key's values are spelled as in a change record.
-    key = from_json(to_json(dict(zip(pair.key or pair.columns, held.key, strict=True))))
+    types, values = pair.original.types, zip(pair.key or pair.columns, held.key, strict=True)
+    key = from_json(to_json({name: respelled(types[name], value) for name, value in values}))
     missing, extra = Counter(ours) - Counter(theirs), Counter(theirs) - Counter(ours)
     if missing and extra:
-        values = zip(pair.columns, min(missing), min(extra), strict=True)
-        return Difference("different", key, [name for name, a, b in values if a != b])
+        hashes = zip(pair.columns, min(missing), min(extra), strict=True)
+        return Difference("different", key, [name for name, a, b in hashes if a != b])
     if missing or extra:
         return Difference("missing" if missing else "extra", key, count=(missing + extra).total())
     return None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -12,7 +13,7 @@ from pabal.connect.status import ConnectorFailed, ConnectorStatus
 from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics.clients import Clients
 from pabal.plurals import counted
-from pabal.real_time import is_true_by, monotonic
+from pabal.real_time import attempts, monotonic, time_until
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode
@@ -82,8 +83,11 @@ class Flow:
             return {}
         return {at: end or 0 for at, end in self.clients.admin.list_offsets(self.topic).items()}
 
-    def changes_since(self, mark: Mapping[TopicPartition, int]) -> Iterator[list[Change]]:
-        """Yield the table's changes from a mark until now."""
+    def changes_since(
+        self, mark: Mapping[TopicPartition, int], until: float
+    ) -> Iterator[list[Change]]:
+        """Yield the table's changes from a mark until a moment, or until now if that is later."""
+        time.sleep(time_until(until))
         self._wait_for(self.source.name)
         ends = {at: end for at, end in self.mark().items() if end > mark.get(at, 0)}
         if not ends:
@@ -101,10 +105,11 @@ class Flow:
                     yield [_change(record, decoders) for record in records]
 
     def _wait_for(self, name: str) -> None:
-        status = self.connectors.status
-        if is_true_by(self.start_deadline, lambda: status(name).state != "UNASSIGNED"):
-            with suppress(ConnectorFailed):  # `obstacles` tells it, if it matters.
-                self.connectors.wait_until_caught_up(name, timeout=self.timeout)
+        for _ in attempts(self.start_deadline, 0.01, 0.25):
+            if self.connectors.status(name).state != "UNASSIGNED":
+                with suppress(ConnectorFailed):  # `obstacles` tells it, if it matters.
+                    self.connectors.wait_until_caught_up(name, timeout=self.timeout)
+                return
 
     def _decoders(self) -> Iterator[_Decoder]:
         options = self.source.options

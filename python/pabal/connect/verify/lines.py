@@ -1,4 +1,4 @@
-"""Rows as lines of PostgreSQL's COPY: how other databases write them, and how they are read.
+"""Turns the rows of other databases into lines of PostgreSQL's COPY, and lines into values.
 
 Python takes several times longer for the values of a row than for its line. Lines lose nothing of
 a value, so equal lines are equal rows. Where they differ, the values decide.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from pabal.connect.sources.rows import (
@@ -31,11 +31,18 @@ _EXPECTED = {
     "bytes": re.compile(r"\\x(?:[0-9a-f]{2})*"),
     **dict.fromkeys((*INTEGER_DIGITS, *FLOATS), re.compile(r"-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?")),
 }
-_ESCAPES = {"\\": r"\\", "\t": r"\t", "\n": r"\n", "\r": r"\r"}
-_TRANSLATION = str.maketrans(_ESCAPES)
-_NULL = r"\N"
-_NEEDS_ESCAPE = re.compile(r"[\\\t\n\r]")
-_PADDING = re.compile(r"(?:\.0+|(\.\d*[1-9])0+)(?=(?:\+00|Z)?$)", re.MULTILINE)
+# Other databases write rows with these bytes, which UTF-8 never has: escapes are slow in SQL.
+NULL, END_OF_FIELD, _END_OF_ROW = b"\xfd", b"\xfe", b"\xff"
+_TO_LINES = {
+    b"\\": rb"\\",
+    b"\t": rb"\t",
+    b"\n": rb"\n",
+    b"\r": rb"\r",
+    NULL: rb"\N",
+    END_OF_FIELD: b"\t",
+    _END_OF_ROW: b"\n",
+}
+_PADDING = re.compile(r"(?:\.0+|(\.\d*[1-9])0+)(?=(?:\+00|Z)?$)")
 
 
 def unpadded(text: str) -> str:
@@ -46,7 +53,7 @@ def unpadded(text: str) -> str:
     >>> unpadded("10.0"), unpadded("10:00:00.120000Z")
     ('10', '10:00:00.12Z')
     """
-    return _PADDING.sub(r"\1", text)
+    return _PADDING.sub(r"\1", text) if text.endswith(("0", "Z")) else text
 
 
 def lines_of(batch: Batch, kinds: Sequence[str]) -> Lines:
@@ -61,30 +68,18 @@ def lines_of(batch: Batch, kinds: Sequence[str]) -> Lines:
         return batch.lines
     columns = []
     for values, kind in zip(batch, kinds, strict=True):
-        if _NEEDS_ESCAPE.search("".join(filter(None, values))):
-            texts = [_NULL if one is None else one.translate(_TRANSLATION) for one in values]
-        else:
-            texts = [_NULL if one is None else one for one in values]
-        if kind.startswith(("timestamp", "float")):
-            texts = unpadded("\n".join(texts)).split("\n")
-        columns.append(texts)
-    text = "\n".join(map("\t".join, zip(*columns, strict=True))) + "\n"
-    return text.encode().splitlines(keepends=True)
+        is_padded = kind.startswith(("timestamp", "float"))
+        texts = [one and unpadded(one) for one in values] if is_padded else values
+        columns.append([NULL if text is None else text.encode() for text in texts])
+    return escaped(map(END_OF_FIELD.join, zip(*columns, strict=True)))
 
 
-def field_in_sql(text: str, kind: str, *, is_plain: bool) -> str:
-    """Return SQL for a field of a line, given SQL for the text of a value and its source's type.
-
-    ``is_plain`` says that the text has nothing to escape.
-    """
-    if kind == "boolean":
-        cases = "when '1' then 't' when '0' then 'f' when 'true' then 't' when 'false' then 'f'"
-        text = f"case {text} {cases} else {text} end"
-    elif kind.startswith("timestamp") and not is_plain:
-        text = f"replace(replace({text}, 'T', ' '), 'Z', '+00')"
-    for old, new in () if is_plain else _ESCAPES.items():
-        text = f"replace({text}, '{old}', '{new}')"
-    return f"coalesce({text}, '{_NULL}')"
+def escaped(rows: Iterable[bytes]) -> Lines:
+    """Return the lines for rows that are written with `NULL` and `END_OF_FIELD`."""
+    data = _END_OF_ROW.join(rows) + _END_OF_ROW
+    for old, new in _TO_LINES.items():
+        data = data.replace(old, new)
+    return data.splitlines(keepends=True)
 
 
 def columns_of(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import math
 import re
 from collections.abc import Callable, Sequence
 from decimal import Decimal
@@ -12,6 +13,7 @@ from typing import Any
 
 from pabal.connect.sinks.values import converter
 from pabal.rows.json_values import MAX_SCALE, from_json, to_text
+from pabal.rows.type_names import INTEGER_DIGITS
 
 Meaning = Callable[[Any], object]  # Two results count as equal if their `repr` is.
 ABSENT = "(no such column)", None  # The value of a column that a copy lacks. It equals no other.
@@ -53,6 +55,13 @@ def meanings(of: Meaning, values: Sequence[Any]) -> Sequence[object]:
         return [meanings(of, [value])[0] for value in values]
 
 
+def respelled(kind: str, value: object) -> object:
+    """Return a number or a truth value as a change record has it; a copy may have it as text."""
+    if kind in (*INTEGER_DIGITS, "boolean") and isinstance(number := _number(value), int):
+        return bool(number) if kind == "boolean" and number in (0, 1) else number
+    return value
+
+
 def _meaning(kind: str) -> Meaning:
     if kind.endswith("[]"):
         return partial(_array, _meaning(kind.replace("[]", "")))
@@ -76,6 +85,10 @@ def _number(value: Any) -> object:
 
 def _real(value: Any) -> object:
     return float(value) + 0.0  # SQLite and MySQL have no negative zero.
+
+
+def _real32(value: Any) -> object:
+    return _real(_to_float32(value) if math.isfinite(float(value)) else value)
 
 
 def _moment(value: str) -> object:
@@ -121,7 +134,7 @@ _decode_document = json.JSONDecoder(
 # The class of the values that are their own meaning.
 _UNCHANGED_BY: dict[Meaning, type] = {to_text: str, _number: int, _bytes: bytes}
 _MEANINGS: dict[str, Meaning] = {
-    "float32": lambda value: _real(_to_float32(value)),
+    "float32": _real32,
     "float64": _real,
     "bytes": _bytes,
     "json": lambda value: [_decode_document(to_text(value))],  # Its null is not SQL's.

@@ -8,6 +8,7 @@ from contextlib import closing, suppress
 from functools import partial
 
 from pabal.connect.api import ConfigError
+from pabal.connect.sinks.database import Database
 from pabal.connect.sinks.evolution import fold
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.verify.lines import Columns, Lines
@@ -28,10 +29,7 @@ class Pair:
         if not sink.deletes or sink.mode == "update" or sink.key_from in ("offset", "none"):
             raise ConfigError("with its deletes, mode or key_from, the sink keeps no equal copy")
         self.original, self._sink, self._scanner, self._progress = original, sink, scanner, progress
-        with closing(sink.connect(read_only=True)) as database:
-            self._table_of = partial(sink._table_of, database=database)
-            self._table = database.describe(self._table_of(original.topic))
-        self.copy = ".".join(self._table_of(original.topic))
+        # The names of the columns in the sink's settings.
         fields = {name: name.lower() if sink.lower_case else name for name in original.types}
         self.key = [name for name in fields if fields[name] in sink.key] or original.key
         self._types = {
@@ -43,22 +41,29 @@ class Pair:
         if not self.columns:
             raise ConfigError("the sink's setting columns names none of the table's columns")
         self.key_places = list(map(self.columns.index, self.key or self.columns))
-        stored = self._table.types if self._table else {}
-        spelling: Callable[[str], object] = fold if database.IGNORES_CASE else str
-        spelled = {spelling(name): name for name in stored}
-        # The copy's names of the columns; empty for those that it lacks.
-        self._names = [spelled.get(spelling(fields[name]), "") for name in self.columns]
-        self._kinds = dict(zip(self._names, self._types.values(), strict=True))
+        with closing(sink.connect(read_only=True)) as database:
+            self._table_of = partial(sink._table_of, database=database)
+            self._table = database.describe(self._table_of(original.topic))
+            stored = self._table.types if self._table else {}
+            spelling: Callable[[str], object] = fold if database.IGNORES_CASE else str
+            spelled = {spelling(name): name for name in stored}
+            # The copy's names of the columns; empty for those that it lacks.
+            self._names = [spelled.get(spelling(fields[name]), "") for name in self.columns]
+            self._kinds = dict(zip(self._names, self._types.values(), strict=True))
+            self.has_lines = self._can_compare_lines(database)
+        self.copy = ".".join(self._table_of(original.topic))
         kinds = [stored.get(name, "any") for name in self._names]
         self._meanings = list(map(meaning, self._types.values(), kinds))
-        self.has_lines = False  # Whether scans yield a `LinePage`.
-        is_whole = len(self._kinds.keys() - {""}) == len(original.types)
-        if self._table and original.lines and is_whole:
-            has_lines = scanner(database, self._table).has_lines
-            self.has_lines = all(
-                has_lines(name, kind, is_key=place in self.key_places)
-                for place, (name, kind) in enumerate(self._kinds.items())
-            )
+
+    def _can_compare_lines(self, database: Database) -> bool:
+        is_whole = len(self._kinds.keys() - {""}) == len(self.original.types)
+        if not (self._table and self.original.lines and is_whole):
+            return False
+        scanner = self._scanner(database, self._table)
+        return all(
+            scanner.has_lines(name, kind, is_key=place in self.key_places)
+            for place, (name, kind) in enumerate(self._kinds.items())
+        )
 
     def without_lines(self) -> Pair:
         """Return this pair with scans that yield values."""

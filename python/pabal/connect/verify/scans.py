@@ -7,6 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from pabal.connect.drivers import quoted
@@ -20,7 +21,15 @@ from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.sqlite import SqliteSink
 from pabal.connect.sources.log_source import BATCH_BYTES
 from pabal.connect.sources.postgres.snapshot import _copy
-from pabal.connect.verify.lines import Columns, Lines, columns_of, field_in_sql, unpadded
+from pabal.connect.verify.lines import (
+    END_OF_FIELD,
+    NULL,
+    Columns,
+    Lines,
+    columns_of,
+    escaped,
+    unpadded,
+)
 from pabal.rows.type_names import FLOATS, INTEGER_DIGITS
 
 _MAX_BATCH_ROWS = 1024
@@ -77,30 +86,39 @@ class _Sqlite(Scanner):
 
     def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
         connection, table = self.database.connection, self.table.name[0]
-        # SQLite's own text of a real has only 15 digits.
         connection.create_function("_pabal_text", 1, lambda value: unpadded(str(value)))
-        fields = []
-        for name, kind in kinds.items():
-            column = text = quoted(table, name)
-            if kind == "bytes":
-                text = f"quote({column})"  # Or text could pass for bytes.
-            elif kind.startswith("timestamp"):
-                is_padded = f"rtrim({column}, 'Z') glob '*.*0'"
-                text = f"case when {is_padded} then _pabal_text({column}) else {column} end"
-            text = (
-                f"case typeof({column}) when 'text' then {text} "
-                f"when 'real' then _pabal_text({column}) "
-                f"when 'blob' then '\\x' || lower(hex({column})) else cast({column} as text) end"
-            )
-            fields.append(field_in_sql(text, kind, is_plain=False))
-        while len(fields) > 1:  # An expression may be only 1000 levels deep.
-            groups = (fields[at : at + 30] for at in range(0, len(fields), 30))
-            fields = ["(" + " || '\t' || ".join(group) + ")" for group in groups]
-        values = [f"cast({fields[0]} || '\n' as blob)"]
-        return (lines for (lines,) in _select_in_sqlite(connection, table, values))
+        fields = [self._field(quoted(table, name), kind) for name, kind in kinds.items()]
+        row = _concatenation(fields, f"x'{END_OF_FIELD.hex()}'")
+        batches = _select_in_sqlite(connection, table, [f"cast({row} as blob)"])
+        return (escaped(rows) for (rows,) in batches)
+
+    @staticmethod
+    def _field(column: str, kind: str) -> str:
+        text = integer = column
+        if kind == "boolean":
+            integer = _truth(column)
+        elif kind == "bytes":
+            text = f"quote({column})"  # Or text could pass for bytes.
+        elif kind.startswith("timestamp"):
+            is_padded = f"{column} glob '*.*0' or {column} glob '*.*0Z'"
+            text = f"case when {is_padded} then _pabal_text({column}) else {column} end"
+            text = f"replace(replace({text}, 'T', ' '), 'Z', '+00')"
+        # SQLite's own text of a real has only 15 digits.
+        return (
+            f"case typeof({column}) when 'text' then {text} when 'integer' then {integer} "
+            f"when 'null' then x'{NULL.hex()}' when 'real' then _pabal_text({column}) "
+            rf"else '\x' || lower(hex({column})) end"
+        )
 
     def _kind(self, name: str) -> str:
         return affinity(self.table.sql_types[name])
+
+    def has_lines(self, name: str, kind: str, *, is_key: bool) -> bool:
+        return self._is_utf8 and super().has_lines(name, kind, is_key=is_key)
+
+    @cached_property
+    def _is_utf8(self) -> bool:
+        return bool(self.database.execute("pragma encoding").fetchall() == [("UTF-8",)])
 
 
 class _Mysql(Scanner):
@@ -108,22 +126,24 @@ class _Mysql(Scanner):
         return self._run(list(map(self._value, names)))
 
     def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
-        fields = []
-        for name, kind in kinds.items():
-            column, stored = self.database.quote(name), self._kind(name)
-            text = f"cast({self._value(name)} as char)"
-            if stored == "bytes":
-                text = f"concat('\\x', lower(hex({column})))"
-            elif stored == "timestamp":
-                text = f"cast(cast({column} as datetime(6)) as char)"
-                text = f"trim(trailing '.' from trim(trailing '0' from {text}))"
-                text = f"concat({text}, '+00')" if kind == "timestamptz" else text
-            fields.append(field_in_sql(text, kind, is_plain=_is_plain(stored)))
-        self.database.execute("set sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'")
-        for (lines,) in self._run([f"cast({_concatenation(fields)} as binary)"]):
-            if None in lines:
+        fields = ", ".join(
+            f"coalesce(cast({self._field(name, kind)} as binary), x'{NULL.hex()}')"
+            for name, kind in kinds.items()
+        )
+        for (rows,) in self._run([f"concat_ws(x'{END_OF_FIELD.hex()}', {fields})"]):
+            if None in rows:
                 raise ValueError(f"a row of {self.table} is larger than max_allowed_packet")
-            yield lines
+            yield escaped(rows)
+
+    def _field(self, name: str, kind: str) -> str:
+        column, stored = self.database.quote(name), self._kind(name)
+        if stored == "bytes":
+            return rf"concat('\\x', lower(hex({column})))"
+        if stored == "timestamp":
+            text = f"trim(trailing '.' from trim(trailing '0' from cast({column} as datetime(6))))"
+            return f"concat({text}, '+00')" if kind == "timestamptz" else text
+        is_truth = kind == "boolean" and stored == "int64"
+        return _truth(self._value(name)) if is_truth else self._value(name)
 
     def _value(self, name: str) -> str:
         column, kind = self.database.quote(name), self._kind(name)
@@ -149,16 +169,18 @@ class _Duckdb(Scanner):
         return _batches(self.database.execute(self._select(list(map(value, names)))))
 
     def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
-        fields = []
-        for name, kind in kinds.items():
-            text, stored = f"cast({quoted(name)} as varchar)", self._kind(name)
-            if stored == "bytes":
-                text = f"'\\x' || lower(hex({quoted(name)}))"
-            elif stored in FLOATS:
-                text = f"regexp_replace({text}, '[.]0$', '')"
-            fields.append(field_in_sql(text, kind, is_plain=_is_plain(stored)))
-        cursor = self.database.execute(self._select([f"encode({_concatenation(fields)})"]))
-        return (lines for (lines,) in _batches(cursor))
+        null, separator = (rf"'\x{one.hex()}'::blob" for one in (NULL, END_OF_FIELD))
+        fields = [f"coalesce(encode({self._field(name)}), {null})" for name in kinds]
+        cursor = self.database.execute(self._select([_concatenation(fields, separator)]))
+        return (escaped(rows) for (rows,) in _batches(cursor))
+
+    def _field(self, name: str) -> str:
+        text, stored = f"cast({quoted(name)} as varchar)", self._kind(name)
+        if stored == "bytes":
+            return rf"'\x' || lower(hex({quoted(name)}))"
+        if stored in FLOATS:
+            return f"regexp_replace({text}, '[.]0$', '')"
+        return f"left({text}, 1)" if stored == "boolean" else text
 
 
 SCANNERS: dict[type[SqlSink], type[Scanner]] = {
@@ -189,12 +211,17 @@ def _select_in_sqlite(
         yield from _batches(cursor)
 
 
-def _is_plain(stored: str) -> bool:
-    return stored.startswith(("int", "float", "decimal(", "bool", "date", "time", "uuid"))
+def _concatenation(fields: Sequence[str], separator: str) -> str:
+    """Join the halves of the fields, because an expression may be only 1000 levels deep."""
+    if len(fields) == 1:
+        return fields[0]
+    half = len(fields) // 2
+    first, second = (_concatenation(one, separator) for one in (fields[:half], fields[half:]))
+    return f"({first} || {separator} || {second})"
 
 
-def _concatenation(fields: Sequence[str]) -> str:
-    return "concat(" + ", '\t', ".join(fields) + ", '\n')"
+def _truth(integer: str) -> str:
+    return f"case {integer} when 1 then 't' when 0 then 'f' else cast({integer} as char) end"
 
 
 def _batches(cursor: Any) -> Iterator[Columns]:
