@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from connect.sinks.targets import SQL, Row, SqlTarget, record
+from connect.sinks.targets import SQL, Row, SqlTarget, Target, record
 from pabal.connect.blocked import Blocked
 from pabal.connect.sinks import patience
 from pabal.connect.transforms import ConnectRecord
@@ -188,3 +188,47 @@ def test_a_key_is_renamed_only_in_its_case(target: SqlTarget) -> None:
     task.write(*(sent({"id": 1}, ["id"], op) for op in ("insert", "delete")))
     task.write(sent({"ID": 1}, ["ID"]))
     assert [row.get("ID") or row["id"] for row in target.read()] == [1]
+
+
+@pytest.mark.parametrize("kind", ["delta", "iceberg", "delta-s3"])
+def test_a_lake_is_written_again_for_a_wider_type(target: Target) -> None:
+    task = target.task()
+    old = {"id": 1, "cups": 2, "price": "1.50", "day": "2026-01-31", "Note": "a"}
+    new = {"id": 2, "cups": "many", "price": "0.125", "day": "2026-01-31T12:00:00", "note": "b"}
+    task.write(sent(old, ["id"], price="decimal(8,2)", day="date"))
+    task.write(sent(new, ["id"], price="decimal(9,3)", day="timestamp"))
+    task.write(sent(old | {"id": 3}, ["id"], price="decimal(8,2)", day="date"))
+    assert [list(map(str, map(row.get, old))) for row in target.rows()] == [
+        ["1", "2", "1.500", "2026-01-31 00:00:00", "a"],
+        ["2", "many", "0.125", "2026-01-31 12:00:00", "b"],
+        ["3", "2", "1.500", "2026-01-31 00:00:00", "a"],
+    ]
+    task.write(sent({"id": 4, "price": "free"}, ["id"]))
+    assert (target.task().offset, target.ids(), task.rejected) == (4, [1, 2, 3, 4], {})
+
+
+@pytest.mark.parametrize("kind", ["delta", "iceberg"])
+def test_a_lake_is_not_written_again_if_it_would_round(target: Target) -> None:
+    task = target.task()
+    task.write(sent({"id": 2**60 + 1}, [], id="int64"))
+    with pytest.raises(Blocked, match="column id cannot become double"):
+        task.write(sent({"id": 0.5}, [], id="float64"))
+    assert target.ids() == [2**60 + 1]
+
+
+@pytest.mark.parametrize("kind", ["delta", "iceberg"])
+def test_rows_that_come_while_a_lake_is_written_again_stay(
+    target: Target, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    task, rival = target.task(), target.task(TopicPartition("orders", 1))
+    task.write(sent({"id": 1, "cups": 1}, ["id"]))
+    replace = task.sink._replace
+
+    def replace_late(*arguments: object) -> None:
+        if rival.offset == 0:
+            rival.write(sent({"id": 2, "cups": 2}, ["id"]))
+        replace(*arguments)
+
+    monkeypatch.setattr(task.sink, "_replace", replace_late)
+    task.write(sent({"id": 3, "cups": "many"}, ["id"]))
+    assert [row["cups"] for row in target.rows()] == ["1", "2", "many"]

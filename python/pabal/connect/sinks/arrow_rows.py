@@ -68,6 +68,8 @@ class RowReader:
         The columns that exist.
     widens_decimals : bool
         Whether a decimal column can get more digits later. If not, a new one gets the most.
+    may_retype : bool
+        Whether a column that exists gets a wider type when a value of a declared type needs one.
 
     Attributes
     ----------
@@ -82,12 +84,14 @@ class RowReader:
         schema: Sequence[Any] = (),
         *,
         widens_decimals: bool = True,
+        may_retype: bool = False,
     ) -> None:
         self.learned: dict[str, str] = {}
         self._chosen = types
         self._reject = reject
         self._fixed = {field.name: field for field in schema if field.name not in METADATA}
         self._widens_decimals = widens_decimals
+        self._may_retype = may_retype
         self._declared: dict[str, str] = {}  # By the latest records that declare types.
         self._pieces: list[Any] = []
         self._order: list[Any] = []  # For the last pieces, the indexes of their rows in the chunk.
@@ -103,6 +107,17 @@ class RowReader:
             start += count
         pieces, self._pieces = self._pieces, []
         return pa.Table.from_batches(pieces) if pieces else None
+
+    def warnings(self, rows: Any) -> Iterator[str]:
+        """Yield what a reader of these rows might take for the source's values by mistake."""
+        if rows["_unchanged"].null_count < len(rows):
+            yield (
+                "updates leave out large values that they did not change; such a column is null "
+                "and is listed in _unchanged, so queries have to take it from earlier rows"
+            )
+        for name, kind in zip(rows.schema.names, rows.schema.types, strict=True):
+            if self._declared.get(name) == "bytes" and kind in arrow_types.TEXTS:
+                yield f"column {name} is text, so it gets the source's bytes as base64"
 
     def _add(self, records: Any) -> None:
         self._order = []
@@ -174,23 +189,45 @@ class RowReader:
         return reasons | self._add_texts(self.learned, records, decoded, texts)
 
     def _respelled(self, change: Change) -> tuple[dict[str, str], bytes]:
+        change = self._in_known_case(change)
         row = without_metadata_names(change.logged_row())
         learned = self._learn(change.types, row)
         written, replaced = {}, {}
         for name, value in row.items():
-            if value is not None:
-                column = self._field(name, learned)
-                field = arrow_types.field_to_read(column, self._declared.get(name, ""))
-                substitute = arrow_types.with_substitutes(value, field.type)
-                if substitute is not value and substitute != value:
-                    replaced[name] = value
-                written[name] = arrow_types.respelled(substitute, field)
+            if value is None:
+                continue
+            try:
+                written[name], is_replaced = self._value(name, value, learned)
+            except ValueError:
+                if not (self._may_retype and name in change.types) or name in self._chosen:
+                    raise
+                old = arrow_types.field_to_read(self._field(name, learned), "").type.name
+                learned[name] = self._wide_enough(old, change.types[name])
+                written[name], is_replaced = self._value(name, value, learned)
+            if is_replaced:
+                replaced[name] = value
         if replaced:
             if _REPLACED in written:
                 raise ValueError(f"column {_REPLACED} is needed for the values {to_json(replaced)}")
             written[_REPLACED] = replaced
-            learned = self._learn(change.types, row | {_REPLACED: replaced})
+            learned = self._learn(change.types, row | {_REPLACED: replaced}) | learned
         return learned, to_json(written).encode()
+
+    def _in_known_case(self, change: Change) -> Change:
+        """Spell declared columns as the table does, where a source has changed only their case."""
+        columns, names = {*self._fixed, *self.learned}, set(change.types)
+        spellings = {column.lower(): column for column in columns - names}
+        if spellings.keys().isdisjoint(name.lower() for name in names - columns):
+            return change
+        _check_names(sorted({*names, *change.logged_row()}))
+        return change.renamed(lambda name: spellings.get(name.lower(), name))
+
+    def _value(self, name: str, value: object, learned: Mapping[str, str]) -> tuple[object, bool]:
+        """Return a value as its column takes it, and whether that is a substitute."""
+        field = arrow_types.field_to_read(self._field(name, learned), self._declared.get(name, ""))
+        substitute = arrow_types.with_substitutes(value, field.type)
+        is_replaced = substitute is not value and substitute != value
+        return arrow_types.respelled(substitute, field), is_replaced
 
     def _learn(self, declared: Mapping[str, str], row: Row) -> dict[str, str]:
         """Return `learned` with the columns and the wider types that a row needs."""
@@ -219,9 +256,7 @@ class RowReader:
     def _has_more_digits(self, name: str, kind: str, learned: Mapping[str, str]) -> bool:
         if not self._widens_decimals or name in self._chosen or not kind.startswith("decimal("):
             return False
-        old, new = self._field(name, learned).type, arrow_type(kind)
-        are_decimals = pa.types.is_decimal(old) and pa.types.is_decimal(new)
-        return bool(are_decimals and old.scale == new.scale and old.precision < new.precision)
+        return arrow_types.has_more_digits(arrow_type(kind), self._field(name, learned).type)
 
     def _wide_enough(self, old: str, new: str) -> str:
         kind = widened(old, new)
@@ -276,7 +311,7 @@ class RowReader:
                 fits = pc.invert(pc.is_in(_indexes(len(values)), rows))
                 piece, indexes = piece.filter(fits), indexes.filter(fits)
             if learned != self.learned:
-                self._pieces = [_with_schema(old, schema) for old in self._pieces]
+                self._pieces = [with_schema(old, schema) for old in self._pieces]
             self._pieces.append(piece)
             self._order.append(indexes)
             self.learned = learned
@@ -300,7 +335,7 @@ def _decoded(records: Any, indexes: Sequence[int]) -> tuple[dict[int, Change], d
     return decoded, reasons
 
 
-def _with_schema(rows: Any, schema: Any) -> Any:
+def with_schema(rows: Any, schema: Any) -> Any:
     """Return rows with wider types, and with nulls in new columns."""
     old = dict(zip(rows.schema.names, rows.columns, strict=True))
     nulls = pa.nulls(len(rows))

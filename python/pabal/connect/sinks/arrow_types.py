@@ -36,6 +36,7 @@ _SUBSTITUTES: dict[str, Mapping[str, str | None]] = {
     "date": {"infinity": "9999-12-31", "-infinity": "0001-01-01"},
     "timestamp": {"infinity": "9999-12-31T23:59:59.999999", "-infinity": "0001-01-01T00:00:00"},
 }
+TEXTS = (pa.string(), pa.large_string())
 _CAST_ERRORS = (ValueError, TypeError, NotImplementedError, OverflowError)
 
 
@@ -85,6 +86,12 @@ def field_to_read(field: Any, declared: str, is_item: bool = False) -> Field:
         }
         read = type_named(next(filter(names.get, names), "any"))
     return Field(field.name, read, is_required=not field.nullable)
+
+
+def has_more_digits(new: Any, old: Any) -> bool:
+    """Return whether two types are decimals, and differ only in that the new one is longer."""
+    are_decimals = pa.types.is_decimal(old) and pa.types.is_decimal(new)
+    return bool(are_decimals and old.scale == new.scale and old.precision < new.precision)
 
 
 def _has_map(column_type: Any) -> bool:
@@ -153,7 +160,7 @@ def _narrowed(column: Any, field: Any) -> Any:
 def widened_column(column: Any, field: Any) -> Any:
     """Return a column in the wider type of a field, or raise a `ValueError`."""
     try:
-        if field.type == pa.string() and column.type not in (field.type, pa.null()):
+        if field.type in TEXTS and column.type not in (*TEXTS, pa.null()):
             # Arrow has other spellings, or none.
             texts = [None if value is None else to_text(value) for value in column.to_pylist()]
             return pa.array(texts, field.type)

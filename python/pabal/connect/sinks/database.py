@@ -12,6 +12,7 @@ from functools import partial
 from typing import Any, ClassVar, Literal
 
 from pabal.connect.drivers import quoted
+from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import Convert, array_converter, checked, converter, to_decimal
 from pabal.rows.type_names import precision_and_scale
 
@@ -25,7 +26,6 @@ Cause = Literal["table", "lock", "duplicate", "foreign key"]
 
 LOCK_SECONDS = 3  # How long a statement waits for a lock, before the other tables get their turn.
 STAGED = "_pabal_rows"
-COMMENT = "Created by a pabal sink"
 # The types of SQL that would round or cut a value without an error.
 _FIXED_POINT = re.compile(r"(?:numeric|decimal|float|double)\((\d+),(-?\d+)\)")
 _SECONDS = re.compile(r"(?:time|interval)[a-z ]*\((\d)\)")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -12,7 +12,7 @@ from typing import Any
 from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.lakes import Conflict, ConstraintViolated, LakeSink
 from pabal.connect.sinks.stores import Location
-from pabal.connect.sinks.targets import table_name
+from pabal.connect.sinks.targets import COMMENT, table_name
 
 _LARGE_ROW_BYTES = 16 << 10
 _ROW_GROUP_BYTES = 4 << 20
@@ -57,6 +57,7 @@ class DeltaSink(Location, LakeSink):
             delta.DeltaTable.create(
                 name,
                 schema,
+                description=COMMENT,
                 storage_options=self._storage_options(),
                 commit_properties=delta.CommitProperties(max_commit_retries=0),
             )
@@ -90,6 +91,27 @@ class DeltaSink(Location, LakeSink):
             if re.search("failed validation check|Invariant violations", str(error)):
                 raise ConstraintViolated(error) from None
             raise
+
+    def _is_ours(self, table: Any) -> bool:
+        return bool(table.metadata().description == COMMENT)
+
+    def _scan(self, table: Any) -> Iterator[Any]:
+        dataset = table.to_pyarrow_dataset()
+        for file in dataset.get_fragments():  # Given all, the library would read far ahead.
+            yield from file.to_batches(dataset.schema)
+
+    def _replace(self, table: Any, batches: Any) -> None:
+        delta = _library()
+        try:
+            delta.write_deltalake(
+                table,
+                batches,
+                mode="overwrite",
+                schema_mode="overwrite",
+                commit_properties=delta.CommitProperties(max_commit_retries=0),
+            )
+        except delta.exceptions.CommitFailedError as error:
+            raise Conflict(error) from None
 
     def _template(self) -> str:
         return str(self.path)

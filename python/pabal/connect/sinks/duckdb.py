@@ -10,7 +10,6 @@ from typing import Any, ClassVar
 
 from pabal.connect.api import require
 from pabal.connect.sinks.database import (
-    COMMENT,
     STAGED,
     Cause,
     Database,
@@ -21,6 +20,7 @@ from pabal.connect.sinks.database import (
 )
 from pabal.connect.sinks.embedded import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
+from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import Convert, checked
 
 _KINDS = {

@@ -7,14 +7,15 @@ Those of the snapshots count only after the table has been rolled back.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import Any
 
 from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.lakes import Conflict, ConstraintViolated, LakeSink
-from pabal.connect.sinks.targets import table_name
+from pabal.connect.sinks.targets import COMMENT, table_name
 
 _PACKAGE = "pyiceberg[pyarrow,pyiceberg-core,sql-sqlite]"
 _SQLITE = "sqlite:///"
@@ -97,7 +98,8 @@ class IcebergSink(LakeSink):
 
     def create(self, name: str, schema: Any) -> None:
         self._catalog.create_namespace_if_not_exists(name.rpartition(".")[0])
-        self._catalog.create_table_if_not_exists(name, schema, properties=_NEW_TABLE)
+        properties = {**_NEW_TABLE, "comment": COMMENT}
+        self._catalog.create_table_if_not_exists(name, schema, properties=properties)
 
     def schema_of(self, table: Any) -> Any:
         io = require("pyiceberg.io.pyarrow", _PACKAGE)
@@ -120,6 +122,41 @@ class IcebergSink(LakeSink):
             )
         return None
 
+    def _is_ours(self, table: Any) -> bool:
+        return bool(table.properties.get("comment") == COMMENT)
+
+    def _scan(self, table: Any) -> Iterator[Any]:
+        scan = table.scan()
+        reader = require("pyiceberg.io.pyarrow", _PACKAGE).ArrowScan(
+            table.metadata, table.io, scan.projection(), scan.row_filter
+        )
+        for file in scan.plan_files():  # Given all, the library would read them at once.
+            yield from reader.to_record_batches([file])
+
+    def _replace(self, table: Any, batches: Any) -> None:
+        arrow, old = require("pyarrow", "pyarrow"), self.schema_of(table)
+        changed = [new for new in batches.schema if new != old.field(new.name)]
+        with self._transaction(table) as transaction:
+            transaction.delete(require("pyiceberg.expressions", _PACKAGE).AlwaysTrue())
+            with transaction.update_schema() as update:
+                for column in changed:
+                    update.delete_column((column.name,))
+            with transaction.update_schema() as update:
+                update.union_by_name(arrow.schema(changed))
+            for group in _in_groups(batches, self.batch_bytes):
+                transaction.append(arrow.Table.from_batches(group))
+
+    @contextmanager
+    def _transaction(self, table: Any) -> Iterator[Any]:
+        # PyIceberg would retry on top of the other writer's commit, which may hold the same
+        # records. This changes only the copy of the table in memory.
+        table.metadata.properties["commit.retry.num-retries"] = "0"
+        try:
+            with table.transaction() as transaction:
+                yield transaction
+        except self._errors.CommitFailedException as error:
+            raise Conflict(error) from None
+
     def _template(self) -> str:
         return self.table
 
@@ -128,9 +165,6 @@ class IcebergSink(LakeSink):
         return errors.ForbiddenError, errors.NotInstalledError, errors.ValidationError, ValueError
 
     def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
-        # PyIceberg would retry on top of the other writer's commit, which may hold the same
-        # records. This changes only the copy of the table in memory.
-        table.metadata.properties["commit.retry.num-retries"] = "0"
         properties = {key: str(offset) for key, offset in offsets.items()}
         existing = {column.name: column.type for column in self.schema_of(table)}
         changed = [
@@ -140,16 +174,25 @@ class IcebergSink(LakeSink):
             or getattr(column.type, "precision", 0) > getattr(existing[column.name], "precision", 0)
         ]
         try:
-            with table.transaction() as transaction:
+            with self._transaction(table) as transaction:
                 if changed:
                     with transaction.update_schema() as update:
                         update.union_by_name(rows.select(changed).schema)
                 transaction.append(rows, snapshot_properties=properties)
                 transaction.set_properties(properties)
-        except self._errors.CommitFailedException as error:
-            raise Conflict(error) from None
         except OverflowError:  # PyIceberg's statistics are Python's dates.
             raise ConstraintViolated("a date or time is not in the years 1 to 9999") from None
+
+
+def _in_groups(batches: Iterable[Any], group_bytes: int) -> Iterator[list[Any]]:
+    group, size = [], 0
+    for batch in batches:
+        group.append(batch)
+        if (size := size + batch.nbytes) >= group_bytes:
+            yield group
+            group, size = [], 0
+    if group:
+        yield group
 
 
 def _property(snapshot: Any, key: str) -> str | None:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+import tempfile
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache, cached_property
 from typing import Any, ClassVar
 
-from pabal.connect.api import Sink, require
+from pabal.connect.api import ConfigError, Sink, require
 from pabal.connect.sinks.targets import Fenced, SharedTargets, blocking
 from pabal.connect.sinks.values import check_types
 from pabal.records import TopicPartition
@@ -74,6 +76,18 @@ class LakeSink(Sink, ABC):
     def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
         """Commit rows, new columns and offsets on top of this version, or raise `Conflict`."""
 
+    def _is_ours(self, table: Any) -> bool:
+        """Return whether a sink has created a table, and so may `_replace` it."""
+        return False
+
+    def _scan(self, table: Any) -> Iterator[Any]:
+        """Yield all rows, in Arrow batches."""
+        raise NotImplementedError
+
+    def _replace(self, table: Any, batches: Any) -> None:
+        """Commit an Arrow stream in place of this version's types and rows, or raise `Conflict`."""
+        raise NotImplementedError
+
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         self._shared.check(self.context.topic_ids, self.name_of, self.context.log)
         for name, group in self._by_table(partitions).items():
@@ -136,9 +150,12 @@ class LakeSink(Sink, ABC):
             for partition, stored in self._stored_offsets(table, list(offsets)).items():
                 if stored != self._offsets[partition]:
                     raise Fenced(partition)
-            schema = () if table is None else self.schema_of(table)
             reader = RowReader(
-                self.types, self.context.reject, schema, widens_decimals=self._widens_decimals
+                self.types,
+                self.context.reject,
+                () if table is None else self.schema_of(table),
+                widens_decimals=self._widens_decimals,
+                may_retype=table is not None and self._is_ours(table),
             )
             if (rows := reader.read(records)) is None:
                 return
@@ -146,12 +163,53 @@ class LakeSink(Sink, ABC):
                 self.create(name, rows.schema)
                 del rows  # They are not needed while the records are read again.
                 continue
+            for warning in reader.warnings(rows):
+                self._warn_once("table %s: %s", name, warning)
             try:
+                if wider := self._retyped(table, rows.schema, reader.learned):
+                    del rows
+                    self._widen(name, table, wider)
+                    continue
                 self._commit(table, rows, offsets)
                 return
             except Conflict as conflict:
                 reason = str(conflict)
         raise Conflict(f"cannot commit to table {name} in {_ATTEMPTS} attempts: {reason}")
+
+    def _retyped(self, table: Any, schema: Any, learned: Iterable[str]) -> list[Any]:
+        """Return the fields whose new types need other data files."""
+        from pabal.connect.sinks.arrow_types import has_more_digits
+
+        old = {field.name: field.type for field in self.schema_of(table)}
+        fields = [schema.field(column) for column in learned if column in old]
+        if self._widens_decimals:
+            return [one for one in fields if not has_more_digits(one.type, old[one.name])]
+        return fields
+
+    def _widen(self, name: str, table: Any, fields: Sequence[Any]) -> None:
+        """Write a table again with wider columns, as a database would."""
+        from pabal.connect.sinks.arrow_rows import with_schema
+        from pabal.connect.sinks.arrow_types import pa
+
+        wider = {field.name: field for field in fields}
+        what = ", ".join(f"{field.name} to {field.type}" for field in fields)
+        self.context.log.info("writing table %s again, to widen %s", name, what)
+        schema = pa.schema(wider.get(field.name, field) for field in self.schema_of(table))
+        # By way of a file, because Delta's library cannot read a table while it writes one.
+        with tempfile.TemporaryFile() as file:
+            options = pa.ipc.IpcWriteOptions(compression="lz4")
+            with pa.ipc.new_stream(file, schema, options=options) as writer:
+                try:
+                    for batch in self._scan(table):
+                        writer.write_batch(with_schema(batch, schema))
+                except ValueError as error:
+                    raise ConfigError(f"table {name}: {error}; set types for a new table") from None
+            file.seek(0)
+            self._replace(table, pa.ipc.open_stream(file))
+
+    @cached_property
+    def _warn_once(self) -> Callable[..., None]:
+        return cache(self.context.log.warning)
 
     def _commit(self, table: Any, rows: Any, offsets: Mapping[TopicPartition, int]) -> None:
         numbers = {self._key(at): offset for at, offset in offsets.items()}

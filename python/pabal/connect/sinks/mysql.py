@@ -12,7 +12,6 @@ from typing import ClassVar
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.mysql import connect, parse_dsn, pymysql
 from pabal.connect.sinks.database import (
-    COMMENT,
     LOCK_SECONDS,
     STAGED,
     Cause,
@@ -22,6 +21,7 @@ from pabal.connect.sinks.database import (
     Table,
 )
 from pabal.connect.sinks.sql import SqlSink
+from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import Convert, checked
 
 _TIMEOUT = 600  # Seconds after which a silent server counts as gone.

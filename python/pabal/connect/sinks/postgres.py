@@ -12,7 +12,6 @@ from pabal.connect.api import ConfigError, require
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import connect
 from pabal.connect.sinks.database import (
-    COMMENT,
     LOCK_SECONDS,
     STAGED,
     Cause,
@@ -23,6 +22,7 @@ from pabal.connect.sinks.database import (
     Table,
 )
 from pabal.connect.sinks.sql import SqlSink
+from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import Convert, array_converter, checked
 from pabal.rows.json_values import to_text
 

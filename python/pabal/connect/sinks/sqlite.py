@@ -13,9 +13,10 @@ from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.sqlite import affinity
-from pabal.connect.sinks.database import COMMENT, Cause, Database, Name, Table
+from pabal.connect.sinks.database import Cause, Database, Name, Table
 from pabal.connect.sinks.embedded import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
+from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import Convert, converter, fits
 from pabal.rows.json_values import to_text
 

@@ -15,6 +15,7 @@ T = TypeVar("T")
 
 # The columns that files and lakes have besides the fields of a row.
 METADATA = ("_topic", "_partition", "_offset", "_timestamp", "_key", "_op", "_unchanged")
+COMMENT = "Created by a pabal sink"  # It marks the tables whose types a sink may change.
 
 
 class Fenced(Exception):
