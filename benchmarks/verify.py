@@ -1,4 +1,4 @@
-"""``pabal connect verify`` of a table of PostgreSQL and its copy, beside the table's snapshot.
+"""``pabal connect verify`` of a table of PostgreSQL and its copies, beside the table's snapshot.
 
 Each step is one command, including its start. CPU time is that of the command, the broker and the
 database server together.
@@ -48,25 +48,31 @@ def measured(cluster: pabal.Cluster, *arguments: str | Path) -> dict[str, float]
 
 
 def measure(report: Report, cluster: pabal.Cluster, server: Postgres, folder: Path) -> None:
-    """Copies a table into its topic and from there into a table, and verifies that."""
-    shop, copy = server.create_database(), server.create_database()
+    """Copies a table into its topic and from there into tables, and verifies each."""
+    shop = server.create_database()
     with server.connect(shop) as database:
         database.execute(f"{TABLE}; {INSERT.format(rows=ROWS)}")
         database.execute("vacuum orders")
     source, sink = folder / "shop.toml", folder / "copy.toml"
-    section = '[connectors.{}]\nclass = "postgres"\ndsn = {}\n'.format
-    source.write_text(section("shop", json.dumps(server.dsn(shop))))
-    sink.write_text(section("copy", json.dumps(server.dsn(copy))) + 'topics_pattern = "shop.*"\n')
+    source.write_text(f'[connectors.shop]\nclass = "postgres"\ndsn = "{server.dsn(shop)}"\n')
     topic = measured(cluster, "run", "--once", source)
-    table = measured(cluster, "run", "--once", sink)
-    verify = measured(cluster, "verify", "--file", source, "--file", sink)
-    for figure, value in verify.items():
-        report.add(f"verify: {figure}", "pabal", value)
-    for figure in ("seconds", "CPU seconds"):
-        snapshots = {"topic": topic[figure], "copy": topic[figure] + table[figure]}
-        for target, spent in snapshots.items():
-            what = f"{figure} / those of the snapshot into the {target}"
-            report.add(what, "pabal", verify[figure] / spent, "≤ 2")
+    places = {
+        "postgres": f'dsn = "{server.dsn(server.create_database())}"',
+        "sqlite": f"path = {json.dumps(str(folder / 'copy.db'))}",
+    }
+    for kind, place in places.items():
+        sink.write_text(
+            f'[connectors.{kind}]\nclass = "{kind}"\n{place}\ntopics_pattern = "shop.*"'
+        )
+        table = measured(cluster, "run", "--once", sink)
+        verify = measured(cluster, "verify", kind, "--file", source, "--file", sink)
+        for figure, value in verify.items():
+            report.add(f"{kind}: {figure}", "pabal", value)
+        for figure in ("seconds", "CPU seconds"):
+            snapshots = {"topic": topic[figure], "copy": topic[figure] + table[figure]}
+            for target, spent in snapshots.items():
+                what = f"{kind}: {figure} / those of the snapshot into the {target}"
+                report.add(what, "pabal", verify[figure] / spent, "≤ 2")
 
 
 def run(runs: int) -> None:

@@ -422,6 +422,17 @@ def test_a_repair_sends_the_rows_again(
         assert (verification.result, verification.tables[0].repaired) == ("equal", 3), verification
 
 
+def test_a_repair_names_keys_as_the_records_do(make: Make, worker: Worker) -> None:
+    shop, copy = make("mysql"), make("postgres")
+    shop.run(
+        "create table t (at datetime(6) primary key, n int)",
+        "insert into t values ('2026-01-31 10:00:00.5', 1)",
+    )
+    start(worker, shop, copy)
+    copy.run("update t set n = 2")
+    assert (verification := worker.verify(repair=True)), verification
+
+
 @pytest.mark.parametrize("statement", ["truncate orders", "vacuum full orders"])
 def test_a_repair_ends_the_doubt_that_retention_leaves(
     make: Make, worker: Worker, cluster: pabal.Cluster, statement: str

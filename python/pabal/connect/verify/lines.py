@@ -42,6 +42,7 @@ _TO_LINES = {
     END_OF_FIELD: b"\t",
     _END_OF_ROW: b"\n",
 }
+PADDED = ("timestamp", "float")  # The types whose values `unpadded` may shorten.
 _PADDING = re.compile(r"(?:\.0+|(\.\d*[1-9])0+)(?=(?:\+00|Z)?$)")
 
 
@@ -68,8 +69,7 @@ def lines_of(batch: Batch, kinds: Sequence[str]) -> Lines:
         return batch.lines
     columns = []
     for values, kind in zip(batch, kinds, strict=True):
-        is_padded = kind.startswith(("timestamp", "float"))
-        texts = [one and unpadded(one) for one in values] if is_padded else values
+        texts = [one and unpadded(one) for one in values] if kind.startswith(PADDED) else values
         columns.append([NULL if text is None else text.encode() for text in texts])
     return escaped(map(END_OF_FIELD.join, zip(*columns, strict=True)))
 

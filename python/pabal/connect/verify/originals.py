@@ -18,7 +18,7 @@ from pabal.connect.sources.postgres import PostgresSource
 from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
 from pabal.connect.sources.rows import Batch, Encoder, Table, Transaction
 from pabal.connect.sources.sqlite import SqliteSource
-from pabal.connect.verify.lines import Columns, Lines, json_columns, lines_of
+from pabal.connect.verify.lines import PADDED, Columns, Lines, json_columns, lines_of
 from pabal.connect.verify.scans import scan_sqlite
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode
@@ -90,6 +90,8 @@ def _original(source: LogSource, table_id: TableId, table: Table) -> Original:
     types = {name: sample.types.get(name, "any") for name in names}
     key = [name for name in names if name in sample.key_fields()]
     has_lines = source.format == "row" and len(names) == len(table.columns)
+    if isinstance(source, MysqlSource):  # A repair needs keys as the records spell them.
+        has_lines &= not any(types[name].startswith(PADDED) for name in key)
     return Original(str(table), encoder.topic, types, key, scan, lines if has_lines else None)
 
 
@@ -109,7 +111,7 @@ def _batches(source: LogSource, table_id: TableId, table: Table) -> Iterator[Bat
         snapshot = _snapshot(source, table_id, table, stack)
         if snapshot.tables.get(table_id) != table:
             raise Postponed("the end of the changes to its schema")
-        yield from filter(None, snapshot.read(table_id))
+        yield from filter(None, stack.enter_context(closing(snapshot.read(table_id))))
 
 
 def _snapshot(source: LogSource, table_id: TableId, table: Table, stack: ExitStack) -> Snapshot:
