@@ -61,9 +61,8 @@ def measure(report: Report, cluster: pabal.Cluster, server: Postgres, folder: Pa
         "sqlite": f"path = {json.dumps(str(folder / 'copy.db'))}",
     }
     for kind, place in places.items():
-        sink.write_text(
-            f'[connectors.{kind}]\nclass = "{kind}"\n{place}\ntopics_pattern = "shop.*"'
-        )
+        settings = f'class = "{kind}"\n{place}\ntopics_pattern = "shop.*"'
+        sink.write_text(f"[connectors.{kind}]\n{settings}\n")
         table = measured(cluster, "run", "--once", sink)
         verify = measured(cluster, "verify", kind, "--file", source, "--file", sink)
         for figure, value in verify.items():
