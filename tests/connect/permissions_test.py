@@ -17,8 +17,12 @@ PUT = "PUT /connectors/one/config"
 
 
 def test_a_worker_is_open_with_a_warning_unless_it_has_a_limit(
-    cluster: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    cluster: Cluster,
+    tmp_path: Path,
+    caplog: pytest.LogCaptureFixture,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    monkeypatch.chdir(tmp_path)
     config = {"connector.class": "FileStreamSource", "file": str(tmp_path / "in"), "topic": "t"}
     Client(cluster.worker(secret_folders=[tmp_path]))(PUT, config, 400)
     assert "any file" not in caplog.text
@@ -26,6 +30,13 @@ def test_a_worker_is_open_with_a_warning_unless_it_has_a_limit(
     assert "any file" in caplog.text
     rest(PUT, config, 201)
     rest(PUT, {**CONFIG, "transforms": ["copy:copy"]})
+    outside = str(tmp_path.parent / "in")
+    for source in (
+        {**config, "file": outside},
+        {"class": "csv", "path": "..", "topic": "t"},
+        {"class": "table", "driver": "sqlite3", "dsn": outside, "tables": "t"},
+    ):
+        assert "data_folders" in rest(PUT, source, 400)["message"]
 
 
 def test_rest_uses_only_files_in_the_data_folders(

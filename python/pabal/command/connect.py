@@ -244,6 +244,7 @@ def _run(options: Namespace, setup: Setup) -> int:
     ):
         if options.rest:
             host, number = options.rest
+            worker._permissions = worker._permissions.beside(options.files)
             with user_errors():
                 url = worker._serve(host, number, options.allow_host, setup.converters, protection)
             print(f"REST interface at {url}", file=sys.stderr, flush=True)

@@ -7,13 +7,13 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
 from pabal.connect import catalog, fields
-from pabal.connect.api import ConfigError, Connector
+from pabal.connect.api import ConfigError, Connector, Source
 
 __all__ = ["Permissions"]
 
@@ -34,7 +34,7 @@ _PLACES = ("path", "uri", "warehouse")
 class Permissions:
     """What the owner of a worker allows others."""
 
-    is_confined: bool = False  # Otherwise everything is allowed.
+    is_confined: bool = False  # Otherwise only the files that built-in sources read are limited.
     data_folders: tuple[Path, ...] = ()
     plugin_modules: tuple[str, ...] = ()
     imports_own_modules: bool = False  # Those that are not installed, such as the owner's scripts.
@@ -50,7 +50,16 @@ class Permissions:
         if isinstance(data_folders, str | os.PathLike) or isinstance(plugin_modules, str):
             raise TypeError("data_folders and plugin_modules must be lists")
         folders, modules = tuple(Path(one).resolve() for one in data_folders), tuple(plugin_modules)
-        return cls(bool(folders or modules or guards_secrets), folders, modules)
+        if folders or modules or guards_secrets:
+            return cls(True, folders, modules)
+        return cls(False, (Path.cwd(),))
+
+    def beside(self, files: Iterable[str]) -> Permissions:
+        """Unless the worker is confined, also allow the folders of its own files."""
+        if self.is_confined:
+            return self
+        folders = (Path(file).absolute().parent.resolve() for file in files)
+        return replace(self, data_folders=(*self.data_folders, *folders))
 
     def check_import(self, name: str) -> None:
         """Raise a `ConfigError` unless ``module:name`` may be used. A refused one is not run."""
@@ -75,9 +84,11 @@ class Permissions:
 
     def check_files(self, connector: Connector) -> None:
         """Raise a `ConfigError` if a connector would use a file that is not allowed."""
-        if not self.is_confined:
-            return
         settings = fields.given_settings(connector)
+        if not self.is_confined:
+            if isinstance(connector, Source) and catalog.name_of(type(connector)):
+                self._check_source(settings)
+            return
         if found := _LOADING.search(unquote(str(settings))):
             raise ConfigError(f"{found[1]} is allowed only in the worker's own files or program")
         driver = settings.get("driver") if catalog.name_of(type(connector)) else None
@@ -93,6 +104,12 @@ class Permissions:
             is_place = name in _PLACES and (is_local or _has_sql_catalog(settings))
             if is_place or isinstance(value, os.PathLike):
                 self._check_path(value, may_be_remote=not is_local or name != "path")
+
+    def _check_source(self, settings: Mapping[str, Any]) -> None:
+        if "path" in settings:
+            self._check_path(settings["path"])
+        elif str(settings.get("driver")).startswith("sqlite3"):  # Its dsn may be a URI.
+            self._check_path(re.sub(r"^file:|\?.*", "", str(settings.get("dsn", ""))))
 
     def _check_path(self, given: Any, *, may_be_remote: bool = False) -> None:
         text = os.fspath(given)

@@ -55,7 +55,8 @@ class Worker(Connectors):
     plugin_modules : iterable of str
         The modules whose classes and functions they may name, and so may the group's topic. By
         default these are the program's own modules; for REST, only those that it has imported.
-        Without any of these two and the next two settings, all files and modules are allowed.
+        Without any of these two and the next two settings, the only limit is that built-in sources
+        read no files outside the working directory.
     secret_folders, secret_variables, offsets_topic, timeout, **settings
         As for `Connectors`.
 
@@ -242,7 +243,7 @@ class Worker(Connectors):
     def _warn_if_open(self) -> None:
         if not self._permissions.is_confined:
             _log.warning(
-                "clients of the REST interface can use any file and run any code as this worker: "
+                "clients of the REST interface can write any file and run any code as this worker: "
                 "limit them with data_folders (--data-folder) or plugin_modules (--plugin-module)"
             )
 
