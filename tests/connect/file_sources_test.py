@@ -129,6 +129,7 @@ def test_every_way_to_save_a_file_gives_the_same_rows(path: Path, form: str) -> 
             ["-1234.50", "0", "-7.5", "0.12", "0.5"],
             "",
         ),
+        (["Yes", "0"], {"types": {"x": "boolean"}}, [True, False], ""),
         (["7 €", "007", "+7"], {"types": {"x": "int16"}}, [7, 7, 7], "read as"),
     ],
 )
@@ -185,6 +186,13 @@ def test_a_column_that_becomes_text_is_named(tmp_path: Path) -> None:
     reader = csv_reader(tmp_path)
     assert ids(reader) == ["A1", "2"]
     assert "b.csv: column id is int64 here and text in earlier" in reader.status["notes"][0]
+
+
+def test_a_link_does_not_repeat_its_file(path: Path) -> None:
+    path.write_text("id\n1\n")
+    path.with_name("latest.csv").symlink_to(path.name)
+    path.with_name("loop.csv").symlink_to("loop.csv")
+    assert ids(csv_reader(path.parent)) == [1]
 
 
 def test_other_files_in_a_folder_are_named(tmp_path: Path) -> None:
@@ -275,16 +283,19 @@ def test_a_file_that_is_saved_in_another_way_gives_only_its_new_rows(path: Path)
     path.write_text("id,a\n1,x\n2,y\n")
     reader = csv_reader(path)
     reader.read()
-    path.write_bytes('id;a\r\n1;"x"\r\n2;y\r\n3;z\r\n'.encode("utf-16"))
+    path.write_bytes('id;a;\r\n1;"x";\r\n2;y;\r\n3;z;\r\n'.encode("utf-16"))
     assert ids(reader) == [3]
 
 
 @pytest.mark.parametrize("key", [[], ["id"]])
-def test_an_edited_file_is_sent_again_only_with_a_key(path: Path, key: list[str]) -> None:
+@pytest.mark.parametrize("edited", ["id,a\n1,x\n2,z\n", "id,b\n1,x\n2,y\n"])
+def test_an_edited_file_is_sent_again_only_with_a_key(
+    path: Path, key: list[str], edited: str
+) -> None:
     path.write_text("id,a\n1,x\n2,y\n")
     reader = csv_reader(path, key=key)
     reader.read()
-    path.write_text("id,a\n1,x\n2,z\n")
+    path.write_text(edited)
     assert ids(reader) == ([1, 2] if key else [])
     assert ("problems" in reader.status) == (not key)
 

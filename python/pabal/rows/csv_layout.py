@@ -109,6 +109,8 @@ def layout_of(
     has_header = bool(header_line) or not columns
     delimiter = delimiter or _delimiter(lines, skipped, bool(header_line) or not has_header, notes)
     if not (rows := _rows(lines, skipped, delimiter)):
+        if header_line and lines:
+            raise UnreadableText(f"header_line is {header_line}, but the file ends before a header")
         return None
     if not has_header:
         return Layout(delimiter, list(columns), list(columns), skipped, *_usage(rows))

@@ -76,6 +76,7 @@ class CsvRows(FileRows):
             )
             for name in names
         }
+        self.header = self._layout.header if self._layout else []
         self._unnamed = self._layout.unnamed if self._layout else []
         self._texts = {at for at, name in enumerate(names) if form.types.get(name) == "text"}
         self._remarks: dict[str, int] = {}  # With the first line that each applies to.

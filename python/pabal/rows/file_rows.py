@@ -41,6 +41,8 @@ def check_types(types: Mapping[str, str]) -> None:
 class FileRows(ABC):
     """The rows of one file, and what is known about their types."""
 
+    header: Sequence[str] = ()  # The names as the file has them.
+
     @abstractmethod
     def rows(self, reader: LineReader, *, is_complete: bool) -> Iterator[Any]:
         """Yield each row or `BadRow`, while the reader stands right after it."""

@@ -17,6 +17,7 @@ __all__ = ["INTEGER", "LOOSE", "PLAIN", "SPELLINGS", "Spelling", "family_of", "l
 _LONGEST = 100  # Characters of a decorated number.
 _EXACT = Context(_LONGEST)
 _SPACES = " '\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}\N{RIGHT SINGLE QUOTATION MARK}"
+_MINUS = "\N{MINUS SIGN}"
 _WHOLE = r"(?:0|[1-9]\d*)"
 _MONEY = r"[A-Z]{0,2}[$£¥₠-₿]|[A-Z]{3}|kr\.?|zł|Kč"
 _DECORATED = re.compile(
@@ -29,6 +30,10 @@ _TRUTHS = {
     **dict.fromkeys(("VERDADERO", "VERDADEIRO", "ИСТИНА"), "true"),
     **dict.fromkeys(("false", "False", "FALSE", "FALSCH", "FAUX", "FALSO", "ONWAAR"), "false"),
     **dict.fromkeys(("FAŁSZ", "ЛОЖЬ"), "false"),
+}
+_ANSWERS = {
+    **dict.fromkeys(("1", "t", "y", "yes"), "true"),
+    **dict.fromkeys(("0", "f", "n", "no"), "false"),
 }
 _MONTH_NAMES = (
     *("january", "february", "march", "april", "may", "june", "july", "august", "september"),
@@ -89,10 +94,10 @@ def _fractions(pattern: str, standard: Callable[[str], str], mark: str) -> list[
 
 
 def _grouped(mark: str, separator: str) -> list[Spelling]:
-    table = str.maketrans(mark + "\N{MINUS SIGN}", ".-", separator + _SPACES)
+    table = str.maketrans(mark + _MINUS, ".-", separator + _SPACES)
     thousands = rf"[1-9]\d{{0,2}}(?:[{separator}{_SPACES}]\d{{3}})+"
     lakhs = r"|[1-9]\d?(?:,\d\d)+,\d{3}" if mark == "." else ""
-    whole = rf"[-\N{{MINUS SIGN}}]?(?:{_WHOLE}|{thousands}{lakhs})"
+    whole = rf"[-{_MINUS}]?(?:{_WHOLE}|{thousands}{lakhs})"
 
     def standard(cell: str) -> str:
         return cell.translate(table)
@@ -137,6 +142,10 @@ def _day(text: str, convention: str, guesses_century: bool) -> str:
                 return ""
             return found.isoformat() if len(year) == 4 else ""
     return ""
+
+
+def _answer(cell: str) -> str:
+    return _TRUTHS.get(cell) or _ANSWERS.get(cell.lower(), "")
 
 
 def _in_utc(minute: str, zone: str) -> str:
@@ -189,6 +198,7 @@ SPELLINGS = [
 # These drop or guess something, so they are only for a column whose type the user has chosen.
 LOOSE = [
     *map(_decorated, _GROUPED),
+    Spelling("boolean", _answer, _answer),
     *(_moment(kind, convention, True) for kind in _TIMES for convention in _DAYS),
 ]
 

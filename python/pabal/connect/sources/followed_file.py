@@ -29,7 +29,7 @@ class Progress:
     inode: int = 0
     place: Sequence[int] = Place()
     count: int = 0  # Of rows, with the bad ones.
-    digest: int = 0  # Of these rows.
+    digest: int = 0  # Of the header and these rows.
     first: int = 0  # The digest of the first one.
     stamp: Sequence[int] = ()  # Of the file, once it has been read to its end.
     earlier: Sequence[int] = ()  # Place, count and digest before a last row without a line end.
@@ -45,7 +45,14 @@ def stamp_of(facts: os.stat_result) -> list[int]:
 
 
 def _digest(row: object, before: int = 0) -> int:
-    return zlib.crc32(repr(row.data.strip() if isinstance(row, BadRow) else row).encode(), before)
+    if isinstance(row, BadRow):
+        row = row.data.strip()
+    elif isinstance(row, list):  # A spreadsheet may save empty columns after the last one.
+        end = len(row)
+        while end and row[end - 1] is None:
+            end -= 1
+        row = row[:end]
+    return zlib.crc32(repr(row).encode(), before)
 
 
 def starts_with(file: BufferedIOBase, place: Sequence[int]) -> Generator[None, None, bool]:
@@ -131,10 +138,10 @@ class FollowedFile:
         self, table: FileRows, reader: LineReader, sent: Progress, is_complete: bool
     ) -> Generator[None, None, Progress]:
         """Return where to go on in a file whose bytes have changed."""
-        count = digest = first = 0
+        count, digest, first = 0, _digest(table.header), 0
         for row in islice(table.rows(reader, is_complete=is_complete), sent.count):
             count, digest = count + 1, _digest(row, digest)
-            if count == 1 and (first := digest) != sent.first:
+            if count == 1 and (first := _digest(row)) != sent.first:
                 break
             if not count % _BATCH_ROWS:
                 yield None
@@ -146,8 +153,8 @@ class FollowedFile:
             return sent  # It was emptied, and may yet be saved again.
         if first == sent.first and not self._has_key:
             raise UnreadableText(
-                "rows that were sent have been changed or removed, and sending the file again "
-                "would repeat the others: set key, or give the file another name to send all of it"
+                "the header or rows that were sent have changed, and sending the file again would "
+                "repeat the others: set key, or copy the file to another name to send all of it"
             )
         self._note("has other rows now, and is sent from its start; the earlier rows stay")
         return Progress()
@@ -174,6 +181,7 @@ class FollowedFile:
         self, table: FileRows, reader: LineReader, sent: Progress, is_complete: bool
     ) -> Iterator[tuple[list[tuple[int, Any]], Progress]]:
         place, count, digest, first = Place(*sent.place), sent.count, sent.digest, sent.first
+        digest = digest if count else _digest(table.header)
         batch: list[tuple[int, Any]] = []
         reader.seek(place)
         for row in table.rows(reader, is_complete=is_complete):
@@ -181,7 +189,7 @@ class FollowedFile:
             place, count, digest = reader.place, count + 1, _digest(row, digest)
             if place.position > self._observed.position:
                 raise Unsettled  # It was written again between the two readings.
-            first = first if count > 1 else digest
+            first = first if count > 1 else _digest(row)
             batch.append((place.line, row))
             is_last = place.position == self._observed.position
             if is_last or len(batch) >= _BATCH_ROWS or place[0] - sent.place[0] > _BATCH_BYTES:

@@ -5,6 +5,7 @@ The offset has the `Progress` of each file by its name, and the types of the top
 
 from __future__ import annotations
 
+import errno
 import fnmatch
 import math
 import os
@@ -148,11 +149,16 @@ class _FileSource(PollingSource[FilesOffset]):
                 raise ConfigError(f"{path} is neither a regular file nor a folder")
             return path.parent, [path.name]
         with os.scandir(path) as entries:
-            return path, sorted(one.name for one in entries if self._is_wanted(one))
+            wanted = {one.name: one for one in entries if self._is_wanted(one)}
+        # A link such as latest.csv would send the rows of its file twice.
+        real = path.resolve()
+        links = {name: Path(one).resolve() for name, one in wanted.items() if one.is_symlink()}
+        twins = {name for name, to in links.items() if to.name in wanted and to.parent == real}
+        return path, sorted(wanted.keys() - twins)
 
     def _is_wanted(self, entry: os.DirEntry[str]) -> bool:
         name = entry.name
-        if name.startswith(_HIDDEN) or name != _shown(name) or not entry.is_file():
+        if name.startswith(_HIDDEN) or name != _shown(name) or not os.path.isfile(entry):
             return False
         if self.pattern:
             return fnmatch.fnmatchcase(name, self.pattern)
@@ -206,7 +212,7 @@ class _FileSource(PollingSource[FilesOffset]):
                 self._problems[_shown(name)] = "the file's name is not UTF-8: rename it"
             elif name.lower().endswith(_SPREADSHEETS):
                 self._problems[name] = "the file is a spreadsheet: save it as CSV, or set pattern"
-            else:
+            elif not (self.pattern or name.lower().endswith(self._suffixes)):
                 others.append(name)
         for name in others[:3]:
             self._note(name, f"is not read, as it is no {self._suffixes[0]} file: set pattern")
@@ -342,7 +348,9 @@ def _shown(name: str) -> str:
 def _stamp(path: Path) -> list[int]:
     try:
         return stamp_of(path.stat())
-    except FileNotFoundError:
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ELOOP):
+            raise
         return []
 
 
