@@ -43,12 +43,26 @@ def begin(dsn: str, connection: Connection, names: Sequence[str], patience: floa
 
 
 def _begin_in_mariadb(connection: Connection) -> str | None:
-    """Return the position; None if the log's file has an event above max_allowed_packet."""
+    """Return the position; None if XA never pauses, or an event is above max_allowed_packet."""
     query, literal = connection.query, connection.literal
-    query(_BEGIN)
+    if not _begin_between_xa_commits(connection):
+        return None
     (_, file), (_, place) = sorted(query("show status like 'binlog_snapshot_%'"))
     position: str | None = query(f"select binlog_gtid_pos({literal(file)}, {place})")[0][0]
     return position
+
+
+def _begin_between_xa_commits(connection: Connection) -> bool:
+    """MariaDB's position has an XA transaction a moment before a snapshot has its rows."""
+    queries = ("show global status like 'Com_xa_commit'", "xa recover format = 'SQL'")
+    first = before = list(map(connection.query, queries))
+    for _ in range(_TRIES_WITHOUT_LOCK):
+        connection.query(_BEGIN)
+        after = _, prepared = list(map(connection.query, queries))
+        if after == before and not prepared:
+            return True
+        before = after
+    return before == first  # What has stayed prepared for so long is not being committed.
 
 
 def _begin_idly(connection: Connection) -> str | None:
