@@ -33,6 +33,18 @@ def test_a_table_that_cannot_be_followed_is_refused_with_a_remedy(shop, definiti
         check(shop, tables=["u"])
 
 
+def test_a_view_is_refused_for_what_it_is(shop):
+    shop.run("create materialized view u as table t")
+    with pytest.raises(ConfigError, match="u has no changes of its own in the log"):
+        check(shop, tables=["u"])
+
+
+def test_an_encoding_that_allows_any_bytes_gets_a_warning(shop):
+    shop.run(f"create database {shop.name}_a encoding sql_ascii locale 'C' template template0")
+    shop.source["dsn"] += "_a"
+    assert "text that is not UTF-8 will stop" in str(check(shop))
+
+
 def test_row_level_security_is_refused(shop):
     shop.run(f"create role {shop.name} login replication password '{PASSWORD}'")
     shop.run(f"grant select on t to {shop.name}; alter table t enable row level security")

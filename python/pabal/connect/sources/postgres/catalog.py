@@ -66,6 +66,8 @@ _OLDEST_WRITER = """
     union all select format('the end of prepared transaction %L', gid), age(transaction)
     from pg_prepared_xacts order by 2 desc limit 1
 """
+_HAS_RELATION = """exists (select from pg_class join pg_namespace n on n.oid = relnamespace
+    where nspname || '.' || relname = any(%s::text[]))"""
 _SLOT = f"""
     select (confirmed_flush_lsn - '0/0')::int8, coalesce({LOG_END} - restart_lsn, 0)::int8,
         wal_status = 'lost', active, database = current_database() and plugin = 'pgoutput'
@@ -98,6 +100,10 @@ class Catalog:
         """Return a replication slot, or None if it does not exist."""
         row = self.connection.execute(_SLOT, [name]).fetchone()
         return Slot(*row) if row else None
+
+    def has_relation(self, names: list[str]) -> bool:
+        """Return whether a relation of any kind has one of these names, which have a schema."""
+        return bool(self.value(_HAS_RELATION, names))
 
     def oldest_writer(self) -> str | None:
         """Describe the transaction that the creation of a slot waits for longest."""

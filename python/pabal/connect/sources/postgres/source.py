@@ -38,6 +38,7 @@ from pabal.connect.sources.log_source import (
 )
 from pabal.connect.sources.postgres import pgoutput
 from pabal.connect.sources.postgres.catalog import LOG_END, Catalog, Slot
+from pabal.connect.sources.postgres.listings import Listing
 from pabal.connect.sources.postgres.pgoutput import format_lsn, parse_lsn
 from pabal.connect.sources.postgres.publisher import Publisher
 from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
@@ -133,6 +134,8 @@ class PostgresSource(LogSource):
                 f"wal_level is {level}: run ALTER SYSTEM SET wal_level = logical, "
                 "and restart PostgreSQL"
             )
+        if connection.info.parameter_status("server_encoding") == "SQL_ASCII":
+            self._warn("the encoding is SQL_ASCII, so text that is not UTF-8 will stop the source")
         self._system = self._catalog.value("system_identifier::text from pg_control_system()")
         self._slot = self.slot or _default_name(self.context.name)
         self._claim = f"slot {self._slot} of system {self._system}"
@@ -233,6 +236,8 @@ class PostgresSource(LogSource):
         if not self.alter_publication and not self.tables:
             listings = [listing for listing in listings if listing.is_published]
         schema = self._catalog.value("current_schema()")
+        if not self._offset:
+            self._refuse_other_relations(listings, schema)
         selected = self._select(((one.schema, one.name) for one in listings), schema)
         self._selected = [one for one in listings if (one.schema, one.name) in selected]
         usable = []
@@ -250,6 +255,17 @@ class PostgresSource(LogSource):
         tables = self._catalog.tables(usable)
         self._last_seen |= tables
         return tables
+
+    def _refuse_other_relations(self, listings: Sequence[Listing], schema: str) -> None:
+        """Say why a name in ``tables`` is none of the tables, if it exists."""
+        known = {f"{one.schema}.{one.name}" for one in listings}
+        for wanted in self.tables:
+            names = [wanted, f"{schema}.{wanted}"]
+            if known.isdisjoint(names) and self._catalog.has_relation(names):
+                raise ConfigError(
+                    f"{wanted} has no changes of its own in the log: for a partition name its "
+                    "table, and poll a view or a foreign table with TableSource"
+                )
 
     def _prepare_tables(self) -> Mapping[TableId, Table]:
         if "tables" in self._offset and not self._has_publication():
