@@ -139,6 +139,10 @@ class Comparison(Replacement):
             for page in self._pages("select topic, name, record, copies, owner from old"):
                 deleted += len(page)
                 yield self._item([one for old in page for one in self._deletes(old, position)])
+        # Sinks order a change of the key across partitions by the timestamps.
+        deleted_by = _milliseconds()
+        while _milliseconds() == deleted_by:
+            yield self._item()
         for page in self._pages("select topic, name, record, 1, 'mine' from new"):
             sent += len(page)
             yield self._item(page)
@@ -287,7 +291,7 @@ class Comparison(Replacement):
     def _deletes(self, old: ConnectRecord, position: str) -> list[ConnectRecord]:
         """Return the records that delete a row, in the format of the record that wrote it."""
         headers, plain = dict(old.headers), self._pipeline.as_json(old)
-        now = int(since_1970() * 1000)
+        now = _milliseconds()
         if changes.OPERATION in headers:
             row = None if old.key else decode(None, plain.value, plain.headers).row
             changed = {
@@ -325,6 +329,10 @@ def _as_delete(value: bytes, now: int) -> bytes | None:
 def _name_of(key: object) -> bytes:
     """Return the same bytes for keys that differ only in their schema or the order of fields."""
     return to_json(dict(sorted(key.items())) if isinstance(key, dict) else key).encode()
+
+
+def _milliseconds() -> int:
+    return int(since_1970() * 1000)
 
 
 def _digest(content: bytes) -> bytes:
