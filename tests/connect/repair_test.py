@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from connect.samples import records_of
-from pabal.connect import ConfigError
+from pabal.connect import ConfigError, Offset
+from pabal.connect.pipeline import Converted
 from pabal.connect.replacement import Comparison
 
 ROWS = "insert into {0} values (1, 1), (2, 2), (3, 3)"
@@ -104,7 +105,7 @@ def test_changes_during_a_repair_outlive_it(shop, monkeypatch, table):
             other.execute("insert into t values (1, 7); insert into other values (1, 1)")
         # The log is followed meanwhile.
         while not shop.cluster.topic("shop.public.other").offsets()[0][1]:
-            yield comparison._item()
+            yield Offset(None)
         yield from finish(comparison, position)
 
     shop.run("create table other (id int primary key, n int)")
@@ -123,7 +124,7 @@ def test_a_repair_that_is_cut_short_begins_again(shop, monkeypatch):
     def fail_after_a_page(comparison, position):
         monkeypatch.undo()
         yield next(finish(comparison, position))
-        yield replace(comparison._item(), records=None)  # Fails the whole task.
+        yield Converted(None, "", None)  # Fails the whole task.
 
     monkeypatch.setattr(Comparison, "finish", fail_after_a_page)
     shop.run("truncate t; insert into t values (1, 0)")

@@ -102,12 +102,15 @@ class LiveTopics(TableTopics):
         claims = map(str.split, self._claims if self._task.definition.options.transforms else ())
         return {(words[1], words[2]) for words in claims if words[0] == "route"}
 
-    def notice(self, topic: str, records: Sequence[ConnectRecord]) -> None:
-        """Remember what becomes of the records for a topic, before they are sent."""
+    def note_routes(self, topic: str, records: Sequence[ConnectRecord]) -> None:
+        """Remember where the transforms send the records for a topic, before they are sent."""
         for record in records if topic in self.watched else ():
             if record.topic != topic and (topic, record.topic) not in self._routes:
                 self._claims.add(f"route {topic} {record.topic}")
                 self._routes.add((topic, record.topic))
+
+    def note_changes(self, topic: str, records: Sequence[ConnectRecord]) -> None:
+        """Show a table's changes to its comparison."""
         if self.live:
             self.live = [one for one in self.live if not one.is_closed]
             for comparison in self.live:

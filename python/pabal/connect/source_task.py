@@ -300,10 +300,12 @@ class _Sender:
         if self._pipeline.is_empty and not self._live_topics.live:
             self._send(item, encoded(item.value), encoded(item.key))
         else:
-            self._send_all([result for one in records_of(item) for result in self._pipeline(one)])
+            records = [result for one in records_of(item) for result in self._pipeline(one)]
+            self._live_topics.note_changes(self._origin, records)
+            self._send_all(records)
 
     def _send_all(self, records: Sequence[ConnectRecord]) -> None:
-        self._live_topics.notice(self._origin, records)
+        self._live_topics.note_routes(self._origin, records)
         for record in records:
             self._send(record, record.value, record.key)
 

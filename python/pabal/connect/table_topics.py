@@ -14,6 +14,8 @@ from pabal.connect.source_items import Offset, SourceBatch
 
 __all__ = ["ALL_ROWS", "Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
 
+Item = Offset[Any] | SourceBatch[Any]
+
 
 @dataclass(frozen=True)
 class SnapshotRequest:
@@ -57,7 +59,7 @@ class Replacement:
         """Take rows of the snapshot. Return them if they are to be sent as they are."""
         return batch
 
-    def finish(self, position: str) -> Iterator[Offset[Any]]:
+    def finish(self, position: str) -> Iterator[Item]:
         """Yield the deletes and then the rows that the topic needs."""
         return iter(())
 
@@ -65,7 +67,7 @@ class Replacement:
         """Remove the temporary file."""
 
 
-def stamped(items: Iterable[Offset[Any]], offset: Callable[[], object]) -> Iterator[Offset[Any]]:
+def stamped(items: Iterable[Item], offset: Callable[[], object]) -> Iterator[Item]:
     """Yield the items of a `Replacement`, each with the source's offset at that moment."""
     for item in items:
         item.offset = offset()

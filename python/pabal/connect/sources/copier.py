@@ -71,7 +71,8 @@ class Copier:
         self._source = source
         self._agenda = Agenda()
         self._tables: Mapping[TableId, Table] = {}  # As of the last discovery.
-        self._next_discovery = 0.0  # 0 while one is owed.
+        self._is_current = False  # No later DDL is known.
+        self._discovery = 0.0, 0.0  # When the last one ended, and how long it took.
         self._routes: dict[TableId, Route] = {}
         self._copies: dict[TableId, _Copy] = {}
         self._round: Items | None = None
@@ -192,9 +193,10 @@ class Copier:
 
     def _schedule(self, each: TableId, reason: str, *, keeps_rows: bool = False) -> None:
         if each not in self._agenda:
-            self._next_discovery = 0.0
+            self._is_current = False
         self._agenda.add(each, reason, keeps_rows=keeps_rows)
-        self._store()
+        if each not in self._offset.get("stale", ()):
+            self._store()
 
     def _can_repair(self, table: Table) -> bool:
         """Without a key, the rows of a copy are known only from all records of the topic."""
@@ -203,13 +205,12 @@ class Copier:
 
     def hurry(self) -> None:
         """Begin to catch up with the database as it is now."""
-        self.next_turn = self._next_discovery = 0.0
-        self._goal = None
+        self.next_turn, self._is_current, self._goal = 0.0, False, None
         self._agenda.hurry()
 
     def has_caught_up(self) -> bool:
         """Return whether the snapshots are sent that were needed at the first call."""
-        if self._goal is None and self._next_discovery:
+        if self._goal is None and self._is_current:
             self._goal = self._agenda.serial
         return self._goal is not None and self._agenda.is_done_up_to(self._goal)
 
@@ -237,11 +238,11 @@ class Copier:
 
     def take_turn(self) -> Items:
         """Do a share of the work. The log has to be between two transactions."""
-        now = monotonic()
-        if now >= self._next_discovery or self._has_new_requests():
+        if self._is_discovery_due():
             self._discover()
             self._take_requests()
-        if self._round is None and self._agenda.due(now):
+        now = monotonic()
+        if self._round is None and self._is_current and self._agenda.due(now):
             self._round = self._copy_some()
         for item in self._round or ():
             if item is _TO_THE_LOG:
@@ -253,6 +254,14 @@ class Copier:
             self._round = None
         self.next_turn = monotonic() + _LOG_TURN_SECONDS
 
+    def _is_discovery_due(self) -> bool:
+        """With thousands of tables, discoveries could leave no time for the log."""
+        (ended, took), (shortest, longest) = self._discovery, _DISCOVERY_SECONDS
+        pause = 3 * took
+        if self._is_current and not self._has_new_requests():
+            pause = max(pause, min(max(50 * took, shortest), longest))
+        return monotonic() >= ended + pause
+
     def _discover(self) -> None:
         source, began = self._source, monotonic()
         tables = self._tables = source._usable(source._prepare_tables())
@@ -262,14 +271,14 @@ class Copier:
             self._agenda.add(each, "is gone")
         for each, table in tables.items():  # Invariant: copy-equal-or-said.
             shape, known = source._shape(table), self._known_shape(each)
-            if known is None or shape.name != known.name or not self.follows(each):
+            is_followed = each in followed or self.follows(each)
+            if known is None or shape.name != known.name or not is_followed:
                 self._agenda.add(each, shape.difference(known) if known else "is new")
             elif shape != known and not self.mark_stale(
                 each, shape.difference(known), keeps_rows=shape.has_rows_of(known)
             ):
                 self._store_entry("shapes", each, str(shape))  # The user has been told.
-        shortest, longest = _DISCOVERY_SECONDS
-        self._next_discovery = monotonic() + min(max(50 * (monotonic() - began), shortest), longest)
+        self._is_current, self._discovery = True, (monotonic(), monotonic() - began)
 
     def _has_new_requests(self) -> bool:
         requests = self._topics.requests()
@@ -358,7 +367,7 @@ class Copier:
                 source.context.log.info("a snapshot is put off: %s", error)
                 for each in current:
                     self._agenda.fail(each, error, self._copies[each].began, monotonic())
-                self._next_discovery = 0.0
+                self._is_current = False
 
     def _follow_up_to(self, position: str) -> Generator[SourceItem[Any], None, None]:
         while not self._source._includes(self._offset, position):
