@@ -232,3 +232,21 @@ def test_rows_that_come_while_a_lake_is_written_again_stay(
     monkeypatch.setattr(task.sink, "_replace", replace_late)
     task.write(sent({"id": 3, "cups": "many"}, ["id"]))
     assert [row["cups"] for row in target.rows()] == ["1", "2", "many"]
+
+
+@pytest.mark.parametrize("kind", [*SQL, "parquet"])
+def test_no_row_is_rejected_for_a_value_of_its_own_type(target: Target) -> None:
+    values = {
+        "timestamptz": ("2026-01-31T12:00:00Z", "infinity"),
+        "date": ("2026-01-31", "0044-03-15 BC"),
+        "decimal(8,2)": ("1.50", "NaN"),
+        "float64": (0.1, "NaN"),
+        "int32[]": ([1], [[1, 2], [3, 4]]),
+        "json[]": (["1"], ['"\\u0000"']),
+    }
+    types = {f"c{index}": kind for index, kind in enumerate(values)}
+    task = target.task()
+    for number in (0, 1):
+        row = {column: values[kind][number] for column, kind in types.items()}
+        task.write(sent({"id": number, **row}, ["id"], **types))
+    assert task.rejected == {}

@@ -196,6 +196,10 @@ class RowReader:
         for name, value in row.items():
             if value is None:
                 continue
+            is_deep = change.operation and _has_further_dimension(value, change.types.get(name, ""))
+            if is_deep and pa.types.is_nested(self._field(name, learned).type):
+                replaced[name] = value
+                continue
             try:
                 written[name], is_replaced = self._value(name, value, learned)
             except ValueError:
@@ -316,6 +320,12 @@ class RowReader:
             self._order.append(indexes)
             self.learned = learned
         return reasons
+
+
+def _has_further_dimension(value: object, kind: str) -> bool:
+    """PostgreSQL's types do not say how many dimensions an array has."""
+    is_flat = kind.count("[]") == 1 and not kind.startswith("variant")
+    return is_flat and isinstance(value, list) and list in map(type, value)
 
 
 def _indexes(count: int) -> Any:

@@ -183,11 +183,20 @@ class Database(ABC):
         self, table: Table, column: str, values: Iterable[object], declared: str | None
     ) -> str | None:
         """Return a wider type of SQL if some values of a column's own kind need it."""
+        # Text would spell the old values otherwise than the deletes that have to find them.
+        may_be_text = declared and table.key and column not in table.key
+        if may_be_text and (is_lacked := self.test_for_lacked_values(table.types[column])):
+            kind = "json" if table.types[column].endswith("[]") else "text"
+            return self.sql_type(kind) if any(map(is_lacked, values)) else None
         if table.types[column] != "time":
             return None
         # MySQL's times may be negative, or longer than a day.
         is_needed = any(isinstance(one, str) and _BEYOND_A_DAY.fullmatch(one) for one in values)
         return self.sql_type("duration") if is_needed else None
+
+    def test_for_lacked_values(self, kind: str) -> Callable[[Any], object] | None:
+        """Return the test for the values that other databases have in a type, and this one not."""
+        return None
 
     def has_long_integers(self, table: Table, column: str) -> bool:
         """Return whether a column has an integer that a real may not hold."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
@@ -21,7 +21,7 @@ from pabal.connect.sinks.database import (
 from pabal.connect.sinks.embedded import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.targets import COMMENT
-from pabal.connect.sinks.values import Convert, checked
+from pabal.connect.sinks.values import NOT_FINITE, Convert, checked
 
 _KINDS = {
     **dict.fromkeys(("tinyint", "smallint", "integer", "bigint"), "int64"),
@@ -129,6 +129,11 @@ class _Duckdb(EmbeddedDatabase):
         if sql_type == "TIMESTAMP_NS":
             return lambda value: value if _IN_NANOSECONDS.fullmatch(value) else convert(value)
         return convert
+
+    def test_for_lacked_values(self, kind: str) -> Callable[[Any], object] | None:
+        if kind.count("[]") == 1 and not kind.startswith("json"):
+            return lambda items: type(items) is list and list in map(type, items)
+        return NOT_FINITE.__contains__ if kind.startswith("decimal") else None
 
     def _struct_converter(self, sql_type: str) -> Convert:
         types = {name: str(child) for name, child in self.cursor.sqltype(sql_type).children}

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.mysql import connect, parse_dsn, pymysql
@@ -22,7 +22,7 @@ from pabal.connect.sinks.database import (
 )
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.targets import COMMENT
-from pabal.connect.sinks.values import Convert, checked
+from pabal.connect.sinks.values import NOT_FINITE, Convert, checked
 
 _TIMEOUT = 600  # Seconds after which a silent server counts as gone.
 # Errors that a row causes, besides those that PyMySQL knows as such: an invalid column name, a
@@ -37,6 +37,7 @@ _CAUSES: dict[int, Cause] = {
     **dict.fromkeys((1044, 1142, 1143, 1049, 1054, 1146, 1059, 1103, 1070, 1071), "table"),
     **dict.fromkeys((1117, 1118, 1170, 1288, 1347, 1356, 1442, 1471, 1832, 1833, 3750), "table"),
 }
+_LACKED_MOMENT = re.compile(r"-?infinity|([+-]\d+|\d{5,})-\d\d-\d\d.*|[\d-]{10}.* BC")
 _ACCESS_DENIED = 1044
 _KEY_BYTES = 3072  # InnoDB's limit.
 _OTHER_KEY_BYTES = 144  # The most of a column that is no text: a UUID.
@@ -181,6 +182,11 @@ class _Mysql(Database):
         if is_boolean and any(type(value) is int and abs(value) > 1 for value in values):
             return "bigint"
         return super().type_that_holds(table, column, values, declared)
+
+    def test_for_lacked_values(self, kind: str) -> Callable[[Any], object] | None:
+        if kind in ("date", "timestamp"):
+            return lambda value: type(value) is str and _LACKED_MOMENT.fullmatch(value)
+        return NOT_FINITE.__contains__ if kind.startswith(("float", "decimal")) else None
 
     def spelled_moment(self, text: str) -> str:
         # The session's time zone is UTC, and years have four digits.

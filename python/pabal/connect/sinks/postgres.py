@@ -171,10 +171,11 @@ class _Postgres(Database):
     def type_that_holds(
         self, table: Table, column: str, values: Iterable[object], declared: str | None
     ) -> str | None:
-        if table.sql_types[column] == "jsonb":
-            texts = (to_text(value) for value in values)
+        if (sql_type := table.sql_types[column]) in ("jsonb", "jsonb[]"):
+            items = (item for one in values for item in (one if type(one) is list else [one]))
+            texts = (to_text(item) for item in items)
             has_nul = any("\0" in one or "\\u0000" in one.replace("\\\\", "") for one in texts)
-            return "json" if has_nul else None
+            return sql_type.replace("jsonb", "json") if has_nul else None
         return super().type_that_holds(table, column, values, declared)
 
     def refusal(self, error: Any) -> str | None:
