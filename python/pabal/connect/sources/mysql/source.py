@@ -250,10 +250,11 @@ class MysqlSource(LogSource):
                             self._note_prepared(event)
                         position.add(transaction.position)
                         offset.update(gtids=str(position), transaction="", row=0, record=0)
-                if not offset["transaction"] and self._is_turn_due():
-                    yield from self._copier.take_turn()
-                if self._is_report_due():
-                    yield self._report()
+                if not offset["transaction"]:
+                    if self._is_turn_due():
+                        yield from self._copier.take_turn()
+                    if self._is_report_due():
+                        yield self._report()
                 if event is None:
                     yield None
 
