@@ -284,7 +284,7 @@ class Mariadb(Server):
             password=PASSWORD,
             database=database,
             autocommit=True,
-            ssl_disabled=not isinstance(self, Mysql),  # Otherwise PyMySQL loads all certificates.
+            ssl_disabled=True,  # Otherwise PyMySQL loads all of the system's certificates.
         )
 
 

@@ -32,7 +32,7 @@ class MysqlApplication(Application):
     """
 
     def connector_settings(self, database: str) -> dict[str, object]:
-        return {"class": "mysql", "dsn": self.server.dsn(database)}
+        return {"class": "mysql", "dsn": f"{self.server.dsn(database)}?ssl-mode=disabled"}
 
     def session_settings(self, lock_timeout: int) -> list[str]:
         return [f"set {kind}lock_wait_timeout = {lock_timeout}" for kind in ("", "innodb_")]
