@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import signal
+
 import pytest
 
 from connect.databases import PASSWORD
@@ -103,6 +106,26 @@ def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
         shop.cluster.wait_until(lambda: shop.copied() == [])
     shop.assert_equal("select * from u")
     assert shop.worker.status("shop").waiting_for is None
+
+
+@pytest.mark.parametrize(
+    ("backend", "awaited"),
+    [("walsender", "PostgreSQL to send the log"), ("client backend", "an answer of the database")],
+)
+def test_a_server_that_does_not_answer_is_named(shop, monkeypatch, backend, awaited):
+    monkeypatch.setattr("pabal.connect.task._STALL_SECONDS", 1)
+    monkeypatch.setattr("pabal.connect.sources.postgres.source._QUIET_WAIT", 0.2)
+    shop.start()
+    (pid,) = shop.run(
+        f"select pid from pg_stat_activity where datname = '{shop.name}' "
+        f"and backend_type = '{backend}' and pid <> pg_backend_pid() order by backend_start"
+    ).fetchone()
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        shop.cluster.wait_until(lambda: awaited in (shop.worker.status("shop").waiting_for or ""))
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    shop.cluster.wait_until(lambda: shop.worker.status("shop").waiting_for is None)
 
 
 def test_a_snapshot_that_is_not_being_read_gives_way_to_ddl(shop):

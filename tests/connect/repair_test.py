@@ -173,12 +173,13 @@ def test_changed_settings_reach_the_old_rows(shop):
 
 
 def test_a_routed_table_loses_only_its_own_rows(shop):
-    shop.run("create table u (id int primary key, n int); insert into u values (7, 7)")
+    shop.run("create table u (id int primary key, n int); insert into u values (1, 7), (7, 7)")
     shop.start(transforms=[lambda record: replace(record, topic="shop.all")])
     shop.run("truncate t")
     shop.worker.wait_until_caught_up()
-    deletes = [one.key for one in records_of(shop.cluster, "shop.all") if one.value is None]
-    assert deletes == [b'{"id":1}', b'{"id":2}', b'{"id":3}']
+    deletes = [one for one in records_of(shop.cluster, "shop.all") if one.value is None]
+    assert [one.key for one in deletes] == [b'{"id":1}', b'{"id":2}', b'{"id":3}']
+    assert {dict(one.headers)["table"] for one in deletes} == {b"public.t"}
 
 
 def test_topics_keep_each_row_unless_the_settings_say_otherwise(shop):

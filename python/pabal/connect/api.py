@@ -182,7 +182,7 @@ class Source(Connector, ABC, Generic[OffsetT]):
 
     poll_interval: float = 0.05
     is_text: ClassVar[bool] = False
-    _takes_snapshot_requests: ClassVar[bool] = False
+    _is_of_database: ClassVar[bool] = False  # It takes requests for snapshots, and never blocks.
 
     @abstractmethod
     def read(

@@ -117,14 +117,14 @@ class LiveTopics(TableTopics):
                 if comparison.origin.topic == topic:
                     comparison.spare(records)
 
-    def create(self, topic: str, config: Mapping[str, object], origin: str) -> None:
-        """Create a topic unless it exists. ``origin`` is its name before the transforms."""
+    def create(self, topic: str, config: Mapping[str, object]) -> None:
+        """Create a topic unless it exists. One that transforms route to may mix tables."""
         if topic in self._existing:
             return
         options = self._task.definition.options
         given = options.topic_settings or {}
         is_free = not any(name.startswith(_CLEANUP_SETTINGS) for name in given)
-        is_compacted = is_free and origin in self.repaired and self.watched[origin]
+        is_compacted = is_free and topic in self.repaired and self.watched[topic]
         compaction = _COMPACTION if is_compacted else {}
         try:
             if not self._clients.has_topic(topic):

@@ -76,12 +76,13 @@ class Ledger:
         self._file.close()
 
     def enter(self, topic: str, rows: Sequence[Row]) -> None:
-        """Apply the next records of a topic."""
+        """Apply the next records of a topic, except those that belong to others."""
+        rows = [row for row in rows if row.owner != "other"]
         self._file.executemany(_REPLACE, [(topic, *row) for row in rows if row.has_key])
         for row in rows:
             if row.has_key:
                 continue
-            name = row.name if row.owner == "mine" else row.owner.encode() + row.name
+            name = row.name if row.owner == "mine" else b"unknown" + row.name
             if row.copies:
                 self._file.execute(f"{_ADD} set copies = copies + 1", (topic, name, *row[1:]))
             elif not self.cross_off_copy(topic, name) and row.owner == "mine":

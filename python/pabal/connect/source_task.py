@@ -105,29 +105,38 @@ class _Reader:
         self._request = task.status.caught_up
         self._end: object = None  # The source's mark for that request.
         self._stable_at = monotonic() + _STABLE_SECONDS
+        # Other sources may block while they are idle.
+        self._answer = "an answer of the database" if source._is_of_database else ""
         self._was_idle = False  # At the last commit.
 
     def read(self, offset: object) -> None:
         """Run `Source.read` until it returns, or the task has to pause or stop."""
-        task, add = self._task, self._sender.add
+        task = self._task
         items = self._call.iterate(self._source.read(offset), lambda: task.should_run)
-        due = monotonic() + _COMMIT_SECONDS
         with contextlib.closing(items):
-            for item in items:
-                if item is not None:
-                    add(item)
-                    if monotonic() < due:
-                        continue
-                self._settle(is_idle=item is None)
+            while (is_idle := self._send_some(items)) is not None:
+                self._settle(is_idle=is_idle)
                 if not task.should_run:
                     return
-                due = monotonic() + _COMMIT_SECONDS
         self._settle(is_idle=task.should_run)
+
+    def _send_some(self, items: Iterator[object]) -> bool | None:
+        """Send items until a commit is due. Return whether the source is idle; None at its end."""
+        add, due = self._sender.add, monotonic() + _COMMIT_SECONDS
+        with self._task.waiting_for(self._answer):
+            for item in items:
+                if item is None:
+                    return True
+                add(item)
+                if monotonic() >= due:
+                    return False
+        return None
 
     def _settle(self, *, is_idle: bool) -> None:
         task, source, sender = self._task, self._source, self._sender
-        sender.commit()
-        sender.announce()
+        with task.waiting_for("the brokers to take the records"):
+            sender.commit()
+            sender.announce()
         has_moved, self._acknowledged = sender.commits > self._acknowledged, sender.commits
         if has_moved and sender.offset is not None:
             self._call(source.committed(sender.offset))
@@ -135,8 +144,9 @@ class _Reader:
             task.enter("RUNNING")
             if monotonic() >= self._stable_at:
                 task.mark_progress()
-        task.measure(self._call, source)
-        for request in () if source._takes_snapshot_requests else task.entry.snapshots:
+        with task.waiting_for(self._answer):
+            task.measure(self._call, source)
+        for request in () if source._is_of_database else task.entry.snapshots:
             task.answer(request, f"{type(source).__name__} takes no snapshots of tables")
         # Only a whole round without a record shows that there is nothing new.
         is_empty = is_idle and self._was_idle and not has_moved
@@ -144,7 +154,8 @@ class _Reader:
         if self._request < task.entry.catch_up:
             # This round does not count yet: the source may have looked before the request.
             self._request = task.entry.catch_up
-            self._end = self._call(source.end())
+            with task.waiting_for(self._answer):
+                self._end = self._call(source.end())
             return
         if task.status.caught_up < self._request and self._has_caught_up(is_empty):
             task.measure(self._call, source, now=True)
@@ -255,7 +266,7 @@ class _Sender:
             news = {topic: replace(one, format=min(formats)) for topic, one in news.items()}
         try:
             for topic in news:
-                self._create(topic, topic)
+                self._create(topic)
             announcements.write(self._task.storage.clients, news)
         except (errors.PabalError, TimeoutError, ConfigError) as error:
             self._task.log.warning(
@@ -361,10 +372,10 @@ class _Sender:
 
     def _use(self, topic: str) -> None:
         self._topics.add(topic)
-        self._create(topic, self._origin)
+        self._create(topic)
 
-    def _create(self, topic: str, origin: str) -> None:
-        self._live_topics.create(topic, self._source.topic_config(topic), origin)
+    def _create(self, topic: str) -> None:
+        self._live_topics.create(topic, self._source.topic_config(topic))
 
 
 def _all_encoded(items: Sequence[Any]) -> list[bytes | None]:

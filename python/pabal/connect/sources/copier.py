@@ -303,7 +303,7 @@ class Copier:
             if set(key) != set(table.key) and not request.is_verified:
                 columns = ", ".join(table.key) or "no columns"
                 raise ConfigError(f"the key of {table} has {columns}, not {', '.join(key)}")
-        if request.is_verified or request.keys is None:
+        if request.keys is None or (request.is_verified and not request.keys):
             self._store_entry("doubts", each, None)
         if request.keys is None or request.keys:
             chosen = request if table.key else ALL_ROWS

@@ -61,7 +61,7 @@ class LogSource(DatabaseSource):
     """
 
     poll_interval = 0.0  # `read` waits for the database itself.
-    _takes_snapshot_requests = True
+    _is_of_database = True
 
     def __post_init__(self) -> None:
         super().__post_init__()

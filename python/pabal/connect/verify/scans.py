@@ -20,7 +20,7 @@ from pabal.connect.sinks.postgres import PostgresSink
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.sqlite import SqliteSink
 from pabal.connect.sources.log_source import BATCH_BYTES
-from pabal.connect.sources.postgres.snapshot import _copy
+from pabal.connect.sources.postgres.connection import copy_out
 from pabal.connect.verify.lines import (
     END_OF_FIELD,
     NULL,
@@ -73,7 +73,7 @@ class _Postgres(Scanner):
 
     def lines(self, kinds: Mapping[str, str]) -> Iterator[Lines]:
         query = f"select {', '.join(map(quoted, kinds))} from {quoted(*self.table.name)}"
-        return (batch.lines for batch in _copy(self.database.connection, query) if batch)
+        return (batch.lines for batch in copy_out(self.database.connection, query) if batch)
 
     def has_lines(self, name: str, kind: str, *, is_key: bool) -> bool:
         is_alike = self._kind(name) == kind and not (is_key and kind.startswith("json"))

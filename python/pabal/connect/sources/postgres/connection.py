@@ -9,13 +9,14 @@ from __future__ import annotations
 import ctypes
 import functools
 import inspect
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from typing import Any
 
 from pabal import real_time
 from pabal._core import take_copy_data
 from pabal.connect.drivers.postgres import Connection
 from pabal.connect.sources.log_source import BATCH_BYTES, WAIT
+from pabal.connect.sources.rows import CopyLines
 
 
 def receive(connection: Connection) -> bool:
@@ -99,3 +100,16 @@ def finish(connection: Connection) -> Generator[None, None, list[str]]:
             raise error_from_result(result)
         if result.ntuples:
             row = [(result.get_value(0, i) or b"").decode() for i in range(result.nfields)]
+
+
+def copy_out(connection: Connection, query: str) -> Iterator[CopyLines | None]:
+    """Yield the rows of a query in batches, and None while the server is silent."""
+    yield from run(connection, f"copy ({query}) to stdout")
+    has_ended = False
+    while not has_ended:
+        lines, has_ended = copy_data(connection)
+        if lines:
+            yield CopyLines(tuple(lines))
+        elif not has_ended and not receive(connection):
+            yield None
+    yield from finish(connection)

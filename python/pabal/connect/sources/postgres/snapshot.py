@@ -13,7 +13,7 @@ from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.giving_way import giving_way
 from pabal.connect.sources.log_source import TableId
 from pabal.connect.sources.postgres.catalog import Catalog
-from pabal.connect.sources.postgres.connection import copy_data, finish, receive, run
+from pabal.connect.sources.postgres.connection import copy_out, run
 from pabal.connect.sources.postgres.listings import Listing
 from pabal.connect.sources.postgres.pgoutput import format_lsn
 from pabal.connect.sources.rows import CopyLines, Table, Transaction
@@ -101,7 +101,7 @@ class PostgresSnapshot:
             if len(connections) > 1:
                 first = number * share
                 where += f" and ctid >= '({first},0)' and ctid < '({first + share},0)'"
-            readers.append(_copy(connection, f"{query} where {where}"))
+            readers.append(copy_out(connection, f"{query} where {where}"))
         while readers:
             try:
                 yield next(readers[0])
@@ -133,15 +133,3 @@ class PostgresSnapshot:
 
 def _from(listing: Listing) -> str:
     return ("" if listing.is_partitioned else "only ") + quoted(listing.schema, listing.name)
-
-
-def _copy(connection: Connection, query: str) -> Iterator[CopyLines | None]:
-    yield from run(connection, f"copy ({query}) to stdout")
-    has_ended = False
-    while not has_ended:
-        lines, has_ended = copy_data(connection)
-        if lines:
-            yield CopyLines(tuple(lines))
-        elif not has_ended and not receive(connection):
-            yield None
-    yield from finish(connection)

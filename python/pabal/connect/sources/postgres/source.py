@@ -54,7 +54,7 @@ from pabal.connect.sources.rows import (
 from pabal.rows import changes
 
 _RELEASE_TIMEOUT = 2.0  # Seconds for the server to notice that a slot's last reader has left.
-_QUIET_WAIT = 3.0  # Seconds that the creation of a slot may take before the status explains it.
+_QUIET_WAIT = 3.0  # Seconds that the server may take before the status says what for.
 _ROW_CHANGES = {pgoutput.INSERT, pgoutput.UPDATE, pgoutput.DELETE}
 
 
@@ -180,6 +180,8 @@ class PostgresSource(LogSource):
                 )
         if self._offset:
             facts["lag_bytes"] = max(0, parse_lsn(self._log_end()) - self._offset["lsn"])
+        if self._stream and self._stream.silent_seconds > _QUIET_WAIT:
+            facts["waiting_for"] = f"PostgreSQL to send the log of slot {self._slot}"
         if real_time.monotonic() > self._slot_asked_at + _QUIET_WAIT:
             writer = self._catalog.oldest_writer() or "the creation of a replication slot"
             facts["waiting_for"] = f"{writer}, to take a snapshot"

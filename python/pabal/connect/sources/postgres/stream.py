@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Generator, Iterator
 
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import connect
 from pabal.connect.sources.postgres import pgoutput
 from pabal.connect.sources.postgres.connection import copy_data, finish, receive, run
+from pabal.real_time import monotonic
 
 
 class Stream:
@@ -17,6 +19,12 @@ class Stream:
         self._connection = connect(dsn, replication="database")
         self._acknowledged = 0
         self._is_started = False
+        self._unanswered_since = math.inf
+
+    @property
+    def silent_seconds(self) -> float:
+        """How long the server has not answered."""
+        return max(0.0, monotonic() - self._unanswered_since) if self._is_started else 0.0
 
     def close(self) -> None:
         """Close the connection, which drops its temporary slot."""
@@ -55,6 +63,8 @@ class Stream:
         while True:
             messages, has_ended = copy_data(self._connection)
             self._is_started = not has_ended
+            if messages:
+                self._unanswered_since = math.inf
             yield from messages
             if has_ended:
                 yield from finish(self._connection)
@@ -62,6 +72,7 @@ class Stream:
             if not messages:
                 yield None
                 if not receive(self._connection):
+                    self._unanswered_since = min(self._unanswered_since, monotonic())
                     self.acknowledge(wants_reply=True)
 
     def acknowledge(self, lsn: int = 0, *, wants_reply: bool = False) -> None:

@@ -62,7 +62,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
     topic: str | None = None
     topic_prefix: str | None = None
 
-    _takes_snapshot_requests: ClassVar[bool] = True
+    _is_of_database: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
         if isinstance(self.tables, str):
