@@ -12,6 +12,7 @@ from pabal import Cluster
 from pabal.connect import ParquetSink, configured
 
 PAGE = (Path(__file__).parents[3] / "docs" / "sources-and-sinks.md").read_text(encoding="utf-8")
+UPDATE_WITHOUT_NOTE = {"op": "update", "unchanged": '["note"]'}
 
 
 def example(language: str) -> str:
@@ -24,12 +25,18 @@ def test_the_query_reads_the_newest_row_of_a_key(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     with Cluster() as cluster, cluster.worker() as worker, cluster.producer() as producer:
-        for item in ("tea", "coffee"):
-            producer.send("orders", f'{{"id": 1, "item": "{item}"}}', key='{"id": 1}').result()
+        for number, value, headers in [
+            (1, '{"id": 1, "item": "tea", "cups": 1, "note": "long"}', {"op": "insert"}),
+            (1, '{"id": 1, "item": "coffee", "cups": null}', UPDATE_WITHOUT_NOTE),
+            (2, '{"id": 2, "item": "tea"}', {"op": "insert"}),
+            (2, None, {"op": "delete"}),
+        ]:
+            producer.send("orders", value, key=f'{{"id": {number}}}', headers=headers).result()
         worker.create("history", ParquetSink("lake"), topics=["orders"])
         worker.wait_until_caught_up()
     with duckdb.connect(config={"autoinstall_known_extensions": False}) as database:
-        assert database.sql(example("sql")).select("id, item").fetchall() == [(1, "coffee")]
+        rows = database.sql(example("sql")).select("id, item, cups, note").fetchall()
+    assert rows == [(1, "coffee", None, "long")]
 
 
 def test_the_configurations_are_valid(monkeypatch: pytest.MonkeyPatch) -> None:
