@@ -213,7 +213,8 @@ class Postgres(Server):
         return f"postgresql://postgres:{PASSWORD}@127.0.0.1:{self.port}/{database}"
 
     def connect(self, database: str = "postgres") -> psycopg.Connection[Any]:
-        return psycopg.connect(self.dsn(database), autocommit=True)
+        # A prepared query fails after DDL has changed its types.
+        return psycopg.connect(self.dsn(database), autocommit=True, prepare_threshold=None)
 
     def standby(self) -> Postgres:
         """Returns another server that replicates this one."""
