@@ -52,15 +52,21 @@ def find_originals(definition: Definition, stack: ExitStack) -> Originals:
     """Return the tables that a source selects now. They can be read until ``stack`` is closed."""
     if not isinstance(definition.connector, PostgresSource | MysqlSource | SqliteSource):
         return Originals([], {})
-    source: LogSource | SqliteSource = stack.enter_context(closing(definition.instance()))
+    source = stack.enter_context(closing(definition.instance()))
     source.open()
-    if isinstance(source, SqliteSource):
-        scan = partial(scan_sqlite, source._database)
-        originals = [
-            Original(one.name, source._topic(one.name), one.types, one.key, partial(scan, one.name))
-            for one in source._find_tables(is_first=False)
-        ]
-        return Originals(originals, source._problems)
+    return _in_sqlite(source) if isinstance(source, SqliteSource) else _in_server(source)
+
+
+def _in_sqlite(source: SqliteSource) -> Originals:
+    scan = partial(scan_sqlite, source._database)
+    originals = [
+        Original(one.name, source._topic(one.name), one.types, one.key, partial(scan, one.name))
+        for one in source._find_tables(is_first=False)
+    ]
+    return Originals(originals, source._problems)
+
+
+def _in_server(source: LogSource) -> Originals:
     source._offset = {"tables": []}  # As after its first start, one bad table stops only itself.
     tables = dict(source._find_tables())
     for listing in source._selected if isinstance(source, PostgresSource) else ():
