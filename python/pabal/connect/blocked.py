@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from pabal.connect.config_error import ConfigError
@@ -13,6 +13,7 @@ from pabal.records import TopicPartition
 _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
 _LONGEST_WAIT_SECONDS = 2.0
+_BRIEF_SECONDS = 2.0
 
 
 class Blocked(ConfigError):
@@ -28,6 +29,7 @@ class Blocked(ConfigError):
         super().__init__(reason)
         self.partitions = set(partitions)
         self.is_waiting = is_waiting
+        self.others: Sequence[Blocked] = ()  # Of the same batch.
 
 
 @dataclass
@@ -35,6 +37,7 @@ class _Block:
     reason: str
     is_waiting: bool
     failures: int
+    since: float
     retry_at: float
 
 
@@ -51,9 +54,11 @@ class Blocks:
         """Put partitions aside for a growing pause."""
         partitions, is_waiting = blocked.partitions, blocked.is_waiting
         longest = _LONGEST_WAIT_SECONDS if is_waiting else _LONGEST_PAUSE_SECONDS
-        failures = max(self._blocks[at].failures if at in self else 0 for at in partitions) + 1
+        earlier = [self._blocks[at] for at in partitions if at in self]
+        failures = max((one.failures for one in earlier), default=0) + 1
+        since = min((one.since for one in earlier), default=monotonic())
         retry_at = monotonic() + backoff(failures, _FIRST_PAUSE_SECONDS, longest)
-        block = _Block(str(blocked), is_waiting, failures, retry_at)
+        block = _Block(str(blocked), is_waiting, failures, since, retry_at)
         self._blocks |= dict.fromkeys(partitions, block)
 
     def keep_only(self, partitions: Iterable[TopicPartition]) -> None:
@@ -83,8 +88,16 @@ class Blocks:
         """Return what has to be mended, by topic."""
         return {at.topic: one.reason for at, one in self._blocks.items() if not one.is_waiting}
 
+    def is_waiting(self) -> bool:
+        """Return whether a partition is expected to go on by itself."""
+        return bool(self._waiting())
+
     def waiting_for(self) -> str:
-        """Return what the other partitions wait for."""
+        """Return what such partitions have waited for, unless it was only for a moment."""
+        until = monotonic() - _BRIEF_SECONDS
+        lasting = [one for one in self._waiting() if one.failures > 1 and one.since <= until]
+        return "; ".join(sorted({one.reason for one in lasting}))
+
+    def _waiting(self) -> list[_Block]:
         stopped = self.problems()  # The other partitions of these topics might wait for ever.
-        reasons = {one.reason for at, one in self._blocks.items() if at.topic not in stopped}
-        return "; ".join(sorted(reasons))
+        return [one for at, one in self._blocks.items() if at.topic not in stopped]

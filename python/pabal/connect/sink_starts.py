@@ -88,12 +88,13 @@ class Starts:
             offset, name = known.get(at, starts[at]), f"{at.topic}-{at.partition}"
             # The group is ahead of the target after transaction markers and dropped records.
             read = max(known.get(at, 0), committed[at].offset) if at in committed else offset
+            is_new = at not in self._started
             if read < starts[at]:
                 self._report_loss(at, starts[at] - read, starts[at])
-            elif offset < starts[at] and at not in self._started:
+            elif offset < starts[at] and is_new:
                 message = "the target stands at offset %d of %s, which now starts at %d"
                 self._task.log.warning(message, offset, name, starts[at])
-            elif starts[at] < offset and read < ends[at] and at not in chosen:
+            elif starts[at] < offset and read < ends[at] and is_new and at not in chosen:
                 self._check_tombstones(at, read, ends[at])
             starts[at] = max(offset, starts[at])
         self._started.update(partitions)

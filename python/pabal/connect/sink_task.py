@@ -143,12 +143,12 @@ class _Feeder:
             return
         if self._written:
             writer.gather(_POLL_SECONDS if self._goal is None else _POLL_SECONDS / 10)
-        elif self._goal is None or task.blocks.waiting_for():
+        elif self._goal is None or task.blocks.is_waiting():
             task.sleep(_POLL_SECONDS if self._aside else _WAITING_SECONDS)
         has_caught_up = self._has_reached_goal()
         if has_caught_up or writer.is_due():
             self._flush()
-        has_caught_up = has_caught_up and not task.blocks.waiting_for()
+        has_caught_up = has_caught_up and not task.blocks.is_waiting()
         task.measure(self._call, self._sink, now=has_caught_up)
         if has_caught_up:
             self._goal = None
@@ -162,7 +162,8 @@ class _Feeder:
 
     def _put_aside(self, blocked: Blocked) -> None:
         """Drop the batch, of which a part may be written, and go on where the target stands."""
-        self._task.blocks.add(blocked)
+        for one in (blocked, *blocked.others):
+            self._task.blocks.add(one)
         self._writer.drop()
         self._aside, self._written, self._next_discovery = self._aside | self._written, {}, 0.0
 

@@ -10,7 +10,6 @@ import pytest
 
 from connect.sinks.targets import SQL, Row, SqlTarget, Target, record
 from pabal.connect.blocked import Blocked
-from pabal.connect.sinks import patience
 from pabal.connect.transforms import ConnectRecord
 from pabal.records import TopicPartition
 
@@ -86,10 +85,7 @@ def test_partitions_in_any_order_end_with_the_newest_key(target: SqlTarget, seed
 
 
 @every_database
-def test_a_new_key_without_deletes_empties_nothing(
-    target: SqlTarget, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(patience, "_QUIET_SECONDS", 0)
+def test_a_new_key_without_deletes_empties_nothing(target: SqlTarget) -> None:
     with pytest.raises(Blocked, match=r"new key \(id, shop\).*change the table's") as raised:
         target.task().write(
             sent({"id": 1, "shop": 1}, ["id"]), sent({"id": 1, "shop": 2}, ["id", "shop"])
@@ -250,3 +246,12 @@ def test_no_row_is_rejected_for_a_value_of_its_own_type(target: Target) -> None:
         row = {column: values[kind][number] for column, kind in types.items()}
         task.write(sent({"id": number, **row}, ["id"], **types))
     assert task.rejected == {}
+
+
+@pytest.mark.parametrize("kind", ["mysql"])
+def test_mysql_deletes_many_keys_at_a_time(target: SqlTarget) -> None:
+    rows, key = [{"id": n // 2, "side%": "ab"[n % 2]} for n in range(300)], ["id", "side%"]
+    task = target.task()
+    task.write(*(sent(row, key) for row in rows))
+    task.write(*(sent(row, key, "delete") for row in rows[1:-1]))
+    assert target.rows() == [rows[0], rows[-1]]

@@ -91,7 +91,8 @@ def count_before_change(
                     "another partition, so the copy may differ; run pabal connect verify --repair"
                 )
             if not history.has_columns_of(key):
-                message.changes = []  # The source has sent its row again, if that still exists.
+                # The source has sent its row again, if that still exists.
+                message.changes, message.key = [], None
         elif message.has_row:
             if index > 0:
                 return index

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import groupby
+from itertools import chain, groupby
 
 from pabal.connect.batches import Place
 from pabal.records import Record, TopicPartition
@@ -54,6 +54,15 @@ def messages_of(
         if kind != known or not last.types:
             key, known = _key_of(last, run[-1]), kind
         yield Message(place, changes, run[0].timestamp or 0, key)
+
+
+def oldest_partition_first(messages: Iterable[Message]) -> list[Message]:
+    """Sort the partitions of each topic, so that the first row of a table need not wait."""
+    topics: dict[str, dict[int, list[Message]]] = {}
+    for (topic, number), run in groupby(messages, lambda message: message.place[:2]):
+        topics.setdefault(topic, {}).setdefault(number, []).extend(run)
+    runs = (sorted(one.values(), key=lambda run: run[0].timestamp) for one in topics.values())
+    return list(chain.from_iterable(chain.from_iterable(runs)))
 
 
 def _key_of(change: Change, record: Record) -> Key | None:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import chain
 from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError
@@ -39,6 +40,7 @@ _CAUSES: dict[int, Cause] = {
 }
 _LACKED_MOMENT = re.compile(r"-?infinity|([+-]\d+|\d{5,})-\d\d-\d\d.*|[\d-]{10}.* BC")
 _ACCESS_DENIED = 1044
+_KEYS_PER_DELETE = 100
 _KEY_BYTES = 3072  # InnoDB's limit.
 _OTHER_KEY_BYTES = 144  # The most of a column that is no text: a UUID.
 _OF_TABLE = "WHERE table_schema = coalesce(%s, database()) AND table_name = %s"
@@ -263,6 +265,14 @@ class _Mysql(Database):
             (old if found else new).append(row)
         self.update(table, columns, old, key)
         self.insert(table, columns, new)
+
+    def delete(self, table: Table, key: Sequence[str], rows: Rows) -> None:
+        # PyMySQL joins only inserts, and would send a statement for each row.
+        equal = self.where(table, key, lambda _: self.PARAMETER).removeprefix("WHERE ")
+        for start in range(0, len(rows), _KEYS_PER_DELETE):
+            some = rows[start : start + _KEYS_PER_DELETE]
+            where = " OR ".join([equal] * len(some))
+            self.execute(f"DELETE FROM {self.quote(*table.name)} WHERE {where}", *chain(*some))
 
     def delete_one(self, table: str, condition: str) -> str:
         return f"DELETE FROM {table} WHERE {condition} LIMIT 1"

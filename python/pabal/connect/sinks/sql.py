@@ -15,7 +15,7 @@ from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks import evolution, jdbc
 from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared
-from pabal.connect.sinks.messages import Message, messages_of
+from pabal.connect.sinks.messages import Message, messages_of, oldest_partition_first
 from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
 from pabal.connect.sinks.values import check_choices, check_types
@@ -132,7 +132,7 @@ class SqlSink(Sink, ABC):
 
     def write(self, records: Sequence[Record]) -> None:
         messages = messages_of(records, self.context.reject, lower_case=self.lower_case)
-        self._writer.write(list(messages))
+        self._writer.write(oldest_partition_first(messages))
 
     def _table_of(self, topic: str, database: Database) -> Name:
         text = table_name(self.table, topic) if isinstance(self.table, str) else self.table(topic)

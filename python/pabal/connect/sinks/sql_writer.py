@@ -69,14 +69,35 @@ class SqlWriter:
         self._offsets.update(stored)
 
     def write(self, messages: Sequence[Message]) -> None:
-        """Write a batch in one transaction, unless a row is refused or a table changes its key."""
+        """Write a batch in one transaction, unless a row is refused or a table changes its key.
+
+        Partitions that are blocked are left out, and are reported when the others are written.
+        """
+        before, found = self._offsets.copy(), []
         while messages:
-            count, self._described = len(messages), {}
-            if self.follows_keys and self._table.has_all_columns:
-                warn = self.context._warn
-                count = count_before_change(messages, self._history, self._change_key, warn)
-            self._write_or_halve(messages[:count])
-            messages = messages[count:]
+            try:
+                messages = messages[self._write_first(messages) :]
+            except Blocked as blocked:
+                found.append(blocked)
+                ends = {at: new for at, new in self._offsets.items() if new is not before[at]}
+                messages = [
+                    message
+                    for message in messages
+                    if (at := message.partition) not in blocked.partitions
+                    and message.place[2] >= (ends.get(at) or Stored(0)).next_offset
+                ]
+        if found:
+            found[0].others = found[1:]
+            raise found[0]
+
+    def _write_first(self, messages: Sequence[Message]) -> int:
+        """Write the messages before the next change of a key, and return their number."""
+        count, self._described = len(messages), {}
+        if self.follows_keys and self._table.has_all_columns:
+            warn = self.context._warn
+            count = count_before_change(messages, self._history, self._change_key, warn)
+        self._write_or_halve(messages[:count])
+        return count
 
     # Changes of keys
 
@@ -119,7 +140,6 @@ class SqlWriter:
                 return
         if table.has_key(key):  # Only its types have changed, which are widened as others are.
             return
-        self._wait(message, f"the deletes that empty table {table} for its new key {named(key)}")
         raise Blocked(
             [message.partition],
             f"its records have the new key {named(key)}, but table {table} still has rows with "
