@@ -156,7 +156,7 @@ class SqlWriter:
             return False
         # The others may wait for this partition too, and must not count its transaction markers.
         if (self._offsets[at] or Stored(0)).next_offset < offset:
-            self._commit([Message((*at, offset - 1), [])])
+            self._commit([Message((at.topic, at.partition, offset - 1), [])])
         return True
 
     def _wait(self, message: Message, what: str) -> None:
