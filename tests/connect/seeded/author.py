@@ -220,10 +220,14 @@ class Author(ABC):
         )
 
     def transaction_body(self, *actions: Action) -> Statements:
+        savepoints: list[str] = []
         for _ in range(self.random.randint(1, 4)):
-            yield from self.act([self.change_rows, *actions])
             if self.random.random() < 0.5:
-                yield f"{self.either('savepoint', 'savepoint', 'rollback to')} {self.either(*'pq')}"
+                savepoints.append(self.either("p", "q"))
+                yield f"savepoint {savepoints[-1]}"
+            yield from self.act([self.change_rows, *actions])
+            if savepoints and self.random.random() < 0.5:
+                yield f"rollback to {self.either(*savepoints)}"
 
     @action(1)
     def create_table(self, _: Table) -> Statements:

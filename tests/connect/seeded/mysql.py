@@ -156,9 +156,15 @@ class MysqlAuthor(Author):
         yield f"rename table {table.name} to old, spare to {table.name}"
         yield "drop table old"
 
+    def _partition(self, table: Table) -> Statements:
+        if self.random.random() < 0.6:
+            yield f"alter table {table.name} {_PARTITIONS.format(table.columns[0].name)}"
+            yield from self.insert(table)
+
     @action(3)
     def change_partition(self, table: Table) -> Statements:
         alter, partition = f"alter table {table.name}", self.either("p0", "p1", "p2")
+        yield from self._partition(table)
         if self.random.random() < 0.6:
             yield f"{alter} {self.either('truncate', 'drop')} partition {partition}"
         else:
@@ -172,11 +178,12 @@ class MysqlAuthor(Author):
         change = self.either(
             "reorganize partition p1, p2 into (partition p2 values less than maxvalue)",
             f"partition by hash ({table.columns[0].name}) partitions 3",
-            "coalesce partition 1",
             "remove partitioning",
             f"convert partition p0 to table {self.new_table_name()}",
         )
+        yield from self._partition(table)
         yield f"alter table {table.name} {change}"
+        yield f"alter table {table.name} coalesce partition 1"
 
     @action(1)
     def change_online(self, table: Table) -> Statements:
