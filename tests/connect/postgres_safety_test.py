@@ -94,6 +94,16 @@ def test_a_table_that_loses_its_key_stays_writable_and_stops_only_itself(shop):
     shop.assert_equal()
 
 
+def test_an_unlogged_table_is_a_problem_only_if_it_has_a_copy(shop):
+    shop.run("create unlogged table cache (id int)")
+    shop.start()
+    assert "public.cache is left out" in shop.warning()
+    shop.run("alter publication pabal_shop drop table t; alter table t set unlogged")
+    assert '"t" SET LOGGED' in shop.problem()
+    shop.worker.restart("shop")
+    assert '"t" SET LOGGED' in shop.problem()
+
+
 def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
     shop.start()
     with shop.server.connect() as other, other.transaction():

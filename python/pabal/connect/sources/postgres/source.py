@@ -117,6 +117,7 @@ class PostgresSource(LogSource):
         self._stream: Stream | None = None
         self._slot_asked_at = math.inf  # While a slot is being created.
         self._last_seen: dict[TableId, Table] = {}
+        self._was_sent: dict[TableId, bool] = {}  # Of the unlogged tables, before this start.
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
@@ -246,7 +247,7 @@ class PostgresSource(LogSource):
         for listing in self._selected:
             name = f"{listing.schema}.{listing.name}"
             is_followed = listing.oid in self._offset.get("tables", ())
-            if not (listing.is_logged or self.tables):
+            if not (listing.is_logged or self.tables or self._has_copies(listing)):
                 self._warn(f"table {name} is left out, because it is not logged")
             elif obstacle := publisher.obstacle(listing, is_followed=is_followed):
                 self._refuse_table(name, f"table {name} {obstacle}")
@@ -257,6 +258,12 @@ class PostgresSource(LogSource):
         tables = self._catalog.tables(usable)
         self._last_seen |= tables
         return tables
+
+    def _has_copies(self, listing: Listing) -> bool:
+        if listing.oid not in self._was_sent:
+            topics = map(self._topic, self._catalog.tables([listing]).values())
+            self._was_sent[listing.oid] = not all(map(self.context._topics.is_empty, topics))
+        return self._was_sent[listing.oid] or listing.oid in self._last_seen
 
     def _refuse_other_relations(self, listings: Sequence[Listing], schema: str) -> None:
         """Say why a name in ``tables`` is none of the tables, if it exists."""
