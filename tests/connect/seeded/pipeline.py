@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sqlite3
 import subprocess
 import sys
@@ -140,6 +141,15 @@ class Pipeline:
             for status in self._connectors.statuses().values()
             for subject, problem in status.problems.items()
         }
+
+    def left_out(self) -> dict[str, str]:
+        """Returns the unlogged tables that were never copied, of which the source only warns."""
+        warned = set(re.findall(r"table \S+\.(\w+) is left out", self.log()))
+        with self._cluster.admin() as admin:
+            topics = [one for one in admin.list_topics() if any(admin.list_offsets(one).values())]
+        copied = {topic.rpartition(".")[2] for topic in topics}
+        excuses = self._application.excuses()
+        return {table: excuses[table] for table in warned - copied if table in excuses}
 
     def log(self) -> str:
         return self._log.read_text()

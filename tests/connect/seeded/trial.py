@@ -76,7 +76,7 @@ def _take(step: Step, application: Application, pipeline: Pipeline) -> None:
     except TimeoutError as error:
         raise Fault("the worker does not obey", error) from None
     if step == CATCH_UP:
-        problems = pipeline.problems()
+        problems = pipeline.left_out() | pipeline.problems()
         with pipeline.target() as target:
             compare(application, target, problems)
 
