@@ -108,6 +108,7 @@ class DeltaSink(Location, LakeSink):
                 batches,
                 mode="overwrite",
                 schema_mode="overwrite",
+                target_file_size=self.batch_bytes,  # The library holds a file in memory.
                 commit_properties=delta.CommitProperties(max_commit_retries=0),
             )
         except delta.exceptions.CommitFailedError as error:
