@@ -10,6 +10,7 @@ import pytest
 from connect.databases import PASSWORD
 from connect.reading import Reader
 from pabal.connect import ConfigError, PostgresSource
+from pabal.connect.drivers.postgres import connect
 
 PARTS = "create table u (id int, day int) partition by list (day);"
 
@@ -148,12 +149,9 @@ def test_a_snapshot_that_is_not_being_read_gives_way_to_ddl(shop):
     assert sum(row.get("m") == 5 for row in rows) == 30000
 
 
-def test_the_time_limits_of_a_database_do_not_end_a_snapshot(shop):
-    limits = "select name from pg_settings where name ~ '^(statement|transaction|idle_.*)_timeout'"
-    for (name,) in shop.run(limits).fetchall():
-        shop.run(f"alter database {shop.name} set {name} = '300ms'")
-    reader = Reader(PostgresSource(shop.source["dsn"]), shop.name)
-    items = reader.items()
-    assert next(items)
-    shop.run("select pg_sleep(0.4)")
-    assert [records for records in items if records] == []
+def test_the_time_limits_of_a_database_do_not_apply_to_a_snapshot(shop):
+    limits = "from pg_settings where name ~ '^(statement|transaction|idle_.*session)_timeout'"
+    for (name,) in shop.run(f"select name {limits}").fetchall():
+        shop.run(f"alter database {shop.name} set {name} = '1h'")
+    with connect(shop.source["dsn"]) as connection:
+        assert connection.execute(f"select distinct setting {limits}").fetchall() == [("0",)]

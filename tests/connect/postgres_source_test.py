@@ -67,9 +67,10 @@ def test_snapshot_and_log_agree_on_every_type(database: Any, reader: Reader) -> 
     columns = ", ".join(f"c{i} {each[0]}" for i, each in enumerate(VALUES))
     database.execute(
         "drop table orders; create domain price numeric(8, 2); create type mood as enum ('calm');"
-        f"create table t ({columns}, g int generated always as (1) stored);"
-        "alter table t replica identity full"
+        f"create table t ({columns}); alter table t replica identity full"
     )
+    if database.info.server_version < 18_0000:  # Later versions send it.
+        database.execute("alter table t add g int generated always as (1) stored")
     for _ in ("snapshot", "log"):
         insert = f"insert into t values ({', '.join(['%s'] * len(VALUES))})"
         database.execute(insert, [each[1] for each in VALUES])
