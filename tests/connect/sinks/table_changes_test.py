@@ -143,15 +143,14 @@ def test_mysql_deletes_the_very_row(target: SqlTarget, count: int) -> None:
 
 
 @every_database
-def test_a_new_row_without_its_unchanged_columns_is_reported(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_new_row_without_its_unchanged_columns_is_a_problem(target: SqlTarget) -> None:
     task = target.task()
     task.write(record({"id": 1, "doc": "long"}, {"id": 1}, op="insert"))
-    for number in (1, 2):
-        assert "unchanged" not in caplog.text
+    for number in (1, 2, 2, 3):
         task.write(record({"id": number}, {"id": number}, op="update", unchanged=["doc"]))
-    assert "table orders got a row without the columns doc" in caplog.text
+    assert "its row 2 lacks the large values" in task.sink.status()["problems"]["orders"]
+    task.write(record({"id": 2, "doc": "long"}, {"id": 2}), record(None, {"id": 3}, op="delete"))
+    assert task.sink.status() == {}
 
 
 @every_database

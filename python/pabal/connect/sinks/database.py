@@ -315,11 +315,11 @@ class Database(ABC):
         if others:
             self.run(statement, table, columns, rows)
 
-    def lacks_any(self, table: Table, key: Sequence[str], rows: Rows) -> bool:
-        """Return whether one of these keys has no row."""
+    def has(self, table: Table, key: Sequence[str], values: Sequence[object]) -> bool:
+        """Return whether there is a row with this key."""
         where = self.where(table, key, lambda _: self.PARAMETER)
         sql = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
-        return not all(self.execute(sql, *row).fetchall() for row in rows)
+        return bool(self.execute(sql, *values).fetchall())
 
     def delete(self, table: Table, key: Sequence[str], rows: Rows) -> None:
         """Delete the rows with these keys."""

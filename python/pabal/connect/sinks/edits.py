@@ -13,6 +13,9 @@ from pabal.rows.json_values import to_text
 from pabal.rows.type_names import INTEGER_DIGITS
 
 _OF_BYTES = ("bytes", "any")
+_MAX_INCOMPLETE = 10_000
+
+Identity = tuple[str, ...]  # The values of a key, as texts.
 
 
 @dataclass(slots=True)
@@ -51,34 +54,35 @@ def read_as_declared(table: Table, edits: Sequence[Edit], types: Mapping[str, st
                         edit.row = edit.row | {column: value}
 
 
-def apply(database: Database, table: Table, edits: Sequence[Edit], mode: str) -> list[str]:
+def apply(
+    database: Database, table: Table, edits: Sequence[Edit], mode: str, incomplete: set[Identity]
+) -> None:
     """Leave the table as if the edits were applied one by one.
 
     The statements run in another order, so a constraint may fail that single edits would meet.
-    Returns the columns that an update has left out of a row that the table did not have.
+    ``incomplete`` has the keys of rows that were created by an update with unchanged columns.
     """
-    lost: set[str] = set()
     for key, group in groupby(edits, lambda edit: edit.key):
         run = list(group)
-        unchanged = {column for edit in run for column in edit.unchanged}
         if not key:
-            lost |= unchanged
             _apply_without_key(database, table, run)
         elif mode == "insert":
-            lost |= unchanged
             _apply_in_order(database, table, run)
         else:
             deleted, written = _net_effect(database, table, key, run)
-            for columns, rows in _grouped(database, table, deleted):
+            for columns, rows in _grouped(database, table, deleted.values()):
                 database.delete(table, columns, rows)
-            if unchanged and mode == "upsert":
-                partial = [row for row in written if not unchanged <= row.keys()]
-                if database.lacks_any(table, key, _values(database, table, key, partial)):
-                    lost |= unchanged
+            unchanged = {column for edit in run for column in edit.unchanged}
+            if (unchanged or incomplete) and mode == "upsert":
+                partial = {at: row for at, row in written.items() if not unchanged <= row.keys()}
+                incomplete.difference_update(deleted, written.keys() - partial.keys())
+                keys = _values(database, table, key, list(partial.values()))
+                for identity, values in zip(partial, keys, strict=True):
+                    if len(incomplete) < _MAX_INCOMPLETE and not database.has(table, key, values):
+                        incomplete.add(identity)
             write = database.update if mode == "update" else database.upsert
-            for columns, rows in _grouped(database, table, written):
+            for columns, rows in _grouped(database, table, written.values()):
                 write(table, columns, rows, key)
-    return sorted(lost)
 
 
 def _apply_without_key(database: Database, table: Table, edits: Sequence[Edit]) -> None:
@@ -115,10 +119,10 @@ def _apply_in_order(database: Database, table: Table, edits: Iterable[Edit]) -> 
 
 def _net_effect(
     database: Database, table: Table, key: Sequence[str], edits: Sequence[Edit]
-) -> tuple[Iterable[Row], Iterable[Row]]:
+) -> tuple[dict[Identity, Row], dict[Identity, Row]]:
     """Return the keys to delete, and the rows to write after that: one for each key."""
-    deleted: dict[tuple[str, ...], Row] = {}
-    written: dict[tuple[str, ...], Row] = {}
+    deleted: dict[Identity, Row] = {}
+    written: dict[Identity, Row] = {}
     for edit, values in zip(
         edits, _values(database, table, key, [edit.row for edit in edits]), strict=True
     ):
@@ -130,7 +134,7 @@ def _net_effect(
             written[identity] = written[identity] | edit.row
         else:
             written[identity] = edit.row
-    return deleted.values(), written.values()
+    return deleted, written
 
 
 def _grouped(

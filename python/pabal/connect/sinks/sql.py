@@ -120,6 +120,10 @@ class SqlSink(Sink, ABC):
                     lines.append(f"would create table {'.'.join(name)} for {topic}")
         return lines
 
+    def status(self) -> Mapping[str, object]:
+        problems = self._writer.problems()
+        return {"problems": problems} if problems else {}
+
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         self._shared.check(self.context.topic_ids, self._folded_name, self.context.log)
         return self._writer.offsets(partitions)

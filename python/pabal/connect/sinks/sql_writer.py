@@ -10,7 +10,7 @@ from itertools import groupby
 from pabal.connect.api import ConfigError, Context
 from pabal.connect.blocked import Blocked
 from pabal.connect.sinks.database import Cause, Database, Name, Table
-from pabal.connect.sinks.edits import Edit, apply
+from pabal.connect.sinks.edits import Edit, Identity, apply
 from pabal.connect.sinks.evolution import fold
 from pabal.connect.sinks.key_changes import KeyHistory, count_before_change, named, newest_key
 from pabal.connect.sinks.messages import Key, Message
@@ -47,6 +47,7 @@ class SqlWriter:
         self._offsets: dict[TopicPartition, Stored | None] = {}  # As read or written last.
         self._waits: dict[TopicPartition, tuple[int, Patience]] = {}  # With the row's offset.
         self._names: dict[str, Name] = {}  # The tables of all topics of the connector.
+        self._incomplete: dict[str, set[Identity]] = {}  # By table.
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
@@ -235,11 +236,23 @@ class SqlWriter:
         self._offsets.update(offsets)
 
     def _apply(self, table: Table, edits: Sequence[Edit]) -> None:
-        if incomplete := apply(self.database, table, edits, self.mode):
+        apply(
+            self.database, table, edits, self.mode, self._incomplete.setdefault(str(table), set())
+        )
+        if any(edit.unchanged and (self.mode == "insert" or not edit.key) for edit in edits):
             self.context._warn(
-                f"table {table} got a row without the columns {', '.join(incomplete)}, which its "
-                "update left out as unchanged; have the rows sent again with pabal connect snapshot"
+                f"table {table} gets rows without the large values that their updates left out as "
+                "unchanged; give the source's table REPLICA IDENTITY FULL"
             )
+
+    def problems(self) -> dict[str, str]:
+        """Return the tables that have rows of which only a part has arrived."""
+        return {
+            table: f"its row {', '.join(min(keys))} lacks the large values that an update left out "
+            "as unchanged, and others may: have the table sent again with pabal connect snapshot"
+            for table, keys in self._incomplete.items()
+            if keys
+        }
 
     def _offsets_after(self, messages: Sequence[Message]) -> dict[TopicPartition, Stored]:
         offsets: dict[TopicPartition, Stored] = {}
