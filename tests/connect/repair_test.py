@@ -82,8 +82,9 @@ def test_the_copy_is_equal_after_each_kind_of_ddl(shop, setup):
 def test_only_the_difference_is_sent_and_deletes_come_first(shop):
     shop.start()
     shop.news()
-    shop.run("vacuum full t")
-    assert shop.news() == []
+    for harmless in ("vacuum full t", "alter table t alter id type bigint"):
+        shop.run(harmless)
+        assert shop.news() == []
     shop.run("alter table t alter n type int using n * (id % 2)")
     assert shop.news() == [("snapshot", '{"id":2}')]
     shop.worker.stop("shop")

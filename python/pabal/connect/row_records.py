@@ -6,8 +6,10 @@ are in pabal's format, have a key, and went through neither; their values need n
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import marshal
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -149,4 +151,10 @@ def name_of_plain(key: bytes) -> bytes:
 
 def digest_of(value: bytes, columns: bytes | None) -> bytes:
     """Return a checksum of a row and its types."""
-    return hashlib.blake2b(value + (columns or b""), digest_size=16).digest()
+    return hashlib.blake2b(value + _without_sizes(columns or b""), digest_size=16).digest()
+
+
+@functools.lru_cache(64)
+def _without_sizes(columns: bytes) -> bytes:
+    """Leave out the digits of types: sinks widen a column when a row needs it."""
+    return re.sub(rb'(:"(?:int|decimal))[\d(,)]*', rb"\1", columns)
