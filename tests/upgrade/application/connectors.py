@@ -37,6 +37,8 @@ ALONE: dict[str, dict[str, Any]] = {
     },
     "guests": {"class": "lines", "path": "guests.log", "topics": ["visits"]},
 }
+# From format 3 on, there is also this one, whose file has two rows.
+PRICES = {"class": "csv", "path": "prices.csv", "topic": "prices", "key": ["item"]}
 # The workers of the group "hall" find these in their topic. The second one is paused.
 HERE = "upgrade.application.connectors"
 SHARED: dict[str, dict[str, Any]] = {

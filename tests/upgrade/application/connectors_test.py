@@ -12,6 +12,7 @@ from typing import Any
 import deltalake
 import duckdb
 import pyarrow.parquet
+import pytest
 from pyiceberg.catalog import load_catalog
 
 import pabal
@@ -63,11 +64,11 @@ def test_sources_and_sinks_go_on_from_their_offsets() -> None:
     with opened() as cluster:
         url = cluster.registry().url
         with cluster.worker() as worker:
-            assert sorted(worker.statuses()) == sorted(connectors.ALONE)
+            assert worker.statuses().keys() - {"prices"} == connectors.ALONE.keys()
             for name, config in connectors.alone(url).items():
                 worker.create(name, config)
             worker.wait_until_caught_up(retries=0)
-            written = {name: status.records for name, status in worker.statuses().items()}
+            written = {name: worker.status(name).records for name in connectors.ALONE}
         assert written == {name: 1 if name in ("door", "guests") else 2 for name in written}
 
         assert values(cluster, "visits") == [b"ann", b"bob", b"cyd"]
@@ -82,6 +83,19 @@ def test_sources_and_sinks_go_on_from_their_offsets() -> None:
     found = targets()
     assert found == dict.fromkeys(found, SALES)
     assert Path("guests.log").read_text() == "ann\nbob\ncyd\n"
+
+
+def test_a_source_of_csv_goes_on_with_the_same_types() -> None:
+    if not Path("prices.csv").exists():
+        pytest.skip("the source is newer than this format")
+    with Path("prices.csv").open("a", encoding="utf-8") as file:
+        file.write("oil;9,00\n")
+    with opened() as cluster, cluster.worker() as worker:
+        worker.create("prices", connectors.PRICES)
+        worker.wait_until_caught_up(retries=0)
+        rows = list(map(json.loads, values(cluster, "prices")))
+    assert [row["item"] for row in rows] == ["tea", "jam", "oil"]
+    assert len({type(row["price"]) for row in rows}) == 1
 
 
 def test_a_new_sink_reads_the_stored_change_records() -> None:

@@ -82,6 +82,8 @@ def write_connectors(cluster: pabal.Cluster, registry_url: str) -> None:
     with cluster.worker() as worker:
         for name, config in connectors.alone(registry_url).items():
             worker.create(name, config)
+        Path("prices.csv").write_text("item;price\ntea;2,50\njam;4,25\n", encoding="utf-8")
+        worker.create("prices", connectors.PRICES)
         worker.wait_until_caught_up(retries=0)
         connectors.change_till("insert into sales values (3, 'mate', 3.0)")
         worker.wait_until_caught_up(retries=0)
