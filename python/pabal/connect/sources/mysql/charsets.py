@@ -11,17 +11,9 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from pabal.connect.sources.mysql.connection import Connection
-from pabal.connect.sources.mysql.values import bytes_text
+from pabal.connect.sources.mysql.values import decoder
 
-# MySQL's latin1 is cp1252, with the five unassigned bytes as control characters.
-_LATIN1 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 160)}
-_EXACT_IN_PYTHON: dict[str, Callable[[bytes], str]] = {
-    **dict.fromkeys(("utf8", "utf8mb3", "utf8mb4"), bytes.decode),
-    **dict.fromkeys(("ucs2", "utf16"), lambda data: data.decode("utf-16-be")),
-    "utf16le": lambda data: data.decode("utf-16-le"),
-    "utf32": lambda data: data.decode("utf-32-be"),
-    "latin1": lambda data: data.decode("latin-1").translate(_LATIN1),
-}
+_EXACT_IN_PYTHON = ("utf8", "utf8mb3", "utf8mb4", "ucs2", "utf16", "utf16le", "utf32", "latin1")
 # The bytes of a character, in the sets where it may have several.
 _CHARACTERS = {
     **dict.fromkeys(("sjis", "cp932"), rb"[\x81-\x9f\xe0-\xfc]?."),
@@ -39,7 +31,7 @@ class Charset(NamedTuple):
     decode: Callable[[bytes], str]
 
 
-BINARY = Charset("binary", bytes_text)
+BINARY = Charset("binary", decoder("binary"))
 
 
 def by_collation(connection: Connection) -> dict[int, Charset]:
@@ -58,7 +50,7 @@ def _charset(connection: Connection, name: str) -> Charset:
     if name == BINARY.name:
         return BINARY
     if name in _EXACT_IN_PYTHON:
-        return Charset(name, _EXACT_IN_PYTHON[name])
+        return Charset(name, decoder(name))
     split = re.compile(_CHARACTERS.get(name, b"."), re.DOTALL).findall
     known: dict[bytes, str] = {}
 
