@@ -11,7 +11,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
-__all__ = ["Ledger", "Owner", "Row"]
+__all__ = ["Ledger", "Row"]
 
 Owner = Literal["mine", "other", "unknown"]  # Other tables and connectors may share a topic.
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Generic, TypeAlias, TypeVar
 
-__all__ = ["Headers", "Offset", "OffsetT", "SourceBatch", "SourceItem", "SourceRecord"]
+__all__ = ["Headers", "Offset", "OffsetT", "SourceBatch", "SourceRecord"]
 
 OffsetT = TypeVar("OffsetT")
 Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]

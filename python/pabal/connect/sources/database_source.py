@@ -28,7 +28,7 @@ from pabal.connect.sources.rows import (
 from pabal.connect.sources.shapes import Shape
 from pabal.rows import changes
 
-__all__ = ["DatabaseSource", "Items", "LogOffset", "Snapshot", "check_pattern"]
+__all__ = ["DatabaseSource", "LogOffset", "Snapshot", "check_pattern"]
 
 LogOffset = dict[str, Any]
 Items = Generator[SourceItem[LogOffset], None, None]

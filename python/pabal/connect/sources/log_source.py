@@ -17,7 +17,7 @@ from pabal.connect.api import ConfigError, Offset, SourceRecord
 from pabal.connect.sources.copier import Copier
 from pabal.connect.sources.database_source import (
     DatabaseSource,
-    Items,
+    Items as Items,
     LogOffset,
     Snapshot,
     check_pattern,
@@ -28,7 +28,6 @@ __all__ = [
     "BATCH_BYTES",
     "RESNAPSHOT",
     "WAIT",
-    "Items",
     "LogLost",
     "LogOffset",
     "LogSource",
