@@ -8,11 +8,12 @@ from functools import cached_property
 from typing import Any
 
 from pabal.connect.api import Offset, Rejected, SourceBatch, SourceRecord
+from pabal.connect.options import Options
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, encoded, header_list, transformed
 from pabal.rows import changes
 
-__all__ = ["Converted", "Pipeline", "records_of"]
+__all__ = ["Converted", "Pipeline", "decoders_of", "records_of"]
 
 
 @dataclass(slots=True)
@@ -50,13 +51,7 @@ class Pipeline:
 
     @cached_property
     def _decoders(self) -> list[Callable[[ConnectRecord], ConnectRecord]]:
-        if "avro" not in self._converters.values():
-            return []
-        from pabal.connect.converters import AvroDecoder
-
-        registry = self._options.registry_client()
-        sides = [side for side, name in self._converters.items() if name == "avro"]
-        return [AvroDecoder(side, registry) for side in reversed(sides)]
+        return decoders_of(self._options)
 
     def __call__(self, record: ConnectRecord) -> list[ConnectRecord]:
         """Return what is sent for a record. One that is refused is added to ``rejected``."""
@@ -86,6 +81,17 @@ class Pipeline:
         """Convert only the value of a record."""
         encoder = self._encoders.get("value")
         return transformed(record, [encoder])[0] if encoder else record
+
+
+def decoders_of(options: Options) -> list[Callable[[ConnectRecord], ConnectRecord]]:
+    """Return the steps that turn a connector's records into JSON. The value's types prevail."""
+    sides = [side for side, name in reversed(options.converters.items()) if name == "avro"]
+    if not sides:
+        return []
+    from pabal.connect.converters import AvroDecoder
+
+    registry = options.registry_client()
+    return [AvroDecoder(side, registry) for side in sides]
 
 
 def records_of(item: SourceRecord[Any] | SourceBatch[Any]) -> Iterator[ConnectRecord]:

@@ -11,6 +11,7 @@ from pabal.connect.api import ConfigError, RecordOrPlace, Rejected, Sink, requir
 from pabal.connect.batches import Batch, Place, RecordBatch, TableBatch, place_of
 from pabal.connect.calls import Caller
 from pabal.connect.offsets import sink_group
+from pabal.connect.pipeline import decoders_of
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.consumer import Consumer
@@ -39,7 +40,8 @@ class Writer:
         self._stack = stack
         defines = task.definition.defines
         self._keeps_offsets = defines("offsets")
-        self._transforms = [*self._decoders(), *task.definition.options.transforms]
+        options = task.definition.options
+        self._transforms: list[Transform] = [*decoders_of(options), *options.transforms]
         self._polls_arrow = defines("write_arrow") and not self._transforms
         self._schema = None
         if self._polls_arrow or not defines("write"):
@@ -61,14 +63,6 @@ class Writer:
             _are_others_behind=self._are_others_behind,
         )
         self.sink: Sink = stack.enter_context(opened)
-
-    def _decoders(self) -> Iterator[Transform]:
-        options = self._task.definition.options
-        for side, converter in reversed(options.converters.items()):  # The value's types prevail.
-            if converter == "avro":
-                from pabal.connect.converters import AvroDecoder
-
-                yield AvroDecoder(side, options.registry_client())
 
     def gather(self, timeout: float) -> None:
         """Add the records of one poll to the batch."""

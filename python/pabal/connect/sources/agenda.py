@@ -10,12 +10,13 @@ from pabal.connect.sources.rows import TableId
 from pabal.connect.table_topics import SnapshotRequest
 from pabal.real_time import backoff
 
-__all__ = ["PATIENCE", "Agenda", "Need", "Postponed"]
+__all__ = ["ALTERED", "PATIENCE", "Agenda", "Need", "Postponed"]
 
 _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
 _REST = 4  # A table that needs snapshots all the time gets at most a fifth of the time.
 PATIENCE = 4  # The failures of a snapshot after which the status tells of them.
+ALTERED = "the end of the changes to its schema"  # The usual reason for `Postponed`.
 
 
 class Postponed(Exception):

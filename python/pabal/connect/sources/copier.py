@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.kafka_config import suggestion
-from pabal.connect.sources.agenda import PATIENCE, Agenda, Need, Postponed
+from pabal.connect.sources.agenda import ALTERED, PATIENCE, Agenda, Need, Postponed
 from pabal.connect.sources.database_source import DatabaseSource, Items, Snapshot
 from pabal.connect.sources.held import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
@@ -413,7 +413,7 @@ class Copier:
                 except StopIteration:
                     break
             else:
-                raise Postponed("the end of the changes to its schema")
+                raise Postponed(ALTERED)
         self._agenda.finish(each, copy.began, monotonic())
         del self._copies[each]
         self._routes.pop(each, None)

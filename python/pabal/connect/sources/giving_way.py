@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
-from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.agenda import ALTERED, Postponed
 
 __all__ = ["giving_way"]
 
@@ -39,4 +39,4 @@ def giving_way(is_awaited: Callable[[], bool], disconnect: Callable[[], object])
         is_over.set()
         thread.join()
     if gave_way.is_set():
-        raise Postponed("the end of the changes to its schema")
+        raise Postponed(ALTERED)

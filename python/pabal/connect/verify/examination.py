@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from pabal.connect.api import ConfigError
-from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.verify.comparing import Findings, compare
 from pabal.connect.verify.flow import Flow
 from pabal.connect.verify.originals import Original, find_originals
@@ -47,7 +47,7 @@ class Examination:
 
     def _compare(self, stack: ExitStack) -> tuple[Pair, Findings]:
         """Compare, and start over if the table or its copy was altered meanwhile."""
-        flow, reason = self.flow, "the end of the changes to its schema"
+        flow, reason = self.flow, ALTERED
         pair = Pair(self.original, flow.sink.instance(), self.progress)
         for _ in attempts(monotonic() + flow.timeout, *_PAUSE_SECONDS):
             try:

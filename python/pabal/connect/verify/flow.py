@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from pabal.connect.definition import Definition
+from pabal.connect.pipeline import decoders_of
 from pabal.connect.status import ConnectorFailed, ConnectorStatus
 from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics.clients import Clients
@@ -92,7 +93,7 @@ class Flow:
         ends = {at: end for at, end in self.mark().items() if end > mark.get(at, 0)}
         if not ends:
             return
-        decoders = list(self._decoders())
+        decoders = decoders_of(self.source.options)
         with self.clients.consumer(isolation_level="read_uncommitted") as consumer:
             consumer.assign(ends)
             for at in ends.keys() & mark.keys():
@@ -110,14 +111,6 @@ class Flow:
                 with suppress(ConnectorFailed):  # `obstacles` tells it, if it matters.
                     self.connectors.wait_until_caught_up(name, timeout=self.timeout)
                 return
-
-    def _decoders(self) -> Iterator[_Decoder]:
-        options = self.source.options
-        for side, converter in reversed(options.converters.items()):
-            if converter == "avro":
-                from pabal.connect.converters import AvroDecoder
-
-                yield AvroDecoder(side, options.registry_client())
 
 
 def _change(record: Record, decoders: list[_Decoder]) -> Change:

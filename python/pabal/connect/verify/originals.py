@@ -7,10 +7,10 @@ from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import zip_longest
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from pabal.connect.definition import Definition
-from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.sources.log_source import LogSource, Snapshot, TableId
 from pabal.connect.sources.mysql import MysqlSource
 from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
@@ -18,6 +18,7 @@ from pabal.connect.sources.postgres import PostgresSource
 from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
 from pabal.connect.sources.rows import Batch, Encoder, Table, Transaction
 from pabal.connect.sources.sqlite import SqliteSource
+from pabal.connect.transforms import encoded, header_list
 from pabal.connect.verify.lines import PADDED, Columns, Lines, json_columns, lines_of
 from pabal.connect.verify.scans import scan_sqlite
 from pabal.rows.changes import Change
@@ -103,20 +104,16 @@ def _original(source: LogSource, table_id: TableId, table: Table) -> Original:
 
 def _changes(encoder: Encoder, batch: Batch) -> list[Change]:
     keys, values, headers = encoder.snapshot(batch, _NO_TRANSACTION)
-    named = [(name, _encoded(value)) for name, value in headers or ()]
+    named = header_list(headers)
     pairs = zip_longest(keys or (), values)
-    return [decode(_encoded(key), _encoded(value), named) for key, value in pairs]
-
-
-def _encoded(data: Any) -> Any:
-    return data.encode() if isinstance(data, str) else data
+    return [decode(encoded(key), encoded(value), named) for key, value in pairs]
 
 
 def _batches(source: LogSource, table_id: TableId, table: Table) -> Iterator[Batch]:
     with ExitStack() as stack:
         snapshot = _snapshot(source, table_id, table, stack)
         if snapshot.tables.get(table_id) != table:
-            raise Postponed("the end of the changes to its schema")
+            raise Postponed(ALTERED)
         yield from filter(None, stack.enter_context(closing(snapshot.read(table_id))))
 
 

@@ -11,7 +11,7 @@ from pabal import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.mysql import pymysql
-from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.sources.giving_way import giving_way
 from pabal.connect.sources.log_source import BATCH_BYTES, TableId
 from pabal.connect.sources.mysql import catalog, locks, values
@@ -19,7 +19,6 @@ from pabal.connect.sources.mysql.connection import Connection, error_code
 from pabal.connect.sources.rows import Column, Row, Table, Transaction
 
 _REBUILT = 1412  # The error for a table that is newer than the snapshot.
-_ALTERED = "the end of the changes to its schema"
 # Each gives the text that the log gives for the same value.
 _TO_TEXT: dict[str, Callable[[Any], str | None]] = {
     "boolean": lambda data: "f" if data == b"\0" else "t",
@@ -90,10 +89,10 @@ class MysqlSnapshot:
             if error_code(error) in locks.GAVE_UP:
                 raise Postponed("a lock that another session holds") from None
             if error_code(error) in (_REBUILT, *catalog.MISSING):
-                raise Postponed(_ALTERED) from None
+                raise Postponed(ALTERED) from None
             raise
         if catalog.describe(self._current, table.schema, table.name) != table:
-            raise Postponed(_ALTERED)
+            raise Postponed(ALTERED)
 
     def _batches(self, table: Table, query: str) -> Iterator[Sequence[Row]]:
         converters = [self._converter(table, column) for column in table.columns]

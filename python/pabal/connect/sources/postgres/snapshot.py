@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing
 from pabal import real_time
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import Connection, connect
-from pabal.connect.sources.agenda import Postponed
+from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.sources.giving_way import giving_way
 from pabal.connect.sources.log_source import TableId
 from pabal.connect.sources.postgres.catalog import Catalog
@@ -67,7 +67,7 @@ class PostgresSnapshot:
         yield from self._lock(connections[0], listing)
         # A table that was rewritten looks empty in an older snapshot.
         if not listing.is_published or self._has_changed(listing):
-            raise Postponed("the end of the changes to its schema")
+            raise Postponed(ALTERED)
         pages = self._catalog.value(_PAGES, table)
         for number in range(1, min(pages // PAGES_PER_CONNECTION + 1, self._max_connections)):
             if number == len(self._connections):
@@ -128,7 +128,7 @@ class PostgresSnapshot:
         except errors.LockNotAvailable:
             raise Postponed("a lock that another transaction holds") from None
         except (errors.UndefinedTable, errors.InvalidSchemaName):
-            raise Postponed("the end of the changes to its schema") from None
+            raise Postponed(ALTERED) from None
 
 
 def _from(listing: Listing) -> str:
