@@ -190,6 +190,10 @@ def test_a_repair_after_retention_is_complete_or_a_problem(
             worker.wait_until_caught_up()
         worker.restart("shop")
     assert len(values_of(cluster, "shop.t")) == (4 if key else 0)  # Two rows, and their deletes.
+    # Repairing the rows of one copy says nothing about the others.
+    worker._request_snapshot("shop", "t", [{"id": 1}], is_verified=True)
+    with pytest.raises(ConnectorFailed, match="copies may differ"):
+        worker.wait_until_caught_up()
     worker.snapshot("shop", "t")
     worker.wait_until_caught_up()
     with cluster.admin() as admin:

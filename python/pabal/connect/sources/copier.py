@@ -25,6 +25,7 @@ from typing import Any, NamedTuple
 
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.kafka_config import suggestion
+from pabal.connect.sources import doubts
 from pabal.connect.sources.agenda import ALTERED, PATIENCE, Agenda, Need, Postponed
 from pabal.connect.sources.database_source import DatabaseSource, Items, Snapshot
 from pabal.connect.sources.held import HeldChanges
@@ -183,8 +184,7 @@ class Copier:
             self._schedule(each, reason, keeps_rows=keeps_rows)
             return True
         if self._source._repairs:
-            doubt = f"it {reason}, has no key, and its topic has lost records: empty its copies"
-            self._store_entry("doubts", each, f"{doubt} and run pabal connect snapshot")
+            self._store_entry("doubts", each, doubts.without_key(reason))
         else:
             self._source._warn(
                 f"table {table} {reason}, so its copies may differ: run pabal connect snapshot"
@@ -221,7 +221,7 @@ class Copier:
         problems = {name: need.error for name, need in needs.items() if need.is_problem}
         for each, doubt in self._offset.get("doubts", {}).items():
             if each in names and names[each] not in needs:
-                problems[names[each]] = f"its changes are sent, but its copies may differ: {doubt}"
+                problems[names[each]] = doubts.as_problem(doubt)
         waits = [
             f"{need.error}, to take a snapshot of {name}"
             for name, need in needs.items()
@@ -303,7 +303,7 @@ class Copier:
             if set(key) != set(table.key) and not request.is_verified:
                 columns = ", ".join(table.key) or "no columns"
                 raise ConfigError(f"the key of {table} has {columns}, not {', '.join(key)}")
-        if request.keys is None or (request.is_verified and not request.keys):
+        if doubts.is_ended_by(request):
             self._store_entry("doubts", each, None)
         if request.keys is None or request.keys:
             chosen = request if table.key else ALL_ROWS
@@ -448,10 +448,9 @@ class Copier:
 
     def _note_doubt(self, each: TableId, copy: _Copy, cause: str) -> None:
         """Say that rows may have left a table for which no deletes could be sent."""
-        request, remedy = copy.need.request, "run pabal connect verify --repair"
+        request, remedy = copy.need.request, doubts.REMEDY
         if not copy.need.keeps_rows:
-            doubt = f"it {copy.need.reason}, and {cause}, so deletes may be missing: {remedy}"
-            self._store_entry("doubts", each, doubt)
+            self._store_entry("doubts", each, doubts.of_deletes(copy.need.reason, cause))
         elif request and request.keys is None:
             self._source._warn(f"{cause}, so deletes of {copy.table} may be missing: {remedy}")
 

@@ -18,6 +18,7 @@ from typing import Any, ClassVar
 from pabal import real_time
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.kafka_config import suggestion
+from pabal.connect.sources import doubts
 from pabal.connect.sources.log_source import RESNAPSHOT
 from pabal.connect.sources.polling import PollingSource
 from pabal.connect.sources.rows import Message, topic_name
@@ -119,11 +120,11 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if self._followed_version is None:
             return {}
         facts: dict[str, object] = {"pending_changes": max(0, self._log.last_id() - self._position)}
-        doubts = self._offset.get("doubts", {})
+        stored = self._offset.get("doubts", {})
         problems = {
-            table.name: f"its changes are sent, but its copies may differ: {doubts[table.name]}"
+            table.name: doubts.as_problem(stored[table.name])
             for table in self._followed.values()
-            if table.name in doubts
+            if table.name in stored
         }
         if problems := problems | self._problems:
             facts["problems"] = problems
@@ -221,8 +222,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
             request = ALL_ROWS
         if not (request or layout.key or topics.is_whole(topic)):  # Its rows would be doubled.
             end = next(change for change in unread if change.operation == END)
-            doubt = "it was altered, has no key, and its topic has lost records: empty its copies"
-            self._store_doubt(layout.table, f"{doubt} and run pabal connect snapshot")
+            self._store_doubt(layout.table, doubts.without_key("was altered"))
             yield Offset(self._advance(end))
             return
         origin = Origin(layout.table, topic)
@@ -241,8 +241,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if begin.values[0]:
             self._end_doubt(change)
         elif replacement.doubt and not layout.keeps_rows:
-            doubt = f"it was copied anew, and {replacement.doubt}, so deletes may be missing"
-            self._store_doubt(layout.table, f"{doubt}: run pabal connect verify --repair")
+            self._store_doubt(layout.table, doubts.of_deletes("was copied anew", replacement.doubt))
         yield Offset(self._advance(change))
 
     def _request_of(self, mark: Change) -> SnapshotRequest | None:
@@ -251,12 +250,12 @@ class SqliteSource(PollingSource[ChangeOffset]):
 
     def _end_doubt(self, end: Change) -> None:
         request = self._request_of(end)
-        if request and (request.is_verified or request.keys is None):
+        if request and doubts.is_ended_by(request):
             self._store_doubt(self._log.layouts[end.layout].table, None)
 
     def _store_doubt(self, table: str, doubt: str | None) -> None:
-        doubts = self._offset.get("doubts", {}) | {table: doubt}
-        self._offset = self._offset | {"doubts": {name: one for name, one in doubts.items() if one}}
+        stored = self._offset.get("doubts", {}) | {table: doubt}
+        self._offset = self._offset | {"doubts": {name: one for name, one in stored.items() if one}}
 
     def _message(self, change: Change) -> Message:
         encoder = self._encoders[change.layout]
