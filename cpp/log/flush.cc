@@ -80,6 +80,7 @@ void PartitionLog::flushed(const LogFlush& flush) {
     State& log = *state_;
     // The flush synced data that was truncated meanwhile.
     if (flush.truncations_ != log.truncations) return;
+    log.end_truncation();
     log.recovery_point = std::max(log.recovery_point, flush.standing_.end_offset);
     log.standing = flush.standing_;
     // Snapshots between segments are needed only until a newer one exists. If no producer has

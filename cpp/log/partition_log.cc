@@ -81,6 +81,7 @@ std::unique_ptr<Segment> PartitionLog::State::make_segment(Offset base, SegmentF
 
 IoStatus PartitionLog::State::roll(WallTime now) {
     REACHED("segment-rolls");
+    PABAL_TRY(sync_truncation());
     // Indexes and snapshots that cannot be written now are rebuilt when needed.
     (void)active().close_for_appends();
     if (producers_dirty) (void)write_producer_snapshot();
@@ -162,6 +163,7 @@ Result<PlannedAppend> PartitionLog::plan_append(const record::ValidatedBatch& ba
         }
     }
 
+    if (auto status = log.sync_truncation(); !status.ok()) return log.storage_error(status.error());
     const std::int64_t size = static_cast<std::int64_t>(batch.bytes.size());
     bool rolled = false;
     {
@@ -252,6 +254,7 @@ Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime n
         pieces.push_back({*batch, position, first_offset});
     }
 
+    if (auto status = log.sync_truncation(); !status.ok()) return log.storage_error(status.error());
     // Writes as many batches at once as fit into the segment.
     for (std::size_t first = 0; first < pieces.size();) {
         const Offset from = log.log_end;
@@ -288,6 +291,11 @@ Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime n
             batches.view().subspan(pieces[first].position, static_cast<std::size_t>(bytes));
         if (auto status = segment.write({&piece, 1}, bytes); !status.ok()) {
             if (!segment.usable()) log.offline_reason = status.error().message;
+            // The part that was written and cut off again may have held whole batches.
+            if (segment.usable() && last - first > 1) {
+                log.begin_truncation();
+                (void)log.sync_truncation();
+            }
             return log.storage_error(status.error());
         }
         if (segment.size() == 0) log.new_names = true;

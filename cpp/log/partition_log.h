@@ -243,8 +243,11 @@ public:
 
     // Removes everything from `offset` on, including a batch that begins before `offset` but
     // contains it. The caller must persist checkpoint() before the next append, because an older
-    // checkpoint covers removed records.
+    // checkpoint covers removed records. It should also flush; otherwise that append blocks until
+    // the truncation is durable.
     IoStatus truncate_to(Offset offset);
+    // Returns true from a truncation until the next flush or append.
+    bool truncation_is_unsynced() const;
     // Removes everything; the empty log starts again at `offset`.
     IoStatus truncate_fully_and_start_at(Offset offset);
     // Makes all records below `offset` unreadable, for DeleteRecords and retention. The caller must

@@ -19,6 +19,8 @@ class RecordBatchView;
 namespace pabal::log {
 
 inline constexpr std::string_view leader_epoch_file = "leader-epoch-checkpoint";
+// An empty file that tells the next process of a truncation that may not be durable.
+inline constexpr std::string_view truncation_marker_file = "pabal-truncating";
 
 struct PartitionLog::State {
     State(io::Disk& disk_port, std::string path, LogConfig rules, WallTime time)
@@ -43,6 +45,8 @@ struct PartitionLog::State {
     std::int64_t unflushed_bytes = 0;
     std::int64_t unflushed_records = 0;
     std::uint32_t truncations = 0;
+    // A loss of power may bring removed batches back. Nothing is appended while this is set.
+    bool truncation_unsynced = false;
     bool new_names = false;     // The directory changed since the last flush.
     bool epochs_dirty = false;  // The file differs from `epochs` above the log start offset.
     bool producers_dirty = false;
@@ -72,6 +76,13 @@ struct PartitionLog::State {
     IoStatus roll(WallTime now);
     // Updates everything except the bytes of the segment for an appended batch.
     IoStatus account(const BatchPlace& place, LeaderEpoch epoch, const ProducerBatch& producer);
+
+    // Notes that batches are about to be removed. Returns false if the marker cannot be created.
+    bool begin_truncation();
+    // Makes the removal durable, unless it is already. Blocks until the disk has answered.
+    IoStatus sync_truncation();
+    // Notes that the removal is durable.
+    void end_truncation();
 
     IoStatus write_epochs();
     IoStatus write_producer_snapshot();

@@ -88,6 +88,7 @@ IoStatus Recovery::run() {
 
     PABAL_TRY_ASSIGN(clean_, end_without_scan());
     if (!clean_) PABAL_TRY(scan());
+    PABAL_TRY(log_.sync_truncation());
     if (log_.log_end < checkpoint_.log_start_offset) {
         REACHED("recovery-begins-at-the-deleted");
         // All records here were deleted before the crash. The log continues at its log start
@@ -137,6 +138,10 @@ IoStatus Recovery::take_file(const io::DirectoryEntry& entry) {
     const std::string& name = entry.name;
     if (name == leader_epoch_file) {
         has_epochs_ = true;
+        return {};
+    }
+    if (name == truncation_marker_file) {
+        log_.truncation_unsynced = true;
         return {};
     }
     // Snapshots of the metadata quorum, which are not the log's.
@@ -254,11 +259,15 @@ IoStatus Recovery::make_segments() {
     return {};
 }
 
-// Rebuilds the epochs from all batches, including those below the recovery point, which no other
-// step reads.
+// Adds the epochs after the latest known one from the batches, including those below the recovery
+// point, which no other step reads.
 IoStatus Recovery::learn_epochs() {
-    for (const auto& segment : log_.segments) {
+    for (std::size_t i = 0; i < log_.segments.size(); ++i) {
+        const auto& segment = log_.segments[i];
         if (segment->size() == 0) continue;
+        const bool is_known = i + 1 < log_.segments.size() &&
+                              log_.epochs.epoch_of(log_.end_of_segment(i)) != log_.epochs.latest();
+        if (is_known) continue;
         // Legacy messages have no epochs. Writing the file anyway saves the next start this scan.
         log_.epochs_dirty = true;
         PABAL_TRY_ASSIGN(const auto file, segment->file());
@@ -281,6 +290,8 @@ IoStatus Recovery::read_epochs() {
     auto parsed = LeaderEpochHistory::parse(text);
     if (parsed.ok()) {
         log_.epochs = std::move(*parsed);
+        // A loss of power may have undone a truncation in the segments, but not in this file.
+        if (log_.truncation_unsynced && !checkpoint_.writes_survived) return learn_epochs();
     } else if (text.find_first_not_of('\0') == std::string::npos) {
         // The replaced file never reached the disk. The epochs are rebuilt from the batches.
         REACHED("epochs-are-learnt-again");
@@ -473,10 +484,9 @@ IoStatus Recovery::damaged(std::size_t index, std::int64_t position, std::int64_
         LogRepair{path(segment.base()), position, expected_, file_size - position, reason};
     REACHED("recovery-cuts-damage");
     if (SABOTAGED("recovery-leaves-the-damage")) return {};
+    log_.begin_truncation();
     PABAL_TRY(segment.truncate(position, expected_));
-    PABAL_TRY(drop_segments_after(index));
-    PABAL_TRY_ASSIGN(const auto file, segment.file());
-    return file->sync();
+    return drop_segments_after(index);
 }
 
 // Handles a segment before `index` that ends early, after a whole batch: its last writes are
@@ -498,6 +508,7 @@ IoStatus Recovery::damaged_between(std::size_t index) {
                               hint};
     }
     log_.repair = LogRepair{path(before.base()), before.size(), expected_, 0, reason};
+    log_.begin_truncation();
     return drop_segments_after(index - 1);
 }
 
@@ -529,8 +540,7 @@ IoResult<std::int64_t> Recovery::valid_batch_after(const io::File& file, std::in
     return std::int64_t{-1};
 }
 
-// Removes all segments after `index` durably. Without the sync, another loss of power could bring
-// removed records back, after the records that have taken their place.
+// Removes all segments after `index`, as part of a truncation that `run` syncs.
 IoStatus Recovery::drop_segments_after(std::size_t index) {
     if (log_.segments.size() == index + 1) return {};
     REACHED("recovery-drops-segments");
@@ -540,7 +550,7 @@ IoStatus Recovery::drop_segments_after(std::size_t index) {
         PABAL_TRY(log_.active().remove_files());
         log_.segments.pop_back();
     }
-    return log_.disk.sync_directory(log_.directory);
+    return {};
 }
 
 IoStatus Recovery::recover_producers() {

@@ -7,12 +7,49 @@
 
 namespace pabal::log {
 
+bool PartitionLog::State::begin_truncation() {
+    truncation_unsynced = true;
+    new_names = true;
+    const std::string marker = directory + "/" + std::string(truncation_marker_file);
+    return disk.open(marker, io::OpenMode::create).ok();
+}
+
+// Without this sync, a loss of power could undo the truncation and keep some of the later writes.
+// Where the sizes happen to fit, removed batches would then precede newer ones in a log that looks
+// intact, and the leader, which compares only the last leader epoch, would accept it.
+// Invariant: replicas-agree.
+IoStatus PartitionLog::State::sync_truncation() {
+    if (!truncation_unsynced) return {};
+    PABAL_TRY_ASSIGN(const auto file, active().file());
+    auto synced = file->sync();
+    if (synced.ok()) synced = disk.sync_directory(directory);
+    if (!synced.ok()) {
+        offline_reason = storage_error(synced.error()).message;
+        return synced;
+    }
+    end_truncation();
+    return {};
+}
+
+void PartitionLog::State::end_truncation() {
+    if (!truncation_unsynced) return;
+    truncation_unsynced = false;
+    // A marker that stays only makes the next start slower.
+    (void)disk.remove(directory + "/" + std::string(truncation_marker_file));
+    new_names = true;
+}
+
+bool PartitionLog::truncation_is_unsynced() const {
+    return state_->truncation_unsynced;
+}
+
 IoStatus PartitionLog::truncate_to(Offset offset) {
     State& log = *state_;
     if (!usable()) return IoError{0, log.offline_reason};
     if (offset >= log.log_end) return {};
     if (offset < log.segments.front()->base()) return truncate_fully_and_start_at(offset);
     ++log.truncations;
+    const bool marked = log.begin_truncation();
 
     // Removes the last segment first, so that a crash leaves no gap.
     while (log.segments.size() > 1 && log.active().base() > offset) {
@@ -33,11 +70,11 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
 
     log.log_end = end;
     log.log_start = std::min(log.log_start, end);
-    // The shorter length of this file becomes durable only with the next flush. That flush must
-    // therefore begin at this segment, even if new records go to another one. Otherwise a loss of
-    // power could bring removed records back, below records that were acknowledged since.
+    // The next flush makes the shorter length of this file durable, so it must begin here.
     log.recovery_point = std::min({log.recovery_point, end, active.base()});
     log.standing.reset();
+    // Without the marker, the next process would not know that the sync is still due.
+    if (!marked) PABAL_TRY(log.sync_truncation());
     if (log.epochs.truncate_from_end(end)) PABAL_TRY(log.write_epochs());
     if (!log.producers) return log.remove_snapshots_above(end);
     log.producers_dirty = true;

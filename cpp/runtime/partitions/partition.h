@@ -218,8 +218,8 @@ public:
     // Flushes the log and makes the journal forget its records so far, if it has any. False if that
     // failed or took too long.
     io::Task<bool> leave_journal(Instant deadline);
-    // Whether the next fetch may acknowledge the whole log. With flush.messages=1 that is false
-    // until the log is synced, which this call requests.
+    // Whether the next fetch may acknowledge the whole log. After a truncation, and with
+    // flush.messages=1, that is false until the log is synced, which this call requests.
     bool may_claim_end();
 
     // --- the in-sync replicas

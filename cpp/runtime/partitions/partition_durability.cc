@@ -24,6 +24,11 @@ bool Partition::needs_journal(std::uint32_t life, Offset end) const {
 }
 
 bool Partition::may_claim_end() {
+    // The fetched batches would have to wait for this sync on the shard, and block it.
+    if (log_ && log_->truncation_is_unsynced()) {
+        if (!flushing_) want_flush();
+        return false;
+    }
     if (!log_ || config_->log.flush_messages != 1) return true;
     const Offset end = log_->log_end_offset();
     if (durable_end_ >= end) return true;
