@@ -9,9 +9,8 @@
 namespace pabal::application {
 namespace {
 
-// A batch delays commits, queries and the other tasks of its thread.
-constexpr Duration batch_time = Duration::milliseconds(50);
-constexpr std::size_t first_batch_of_functions = 4;
+// A record of a repartition topic has many rows, whose columns should fit into the cache.
+constexpr std::size_t batch_bytes = 1 << 20;
 
 }  // namespace
 
@@ -31,18 +30,18 @@ ActiveTask::ActiveTask(Surroundings surroundings, Start start)
     : around_(std::move(surroundings)),
       id_(start.id),
       part_(around_.context->plan().parts[id_.part]),
-      saved_(saved_state_of(*around_.context, id_, around_.thread)),
+      states_(std::move(start.states)),
       marks_(std::move(start.marks)),
-      batch_size_(part_.calls_functions ? first_batch_of_functions : Reader::most_records),
-      task_(&around_.context->layout, id_, task_options(), around_.clock->wall_now()) {
+      task_(&around_.context->layout, id_, task_options(start), around_.clock->wall_now()) {
     const Context& context = *around_.context;
     for (const streams::TaskInput& source : streams::inputs_of(context.layout, id_)) {
         const std::size_t index = inputs_.size();
         const client::CommittedPosition& position = start.positions[index];
-        const bool is_users = !part_.is_global && context.plan().topics[source.topic].kind ==
-                                                      streams::Plan::Topic::Kind::source;
-        const std::int64_t reset_to =
-            is_users ? context.settings.reset_to : client::Assigned::log_start;
+        const streams::Plan::Topic& topic = context.plan().topics[source.topic];
+        const bool is_users = !part_.is_global && topic.kind == streams::Plan::Topic::Kind::source;
+        std::int64_t reset_to = is_users ? context.settings.reset_to : client::Assigned::log_start;
+        if (topic.is_table && reset_to == client::Assigned::log_end)
+            reset_to = client::Assigned::log_start;
         inputs_.push_back({source.topic, around_.reader->add(position, reset_to), position,
                            position, position.offset, position.leader_epoch, start.ends[index]});
         // After a crash, the end would be another one.
@@ -57,17 +56,20 @@ ActiveTask::~ActiveTask() {
     for (const Input& input : inputs_) around_.reader->remove(input.partition);
 }
 
-streams::Task::Options ActiveTask::task_options() {
+streams::Task::Options ActiveTask::task_options(const Start& start) {
     const Settings& settings = around_.context->settings;
+    std::vector<streams::State*> states;
+    for (const auto& local : states_) states.push_back(&local->state());
     return {.write = std::bind_front(&ActiveTask::write, this),
-            .saved = [this](std::size_t store) { return &saved_[place_of(store)]; },
+            .states = std::move(states),
             .global = around_.global,
             .max_record_bytes = settings.max_record_bytes,
-            .stops_at_end = settings.stops_at_end};
-}
-
-std::size_t ActiveTask::place_of(std::size_t store) const {
-    return static_cast<std::size_t>(std::ranges::find(part_.stores, store) - part_.stores.begin());
+            .smaller_limits = settings.smaller_record_limits,
+            .stops_at_end = settings.stops_at_end,
+            .closes_windows = settings.closes_windows,
+            .is_exactly_once = settings.is_exactly_once,
+            .is_first_start = std::ranges::all_of(
+                start.positions, [](const auto& position) { return position.offset < 0; })};
 }
 
 void ActiveTask::write(std::size_t topic, std::span<const streams::Record> records) {
@@ -93,11 +95,14 @@ bool ActiveTask::work() {
         if (!inputs_[index].partition->ready.empty()) task_.fell_behind(index);
     }
     bool has_read = false;
-    for (std::size_t index = 0; index < inputs_.size() && !task_.error(); ++index) {
+    // A slow function gets the rows that wait for it before more of them pile up.
+    const bool is_busy = has_more_ && part_.calls_functions;
+    for (std::size_t index = 0; index < inputs_.size() && !task_.error() && !is_busy; ++index) {
         has_read = read(index) || has_read;
     }
     if (task_.error()) return false;
-    if (has_read || is_advancing_) is_advancing_ = task_.advance(around_.clock->wall_now());
+    if (has_read || is_advancing_)
+        timed([&] { is_advancing_ = has_more_ = task_.advance(around_.clock->wall_now()); });
     return has_read || is_advancing_;
 }
 
@@ -110,6 +115,7 @@ bool ActiveTask::read(std::size_t index) {
     const bool is_wanted = !is_paused && task_.wants(index);
     if (is_paused || is_wanted) around_.reader->set_paused(partition, is_paused);
     if (is_paused) return false;
+    report_lost(index);
     const std::int64_t end = input.end >= 0 && !part_.is_global ? input.end : INT64_MAX;
     if (input.position >= end) {
         input.is_finished = true;
@@ -123,7 +129,7 @@ bool ActiveTask::read(std::size_t index) {
         return true;
     }
     if (!is_wanted || partition->ready.empty()) return false;
-    auto records = around_.reader->take(partition, batch_size_);
+    auto records = around_.reader->take(partition, batch_size(input));
     while (!records.empty() && records.back().offset >= end)
         records = records.first(records.size() - 1);
     input.position = std::min(partition->position, end);
@@ -133,19 +139,38 @@ bool ActiveTask::read(std::size_t index) {
     return true;
 }
 
+// The reader goes on at the log start if the records at its position were deleted.
+void ActiveTask::report_lost(std::size_t index) {
+    Input& input = inputs_[index];
+    const std::int64_t start = std::min(input.partition->position, input.partition->log_start_offset);
+    if (start <= input.position || input.partition->is_replaced) return;
+    task_.lost(index, std::exchange(input.position, start), start, around_.clock->wall_now());
+    input.has_moved = true;
+}
+
+std::size_t ActiveTask::batch_size(const Input& input) const {
+    std::size_t size = std::min(Reader::most_records, around_.paces->read.row_count());
+    if (part_.calls_at_commit) size = std::min(size, around_.paces->released.row_count());
+    return std::min(size, 1 + batch_bytes / (1 + input.record_bytes));
+}
+
 void ActiveTask::process(std::size_t index, std::span<const streams::Record> records) {
-    const Instant began = around_.clock->now();
-    task_.process(index, records, around_.clock->wall_now());
+    const Duration took = timed([&] { task_.process(index, records, around_.clock->wall_now()); });
+    around_.paces->read.took(records.size(), took);
     around_.totals->processed_count += records.size();
-    if (!part_.calls_functions) return;
-    const std::int64_t took =
-        std::max<std::int64_t>((around_.clock->now() - began).to_nanoseconds(), 1);
-    const auto fitting =
-        static_cast<std::size_t>(std::ssize(records) * batch_time.to_nanoseconds() / took);
-    // A small batch says little: the function may have a high cost for each call.
-    if (records.size() < batch_size_ && took < batch_time.to_nanoseconds()) return;
-    batch_size_ =
-        std::clamp<std::size_t>(fitting, 1, std::min(8 * batch_size_, Reader::most_records));
+    uncommitted_count_ += records.size();
+    std::size_t bytes = 0;
+    for (const streams::Record& record : records) bytes += record.value.size();
+    inputs_[index].record_bytes = bytes / records.size();
+}
+
+Duration ActiveTask::timed(const std::function<void()>& call) {
+    if (part_.calls_functions) task_.pace(around_.paces->released.row_count());
+    const Instant began = around_.clock->now();
+    call();
+    const Duration took = around_.clock->now() - began;
+    around_.paces->released.took(task_.released_count(), took);
+    return took;
 }
 
 void ActiveTask::shed() {
@@ -164,8 +189,8 @@ void ActiveTask::note_catching_up() {
 }
 
 Status ActiveTask::status() const {
-    for (const SavedPartition& saved : saved_) {
-        if (!saved.status().ok()) return store_failure(saved.status().error());
+    for (const auto& local : states_) {
+        if (!local->status().ok()) return store_failure(local->status().error());
     }
     if (task_.error()) return fatal(*task_.error());
     return {};
@@ -177,10 +202,22 @@ bool ActiveTask::needs_commit() const {
            task_.has_changes(around_.clock->wall_now());
 }
 
+bool ActiveTask::is_commit_urgent() const {
+    return part_.calls_at_commit && uncommitted_count_ >= around_.paces->released.row_count();
+}
+
+bool ActiveTask::is_at_end() const {
+    return std::ranges::all_of(inputs_, [](const Input& input) {
+        return input.partition->last_stable_offset >= 0 &&
+               input.position >= input.partition->last_stable_offset;
+    });
+}
+
 void ActiveTask::flush() {
     if (!has_positions_) return;
     const bool has_changes = needs_commit();
-    task_.flush(around_.clock->wall_now());
+    timed([&] { task_.flush(around_.clock->wall_now()); });
+    uncommitted_count_ = 0;
     if (has_changes) is_advancing_ = true;  // The updates of a table may need further passes.
     // Records are never committed without positions, because only those are checked against the
     // group. Invariant: each-input-has-one-effect.
@@ -230,27 +267,31 @@ void ActiveTask::committed() {
     note_catching_up();
 }
 
+// Each store has its own changelog, but those of a global task have one position. If a crash leaves
+// them with different marks, the next start builds them anew.
+std::vector<Mark> ActiveTask::marks_of(std::size_t place) const {
+    return part_.is_global ? marks_ : std::vector{marks_[place]};
+}
+
 Status ActiveTask::save() {
-    if (!has_positions_) return {};
-    // Each store has its own changelog, but those of a global task have one position.
-    std::vector<io::StoreBatch> batches(part_.is_global ? 1 : saved_.size());
-    const auto batch_of = [&](std::size_t place) { return &batches[part_.is_global ? 0 : place]; };
-    task_.save([&](std::size_t store, std::string_view key, std::string_view value) {
-        const std::size_t place = place_of(store);
-        saved_[place].set(batch_of(place), key, value);
-    });
-    const bool has_moved = !std::exchange(is_saved_, true);
-    for (std::size_t place = 0; place < saved_.size(); ++place) {
-        if (!has_moved && batch_of(place)->empty()) continue;
-        saved_[place].set_marks(batch_of(place),
-                                part_.is_global ? marks_ : std::vector{marks_[place]});
-    }
-    for (const io::StoreBatch& batch : batches) {
-        if (batch.empty()) continue;
-        const IoStatus written = around_.context->store->write(batch, io::Durability::logged);
+    if (std::exchange(is_saved_, true)) return {};
+    for (std::size_t place = 0; place < states_.size(); ++place) {
+        const IoStatus written = states_[place]->save(marks_of(place));
         if (!written.ok()) return store_failure(written.error());
     }
     return {};
+}
+
+Status ActiveTask::shrink(std::size_t most_bytes) {
+    for (std::size_t place = 0; place < states_.size(); ++place) {
+        const IoStatus shrunk = states_[place]->shrink(most_bytes, marks_of(place));
+        if (!shrunk.ok()) return store_failure(shrunk.error());
+    }
+    return {};
+}
+
+void ActiveTask::list_sizes(std::vector<std::size_t>* sizes) const {
+    for (const auto& local : states_) sizes->push_back(local->memory_bytes());
 }
 
 void ActiveTask::list_consumed(std::vector<client::CommittedPosition>* positions) const {

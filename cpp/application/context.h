@@ -16,17 +16,16 @@ namespace pabal::application {
 // How `Settings::memory_bytes` is divided.
 struct Budget {
     explicit Budget(const Settings& settings)
-        : store_bytes(settings.memory_bytes / 4),
-          task_bytes((settings.memory_bytes - store_bytes) / settings.thread_count / 4),
-          restored_bytes(task_bytes),
-          fetched_bytes(std::min<std::size_t>(task_bytes / 4, 32 << 20)),
+        : store_bytes(settings.memory_bytes / 8),
+          state_bytes(settings.memory_bytes / 8 * 5 / settings.thread_count),
+          fetched_bytes(
+              std::min<std::size_t>(settings.memory_bytes / 32 / settings.thread_count, 32 << 20)),
           unsent_bytes(fetched_bytes) {}
 
     std::size_t store_bytes;
-    // The others are for each thread. The rest is for the copies of changed state that a commit and
-    // a save make, and for the batch that is being processed.
-    std::size_t task_bytes;
-    std::size_t restored_bytes;  // Read from changelogs, and not in the store yet.
+    // The others are for each thread. The rest is for the batch that is being processed, and for
+    // the copies that a commit, a save and an eviction make.
+    std::size_t state_bytes;  // Of the tasks that run, and of those that restore.
     std::size_t fetched_bytes;
     std::size_t unsent_bytes;
 };

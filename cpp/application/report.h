@@ -63,6 +63,7 @@ struct ThreadReport {
     Totals totals;
     std::size_t memory_bytes = 0;  // Without the store's.
     Duration age;  // Of this report. It grows while a function keeps the thread from working.
+    std::size_t failed_commit_count = 0;  // Since the last one that has succeeded.
     std::string last_abort;  // Why its tasks last went back to their commit; empty if never.
 };
 

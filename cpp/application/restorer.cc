@@ -1,6 +1,7 @@
 #include "application/restorer.h"
 
 #include <algorithm>
+#include <numeric>
 
 #include "application/commit_metadata.h"
 #include "application/errors.h"
@@ -16,8 +17,6 @@ constexpr Duration loss_patience = Duration::seconds(30);
 constexpr Duration standby_write_interval = Duration::seconds(1);
 // A standby that lacks no more records than this can take over within moments.
 constexpr std::int64_t warm_lag = 10'000;
-// What a record takes in a batch and while it is sorted, besides its key and value.
-constexpr std::size_t bytes_per_change = 160;
 
 }  // namespace
 
@@ -56,10 +55,7 @@ void Restorer::follow(const TaskSet& standby, const TaskSet& starting, BrokerId 
 }
 
 void Restorer::drop(Follower* follower) {
-    for (const Copy& copy : std::exchange(follower->copies, {})) {
-        reader_.remove(copy.partition);
-        unwritten_bytes_ -= copy.batch_bytes;
-    }
+    for (const Copy& copy : std::exchange(follower->copies, {})) reader_.remove(copy.partition);
     follower->is_open = follower->is_starting = false;
     ++follower->version;
 }
@@ -195,7 +191,8 @@ IoStatus Restorer::open(Follower* follower, const Offsets& ends) {
     const WallTime now = ports_.clock.wall_now();
     const std::vector<std::size_t>& stores = context_.plan().parts[follower->id.part].stores;
     for (SavedPartition& saved : saved_state_of(context_, follower->id, thread_)) {
-        const std::size_t topic = context_.plan().stores[stores[follower->copies.size()]].changelog;
+        const std::size_t store = stores[follower->copies.size()];
+        const std::size_t topic = context_.plan().stores[store].changelog;
         const client::NamedPartition name = context_.named(topic, follower->id.partition);
         const TopicId id = topic_ids_.at(name.topic);
         PABAL_TRY_ASSIGN(std::vector<Mark> marks, saved.marks());
@@ -208,9 +205,19 @@ IoStatus Restorer::open(Follower* follower, const Offsets& ends) {
         }
         const Reader::Partition partition =
             reader_.add({name, marks[0].offset, -1, "", id}, client::Assigned::no_reset);
-        follower->copies.push_back({topic, std::move(saved), partition, marks[0], ends.at(name)});
+        follower->copies.push_back({store, saved, local_state(store, saved), 0, partition, marks[0],
+                                    ends.at(name), marks[0].offset});
     }
     return {};
+}
+
+std::size_t Restorer::changelog_of(const Copy& copy) const {
+    return context_.plan().stores[copy.store].changelog;
+}
+
+std::shared_ptr<LocalState> Restorer::local_state(std::size_t store,
+                                                  const SavedPartition& saved) const {
+    return std::make_shared<LocalState>(saved, context_.plan().stores[store].is_queryable);
 }
 
 // A global task has no changelogs. It starts at once, and reads its sources from the marks on.
@@ -225,9 +232,13 @@ IoStatus Restorer::open_global(Follower* follower, const Offsets& ends) {
         if (place == 0) marks = own;
         fits = fits && own == marks && marks.size() == inputs.size();
     }
+    const std::vector<streams::TaskInput> sources = streams::inputs_of(context_.layout, follower->id);
     for (std::size_t index = 0; index < inputs.size() && fits; ++index) {
-        fits = marks[index].fits(topic_ids_.at(inputs[index].topic), ends.at(inputs[index]), now,
-                                 context_.settings.tombstone_retention);
+        const auto& retentions = context_.settings.source_tombstone_retention;
+        const auto own = retentions.find(sources[index].topic);
+        fits = marks[index].fits(
+            topic_ids_.at(inputs[index].topic), ends.at(inputs[index]), now,
+            own != retentions.end() ? own->second : context_.settings.tombstone_retention);
     }
     if (!fits) {
         for (SavedPartition& saved : stores) PABAL_TRY(saved.wipe());
@@ -240,6 +251,8 @@ IoStatus Restorer::open_global(Follower* follower, const Offsets& ends) {
         start.positions.push_back({inputs[index], mark.offset, -1, mark.checkpoint, mark.topic_id});
         start.ends.push_back(ends.at(inputs[index]));
     }
+    for (const std::size_t store : context_.plan().parts[follower->id.part].stores)
+        start.states.push_back(local_state(store, stores[start.states.size()]));
     return {};
 }
 
@@ -285,7 +298,7 @@ Status Restorer::take_positions(Follower* follower,
         start.ends.push_back(has_end ? source_ends_->at(name) : -1);
     }
     for (Copy& copy : follower->copies) {
-        copy.end = ends.at(context_.named(copy.topic, follower->id.partition));
+        copy.end = ends.at(context_.named(changelog_of(copy), follower->id.partition));
         if (copy.end < committed_ends[copy.mark.topic_id]) {
             REACHED("changelog-ends-before-its-commit");
             const Instant now = ports_.clock.now();
@@ -301,13 +314,15 @@ Status Restorer::take_positions(Follower* follower,
 
 // --- Copying
 
-bool Restorer::work() {
+bool Restorer::work(std::size_t most_bytes) {
     if (followers_.empty()) return false;
+    if (writing_.empty()) start_writing(most_bytes);
+    const bool has_room = state_bytes() <= most_bytes + excess_bytes_;
     bool has_read = false;
     for (const auto& [id, follower] : followers_) {
         bool is_close = follower->is_open;
         for (Copy& copy : follower->copies) {
-            has_read = read(&copy) || has_read;
+            if (has_room && !follower->is_writing) has_read = read(&copy) || has_read;
             const std::int64_t stable = copy.partition->last_stable_offset;
             is_close =
                 is_close && (stable < 0 ? copy.end : stable) - copy.partition->position <= warm_lag;
@@ -317,81 +332,85 @@ bool Restorer::work() {
     // `read` has dealt with positions that are out of range.
     const Status fetched = reader_.take_error();
     if (!fetched.ok() && is_fatal(fetched.error().code)) status_ = fetched;
-    const std::size_t before = unwritten_bytes_;
-    if (writing_.empty()) start_writing();
-    return has_read || unwritten_bytes_ < before;
+    return has_read;
 }
 
 bool Restorer::read(Copy* copy) {
     const Reader::Partition& partition = copy->partition;
-    const bool is_out_of_range =
-        partition->position < 0 && partition->reset_to == client::Assigned::no_reset;
-    if (is_out_of_range && writing_.empty()) {
-        fail(copy->saved.wipe());
-        unwritten_bytes_ -= std::exchange(copy->batch_bytes, 0);
-        copy->batch = {};
+    if (partition->position < 0 && partition->reset_to == client::Assigned::no_reset) {
+        fail(copy->saved.wipe());  // The position was out of range.
+        copy->local = local_state(copy->store, copy->saved);
         copy->mark = {copy->mark.topic_id, 0, ports_.clock.wall_now()};
+        copy->saved_offset = 0;
         reader_.seek(partition, -1);
     }
     if (const auto at = reader_.take_end(partition)) copy->mark.as_of = *at;
-    // The other half is for the batches that are being written.
-    if (partition->ready.empty() || unwritten_bytes_ >= context_.budget.restored_bytes / 2)
-        return false;
-    const auto records = reader_.take(partition, Reader::most_records);
-    std::size_t bytes = 0;
-    for (const streams::Record& record : records) {
-        copy->saved.set(&copy->batch, record.key, record.value);
-        bytes += record.key.size() + record.value.size() + bytes_per_change;
+    const bool has_records = !partition->ready.empty();
+    if (has_records) {
+        const auto records = reader_.take(partition, Reader::most_records);
+        copy->local->state().restore(records);
+        totals_.restored_count += records.size();
     }
-    copy->batch_bytes += bytes;
-    unwritten_bytes_ += bytes;
-    totals_.restored_count += records.size();
-    return true;
+    copy->mark.offset = std::max(copy->mark.offset, partition->position);
+    copy->memory_bytes = copy->local->memory_bytes();
+    return has_records;
 }
 
-// Large batches are much cheaper for each record, so a batch is written only when it has to be.
-void Restorer::start_writing() {
-    const Instant now = ports_.clock.now();
-    std::size_t largest_bytes = SIZE_MAX;
-    if (unwritten_bytes_ >= context_.budget.restored_bytes / 2) {
-        largest_bytes = 0;
-        for (const auto& [id, follower] : followers_) {
-            for (const Copy& copy : follower->copies) {
-                largest_bytes = std::max(largest_bytes, copy.batch_bytes);
-            }
-        }
+std::vector<std::size_t> Restorer::state_sizes() const {
+    std::vector<std::size_t> sizes;
+    for (const auto& [id, follower] : followers_) {
+        for (const Copy& copy : follower->copies) sizes.push_back(copy.memory_bytes);
     }
-    std::vector<io::StoreBatch> batches;
+    return sizes;
+}
+
+std::size_t Restorer::state_bytes() const {
+    const std::vector<std::size_t> sizes = state_sizes();
+    return std::reduce(sizes.begin(), sizes.end());
+}
+
+// Writes when the memory is short, and for standbys that have caught up.
+void Restorer::start_writing(std::size_t most_bytes) {
+    const Instant now = ports_.clock.now();
+    const bool is_short = state_bytes() > most_bytes + excess_bytes_;
+    const std::size_t share = is_short ? fair_share(state_sizes(), most_bytes) : SIZE_MAX;
+    std::vector<Write> writes;
     for (const auto& [id, follower] : followers_) {
         for (Copy& copy : follower->copies) {
-            const std::int64_t position = copy.partition->position;
-            const bool is_due =
-                follower->start ||
-                (follower->is_warm && now - copy.written_at >= standby_write_interval);
-            const bool must_write =
-                (is_due && position >= copy.end) || copy.batch_bytes >= largest_bytes;
-            if (position <= copy.mark.offset || !must_write) continue;
-            copy.mark.offset = position;
-            copy.written_at = now;
-            copy.saved.set_marks(&copy.batch, {copy.mark});
-            batches.push_back(std::exchange(copy.batch, {}));
-            unwritten_bytes_ -= std::exchange(copy.batch_bytes, 0);
+            if (copy.memory_bytes > share) {
+                writes.emplace_back([local = copy.local, mark = copy.mark, share] {
+                    return local->shrink(share, {mark});
+                });
+            } else if (!follower->is_starting && follower->is_warm &&
+                       copy.mark.offset > copy.saved_offset &&
+                       now - copy.saved_at >= standby_write_interval) {
+                copy.saved_offset = copy.mark.offset;
+                copy.saved_at = now;
+                writes.emplace_back(
+                    [local = copy.local, mark = copy.mark] { return local->save({mark}); });
+            } else {
+                continue;
+            }
             if (!std::exchange(follower->is_writing, true)) writing_.push_back(follower);
         }
     }
-    if (!batches.empty()) tasks_.start(write(std::move(batches)));
+    if (!writes.empty()) tasks_.start(write(std::move(writes), is_short ? most_bytes : SIZE_MAX));
 }
 
-io::Task<void> Restorer::write(std::vector<io::StoreBatch> batches) {
+io::Task<void> Restorer::write(std::vector<Write> writes, std::size_t most_bytes) {
     IoStatus written;
     std::function<void()> work = [&] {
-        for (const io::StoreBatch& batch : std::exchange(batches, {})) {
-            if (written.ok()) written = context_.store->write(batch, io::Durability::logged);
+        for (const Write& one : writes) {
+            if (written.ok()) written = one();
         }
     };
     co_await ports_.disk.run(std::move(work));
     fail(written);
-    for (const auto& follower : std::exchange(writing_, {})) follower->is_writing = false;
+    for (const auto& follower : std::exchange(writing_, {})) {
+        follower->is_writing = false;
+        for (Copy& copy : follower->copies) copy.memory_bytes = copy.local->memory_bytes();
+    }
+    excess_bytes_ = state_bytes() > most_bytes ? state_bytes() : 0;
     progress_.notify_all();
     changed_();
 }
@@ -402,9 +421,7 @@ void Restorer::fail(const IoStatus& status) {
 
 std::vector<Start> Restorer::take_ready(bool is_global) {
     std::vector<Start> ready;
-    const auto is_complete = [](const Copy& copy) {
-        return copy.mark.offset >= copy.end && copy.batch.empty();
-    };
+    const auto is_complete = [](const Copy& copy) { return copy.mark.offset >= copy.end; };
     std::erase_if(followers_, [&](const auto& entry) {
         Follower& follower = *entry.second;
         if (context_.plan().parts[follower.id.part].is_global != is_global) return false;
@@ -414,6 +431,7 @@ std::vector<Start> Restorer::take_ready(bool is_global) {
         for (const Copy& copy : follower.copies) {
             ready.back().marks.push_back(
                 {copy.mark.topic_id, copy.mark.offset, ports_.clock.wall_now()});
+            ready.back().states.push_back(copy.local);
         }
         drop(&follower);
         return true;
@@ -438,7 +456,7 @@ void Restorer::report(std::vector<TaskReport>* reports) const {
         reports->push_back({id, thread_, follower->is_starting ? Role::restoring : Role::standby});
         for (const Copy& copy : follower->copies) {
             reports->back().inputs.push_back(
-                {copy.topic, id.partition, copy.partition->position, copy.mark.offset,
+                {changelog_of(copy), id.partition, copy.partition->position, copy.mark.offset,
                  std::max(copy.end, copy.partition->last_stable_offset)});
         }
     }

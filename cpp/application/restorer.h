@@ -1,7 +1,7 @@
-// Brings the saved state of tasks up to date, for standbys and for tasks that are to start. It
-// copies changelog records straight into the store, from the saved mark on. Requests and writes run
-// in the background, so they never hold up the running tasks. Owned by a worker, which awaits
-// `stop` before it destroys the restorer.
+// Brings the state of tasks up to date, for standbys and for tasks that are to start. It applies
+// the records of their changelogs, from the saved mark on. Requests and writes run in the
+// background, so they never hold up the running tasks. Owned by a worker, which awaits `stop`
+// before it destroys the restorer.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,6 @@
 #include "application/assignor.h"
 #include "application/context.h"
 #include "application/reader.h"
-#include "application/saved_partition.h"
 #include "io/condition.h"
 
 namespace pabal::application {
@@ -30,8 +29,9 @@ public:
     void follow(const TaskSet& standby, const TaskSet& starting, BrokerId coordinator);
     // Forgets the committed positions that it has fetched, because others may have committed since.
     void forget_positions();
-    // Copies a batch of each changelog. Returns true if there may be more to do.
-    bool work();
+    // Applies a batch of each changelog, within `most_bytes` of state in memory. Returns true if
+    // there may be more to do.
+    bool work(std::size_t most_bytes);
     // Returns the global tasks that can start, or the others, and stops following them.
     std::vector<Start> take_ready(bool is_global);
     // Errors are fatal.
@@ -41,23 +41,26 @@ public:
     bool is_releasing() const;
     // Returns the standbys that have caught up.
     TaskSet warm() const;
-    std::size_t memory_bytes() { return unwritten_bytes_ + reader_.fetched_bytes(); }
+    std::size_t state_bytes() const;
+    std::size_t memory_bytes() { return state_bytes() + reader_.fetched_bytes(); }
     void report(std::vector<TaskReport>* reports) const;
 
     io::Task<void> stop();
 
 private:
-    // One changelog partition on its way into the store.
+    // One changelog partition on its way into the state.
     struct Copy {
-        std::size_t topic = 0;
+        std::size_t store = 0;
         SavedPartition saved;
+        std::shared_ptr<LocalState> local;  // Belongs to the disk's thread while that writes.
+        std::size_t memory_bytes = 0;       // Of `local`.
         Reader::Partition partition;
-        Mark mark;             // Of what is written, or being written.
+        Mark mark;             // Of what `local` has.
         std::int64_t end = 0;  // Its high watermark, as last listed.
-        io::StoreBatch batch;  // The records from the mark to the position.
-        std::size_t batch_bytes = 0;
-        Instant written_at;
+        std::int64_t saved_offset = 0;
+        Instant saved_at;
     };
+    using Write = std::function<IoStatus()>;
     struct Follower {
         TaskId id;
         std::vector<Copy> copies;  // Empty until it is open.
@@ -86,9 +89,12 @@ private:
                           const Offsets& ends);
     std::vector<client::NamedPartition> copied_by(const Followers& followers) const;
 
+    std::size_t changelog_of(const Copy& copy) const;
+    std::shared_ptr<LocalState> local_state(std::size_t store, const SavedPartition& saved) const;
     bool read(Copy* copy);
-    void start_writing();
-    io::Task<void> write(std::vector<io::StoreBatch> batches);
+    std::vector<std::size_t> state_sizes() const;
+    void start_writing(std::size_t most_bytes);
+    io::Task<void> write(std::vector<Write> writes, std::size_t most_bytes);
     void fail(const IoStatus& status);
 
     io::Ports& ports_;
@@ -104,7 +110,7 @@ private:
     Followers writing_;
     std::map<std::string, TopicId> topic_ids_;  // As first seen.
     std::optional<Offsets> source_ends_;        // If the application stops there.
-    std::size_t unwritten_bytes_ = 0;           // In the batches of the copies.
+    std::size_t excess_bytes_ = 0;  // What the states took, if the last eviction did not suffice.
     bool is_stopping_ = false;
     Status status_;
 };

@@ -26,11 +26,17 @@ std::string SavedPartition::key_of(std::string_view key) const {
     return whole;
 }
 
-std::optional<std::string> SavedPartition::get(std::string_view key) {
-    auto value = store_->get(key_of(key));
-    if (value.ok()) return std::move(*value);
-    if (status_.ok()) status_ = value.error();
-    return std::nullopt;
+void SavedPartition::get(std::span<const std::string_view> keys, const Found& found) {
+    std::string bytes;
+    for (const std::string_view key : keys) bytes.append(prefix_).append(key);
+    std::vector<std::string_view> whole;
+    whole.reserve(keys.size());
+    for (std::string_view rest = bytes; const std::string_view key : keys) {
+        whole.push_back(rest.substr(0, prefix_.size() + key.size()));
+        rest.remove_prefix(whole.back().size());
+    }
+    const IoStatus read = store_->get_many(whole, found);
+    if (status_.ok()) status_ = read;
 }
 
 void SavedPartition::scan(std::string_view prefix, std::string_view from, const Visit& visit) {
@@ -59,16 +65,8 @@ IoResult<std::vector<Mark>> SavedPartition::marks() const {
     return marks;
 }
 
-void SavedPartition::set(io::StoreBatch* batch, std::string_view key,
-                         std::string_view value) const {
-    if (value.data() == nullptr) {
-        batch->remove(key_of(key));
-    } else {
-        batch->put(key_of(key), std::string(value));
-    }
-}
-
-void SavedPartition::set_marks(io::StoreBatch* batch, const std::vector<Mark>& marks) const {
+IoStatus SavedPartition::write(std::span<streams::Slot* const> slots,
+                               const std::vector<Mark>& marks) {
     wire::Writer out;
     for (const Mark& mark : marks) {
         out.uuid(mark.topic_id.value());
@@ -76,7 +74,16 @@ void SavedPartition::set_marks(io::StoreBatch* batch, const std::vector<Mark>& m
         out.int64(mark.as_of.milliseconds);
         out.bytes(Bytes::copy_of(mark.checkpoint));
     }
-    batch->put(marks_key_, std::string(out.take_bytes().text()));
+    const std::string marks_value(out.take_bytes().text());
+    std::string key = prefix_;
+    return store_->write_sorted(1 + slots.size(), [&](std::size_t index) -> io::Store::Change {
+        constexpr std::size_t ahead = 8;
+        if (index == 0) return {marks_key_, marks_value};
+        if (index + ahead < slots.size()) __builtin_prefetch(slots[index + ahead]);
+        const streams::Slot& slot = *slots[index - 1];
+        key.resize(prefix_.size());
+        return {key += slot.key(), slot.exists() ? slot.value() : std::string_view()};
+    });
 }
 
 IoStatus SavedPartition::wipe() {

@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "io/store.h"
 #include "streams/saved_state.h"
+#include "streams/slot_table.h"
 
 namespace pabal::application {
 
@@ -35,7 +36,7 @@ class SavedPartition final : public streams::SavedState {
 public:
     SavedPartition(io::Store* store, const std::string& name, std::int32_t partition);
 
-    std::optional<std::string> get(std::string_view key) override;
+    void get(std::span<const std::string_view> keys, const Found& found) override;
     void scan(std::string_view prefix, std::string_view from, const Visit& visit) override;
     // Returns the first error of those two.
     const IoStatus& status() const { return status_; }
@@ -43,12 +44,8 @@ public:
     // Returns no marks if nothing is saved.
     IoResult<std::vector<Mark>> marks() const;
 
-    // These add changes to a batch, which has to end with `set_marks`.
-
-    // A null value removes the key.
-    void set(io::StoreBatch* batch, std::string_view key, std::string_view value) const;
-    void set_marks(io::StoreBatch* batch, const std::vector<Mark>& marks) const;
-
+    // Writes the slots, which are sorted, together with the marks.
+    IoStatus write(std::span<streams::Slot* const> slots, const std::vector<Mark>& marks);
     // Removes the state and its marks.
     IoStatus wipe();
 

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "base/time.h"
@@ -28,15 +29,19 @@ struct Settings {
     // For fetched records, records to send, and state in memory, including the store's.
     std::size_t memory_bytes = std::size_t{512} << 20;
     std::size_t max_record_bytes = 1'000'000;
+    // By topic of the plan: the largest record that it takes, if that is less.
+    std::map<std::size_t, std::size_t> smaller_record_limits;
     // The delete.retention.ms of the changelogs. Saved state that is older may have missed
     // deletions, and is rebuilt.
     Duration tombstone_retention = Duration::seconds(86'400);
+    std::map<std::size_t, Duration> source_tombstone_retention;  // The same by topic of the plan.
     record::Compression compression = record::Compression::none;
     // Where a source without a committed offset begins: `log_start`, `log_end`, or `no_reset`,
     // which makes that an error.
     std::int64_t reset_to = client::Assigned::log_start;
-    // Reads each source up to the end that it had at the start, closes all windows and stops.
+    // Reads each source up to the end that it had at the start, and stops.
     bool stops_at_end = false;
+    bool closes_windows = true;  // Before it does.
 };
 
 }  // namespace pabal::application

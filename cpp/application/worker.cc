@@ -1,6 +1,7 @@
 #include "application/worker.h"
 
 #include <algorithm>
+#include <numeric>
 
 #include "application/errors.h"
 #include "application/purge.h"
@@ -17,6 +18,7 @@ constexpr Duration turn_time = Duration::milliseconds(5);
 constexpr Duration report_interval = Duration::milliseconds(100);
 // A restart reads the changelog records of this time again.
 constexpr Duration save_interval = Duration::seconds(5);
+constexpr std::int64_t work_per_save = 30;
 constexpr Duration purge_interval = Duration::seconds(30);
 constexpr Duration first_pause = Duration::milliseconds(20);
 constexpr Duration longest_pause = Duration::seconds(2);
@@ -119,7 +121,7 @@ io::Task<Status> Worker::turn() {
     Status status;
     if (applied_.number != orders_.number) status = co_await apply_orders();
     if (!status.ok()) co_return status;
-    bool has_worked = restorer_->work();
+    bool has_worked = restorer_->work(restoring_budget());
     if (outbox_->is_ready()) {
         start_ready_tasks();
         has_worked = process() || has_worked;
@@ -207,6 +209,7 @@ void Worker::start_ready_tasks() {
                                                         .reader = reader,
                                                         .outbox = outbox_.get(),
                                                         .totals = &report_.totals,
+                                                        .paces = &paces_[start.id],
                                                         .global = global,
                                                         .speaks_for_globals = speaks};
             const TaskId id = start.id;
@@ -238,7 +241,7 @@ bool Worker::process() {
         next_task_ = {next->first.part, next->first.partition + 1};
         if (!next->second->work()) continue;
         has_worked = true;
-        if (clock_.now() - began >= turn_time) break;
+        if (clock_.now() - began >= turn_time || next->second->is_commit_urgent()) break;
     }
     // Inputs that wait must not take the memory from those that they wait for.
     if (!has_worked && (inputs_->is_full() || global_inputs_->is_full())) {
@@ -269,24 +272,23 @@ Answer Worker::answer(TaskId task, const Query& query) {
 
 io::Task<Status> Worker::commit_if_due() {
     const Instant now = clock_.now();
-    const bool is_short_of_memory = task_bytes() > context_.budget.task_bytes + evicted_bytes_;
-    if (now < next_commit_ && !is_short_of_memory) co_return Status();
+    const bool is_short_of_memory = task_bytes() > task_budget() + excess_bytes_;
     const auto any_task = [&](auto is_so) {
         return std::ranges::any_of(tasks_, [&](const auto& entry) { return is_so(*entry.second); });
     };
+    const bool is_urgent = is_short_of_memory || any_task(std::mem_fn(&ActiveTask::is_commit_urgent));
+    if (now < next_commit_ && !is_urgent) co_return Status();
     const bool must_save =
-        is_short_of_memory ||
-        (now >= next_save_ && any_task([](const ActiveTask& task) { return !task.is_saved(); }));
-    if (!must_save && !any_task([](const ActiveTask& task) { return task.needs_commit(); })) {
+        now >= next_save_ && any_task([](const ActiveTask& task) { return !task.is_saved(); });
+    if (!must_save && !is_short_of_memory &&
+        !any_task([](const ActiveTask& task) { return task.needs_commit(); })) {
+        // With nothing left to commit, earlier failures hold nothing up.
+        if (progress_.is_running && !any_task(std::not_fn(&ActiveTask::is_at_end))) failure_count_ = 0;
         co_return Status();
     }
     Status status = co_await commit();
     if (status.ok() && must_save) status = save();
-    if (status.ok() && is_short_of_memory) {
-        REACHED("state-is-evicted");
-        for (const auto& [id, task] : tasks_) task->evict();
-        evicted_bytes_ = task_bytes();
-    }
+    if (status.ok() && is_short_of_memory) status = shrink();
     co_return status;
 }
 
@@ -307,7 +309,7 @@ io::Task<Status> Worker::commit() {
     }
     if (!status.ok()) co_return status;
     for (const auto& [id, task] : tasks_) task->committed();
-    failure_count_ = 0;
+    if (has_positions) failure_count_ = 0;
     next_report_ = Instant();
     if (!has_positions && global_ids_.empty()) co_return Status();
     next_commit_ = clock_.now() + context_.settings.commit_interval;
@@ -352,16 +354,43 @@ io::Task<Status> Worker::commit_positions(std::vector<client::CommittedPosition>
     }
 }
 
+// Saving many keys takes long, so it is then done less often.
 Status Worker::save() {
-    next_save_ = clock_.now() + save_interval;
+    const Instant began = clock_.now();
     for (const auto& [id, task] : tasks_) PABAL_TRY(task->save());
+    const Duration took = clock_.now() - began;
+    next_save_ = clock_.now() + std::max(save_interval, Duration::microseconds(work_per_save * took.to_microseconds()));
     return {};
 }
 
+Status Worker::shrink() {
+    REACHED("state-is-evicted");
+    const std::size_t share = fair_share(state_sizes(), task_budget());
+    for (const auto& [id, task] : tasks_) PABAL_TRY(task->shrink(share));
+    excess_bytes_ = task_bytes() > task_budget() ? task_bytes() : 0;
+    return {};
+}
+
+std::vector<std::size_t> Worker::state_sizes() const {
+    std::vector<std::size_t> sizes;
+    for (const auto& [id, task] : tasks_) task->list_sizes(&sizes);
+    return sizes;
+}
+
 std::size_t Worker::task_bytes() const {
-    std::size_t bytes = 0;
-    for (const auto& [id, task] : tasks_) bytes += task->task().memory_bytes();
-    return bytes;
+    const std::vector<std::size_t> sizes = state_sizes();
+    return std::reduce(sizes.begin(), sizes.end());
+}
+
+// Tasks that restore get a quarter of the memory for state, and whatever the others leave.
+std::size_t Worker::task_budget() const {
+    const std::size_t all = context_.budget.state_bytes;
+    return all - std::min(restorer_->state_bytes(), all / 4);
+}
+
+std::size_t Worker::restoring_budget() const {
+    const std::size_t all = context_.budget.state_bytes;
+    return all - std::min(task_bytes(), all - all / 4);
 }
 
 io::Task<void> Worker::replace_outbox() {
@@ -411,6 +440,7 @@ void Worker::post_report() {
     std::vector<TaskReport> tasks;
     for (const auto& [id, task] : tasks_) tasks.push_back(task->report());
     restorer_->report(&tasks);
+    report_.failed_commit_count = static_cast<std::size_t>(failure_count_);
     report_.memory_bytes = task_bytes() + inputs_->fetched_bytes() +
                            global_inputs_->fetched_bytes() + restorer_->memory_bytes();
     context_.board->post(thread_, report_, std::move(tasks), clock_.now());

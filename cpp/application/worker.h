@@ -77,7 +77,11 @@ private:
     io::Task<Status> commit();
     io::Task<Status> commit_positions(std::vector<client::CommittedPosition> positions);
     Status save();
+    Status shrink();
+    std::vector<std::size_t> state_sizes() const;
     std::size_t task_bytes() const;
+    std::size_t task_budget() const;
+    std::size_t restoring_budget() const;
 
     void drop_tasks();
     io::Task<void> replace_outbox();
@@ -102,6 +106,7 @@ private:
     client::TaskGroup background_;
     TaskSet global_ids_;
     std::map<TaskId, std::unique_ptr<ActiveTask>> tasks_;  // Global ones too.
+    std::map<TaskId, Paces> paces_;
 
     Orders orders_;   // The latest.
     Orders applied_;  // Those that the tasks follow.
@@ -113,7 +118,7 @@ private:
     Instant next_commit_;
     Instant next_save_;
     Instant next_purge_;
-    std::size_t evicted_bytes_ = 0;  // What the tasks still took after the last eviction.
+    std::size_t excess_bytes_ = 0;   // What the tasks took, if the last eviction did not suffice.
     int failure_count_ = 0;          // Since the last commit.
     io::Condition woken_;
     bool is_woken_ = false;

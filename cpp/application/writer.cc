@@ -21,7 +21,10 @@ client::Producer::Options producer_options(const Context& context, std::string t
 
 client::RecordAccumulator::Options accumulator_options(const Context& context) {
     // Batches need no time to fill: a task writes the results of all that was fetched at once.
-    return {.batch_size = 256 << 10, .linger = {}, .buffer_memory = context.budget.unsent_bytes};
+    std::size_t batch_size = 256 << 10;
+    for (const auto& [topic, bytes] : context.settings.smaller_record_limits)
+        batch_size = std::min(batch_size, bytes);
+    return {.batch_size = batch_size, .linger = {}, .buffer_memory = context.budget.unsent_bytes};
 }
 
 std::set<std::size_t> written_topics(const streams::Plan& plan) {
@@ -30,6 +33,7 @@ std::set<std::size_t> written_topics(const streams::Plan& plan) {
         const bool writes = std::holds_alternative<streams::Sink>(node.step.action) ||
                             std::holds_alternative<streams::Send>(node.step.action);
         if (writes) topics.insert(node.topic);
+        topics.insert(node.topics.begin(), node.topics.end());
         topics.insert(node.late_topic);
     }
     for (const streams::Plan::Store& store : plan.stores) topics.insert(store.changelog);

@@ -47,11 +47,11 @@ Result<std::unique_ptr<Accumulator>> Accumulator::of(std::string_view function,
         return end_accumulator(function == "last", false, argument);
     if (function == "first_non_null" || function == "last_non_null")
         return end_accumulator(function == "last_non_null", true, argument);
-    if (function == "n_unique") return distinct_accumulator(argument);
+    if (function == "approx_n_unique") return sketch_accumulator(argument);
     return Error{ErrorCode::invalid_request,
                  "no aggregate '" + std::string(function) +
                      "': expected len, count, sum, mean, min, max, first, last, std, var, any, all "
-                     "or n_unique"};
+                     "or approx_n_unique"};
 }
 
 }  // namespace pabal::columns

@@ -23,15 +23,17 @@ public:
     struct Input {
         const Column* values = nullptr;         // Null for "len".
         std::span<const std::uint32_t> groups;  // Rows with `no_row` are skipped.
-        // The order of the rows for "first" and "last". The value itself breaks a tie.
+        // The order of the rows for "first" and "last". `items` and then the value break a tie.
         std::span<const std::int64_t> timestamps, partitions, offsets;
         // 1 to add a row, -1 to take an earlier one back. Empty if all rows are added.
         std::span<const std::int64_t> weights;
+        // The order of the rows that come from one record. May be empty.
+        std::span<const std::string_view> items;
     };
 
     // `function` is one of len, count, sum, mean, min, max, first, last, std, var, any, all and
-    // n_unique, or first_non_null or last_non_null. Nulls and empty groups behave as in Polars. The
-    // error says which types the function takes.
+    // approx_n_unique, or first_non_null or last_non_null; collector.h has further ones. Nulls and
+    // empty groups behave as in Polars. The error says which types the function takes.
     static Result<std::unique_ptr<Accumulator>> of(std::string_view function, const Type& argument);
     virtual ~Accumulator() = default;
 
@@ -49,10 +51,10 @@ public:
     // Merges a result of `save`, without keeping a view of it. Ignores malformed bytes.
     virtual void merge(std::uint32_t group, std::string_view partial) = 0;
     // Appends the partial result of a group.
-    virtual void save(std::uint32_t group, std::string* out) const = 0;
+    virtual void save(std::uint32_t group, std::string* out) = 0;
     // Returns a row for each group. A result that does not fit its type is a null with an entry in
     // `errors`. The partial result stays exact, so later rows can bring it back into range.
-    virtual Column finish(Arena* arena, std::vector<RowError>* errors) const = 0;
+    virtual Column finish(Arena* arena, std::vector<RowError>* errors) = 0;
 };
 
 }  // namespace pabal::columns

@@ -5,14 +5,12 @@
 #include <bit>
 #include <cmath>
 #include <optional>
-#include <set>
+#include <tuple>
 
 #include "columns/accumulator_kinds.h"
 #include "columns/append.h"
 #include "columns/binary.h"
 #include "columns/decimals.h"
-#include "columns/json_reader.h"
-#include "columns/json_writer.h"
 #include "columns/timestamps.h"
 #include "wire/utf8.h"
 
@@ -40,7 +38,7 @@ public:
         if (reader.is_complete()) offer(rank, &states_[group]);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         if (!states_[group]) return;
         if (!saves_text()) return put_signed(*states_[group], out);
         char text[max_time_bytes];
@@ -48,7 +46,7 @@ public:
         put_sized({text, write(text, *states_[group])}, out);
     }
 
-    Column finish(Arena*, std::vector<RowError>*) const override {
+    Column finish(Arena*, std::vector<RowError>*) override {
         Column column = nulls(type_, 0);
         for (const std::optional<std::int64_t>& best : states_) {
             if (!best) {
@@ -112,11 +110,11 @@ public:
             offer(*text, &states_[group]);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         if (states_[group]) put_sized(*states_[group], out);
     }
 
-    Column finish(Arena* arena, std::vector<RowError>*) const override {
+    Column finish(Arena* arena, std::vector<RowError>*) override {
         Column column = nulls(type_, 0);
         for (const std::optional<std::string>& best : states_) {
             if (best) {
@@ -146,11 +144,12 @@ struct PlacedValue {
     using Place = std::array<std::int64_t, 3>;  // Timestamp, partition and offset.
 
     Place place{};
+    std::string item;
     std::string value;  // From `write_value`. Empty if the group has no row.
 };
 
 // The value of the first or last row. Saves the three signed parts of its
-// place, and the value as a sized text.
+// place, the value as a sized text, and its item.
 class EndValues final : public GroupStates<PlacedValue> {
 public:
     EndValues(bool is_last, bool skips_nulls, const Type& type)
@@ -168,7 +167,7 @@ public:
             if (!end.value.empty() && is_beyond(end.place, place)) return;
             value.clear();
             write_value(*input.values, row, &value);
-            offer(place, value, &end);
+            offer(place, input.items.empty() ? "" : input.items[row], value, &end);
         });
     }
 
@@ -177,19 +176,20 @@ public:
         PlacedValue::Place place;
         for (std::int64_t& part : place) part = reader.get_signed();
         const std::string_view value = reader.get_sized();
-        if (reader.is_complete() && read_value(value, &checked_))
-            offer(place, value, &states_[group]);
+        if (reader.ok() && read_value(value, &checked_))
+            offer(place, reader.rest(), value, &states_[group]);
         truncate(0, &checked_);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         const PlacedValue& end = states_[group];
         if (end.value.empty()) return;
         for (const std::int64_t part : end.place) put_signed(part, out);
         put_sized(end.value, out);
+        out->append(end.item);
     }
 
-    Column finish(Arena* arena, std::vector<RowError>*) const override {
+    Column finish(Arena* arena, std::vector<RowError>*) override {
         Column column = nulls(type_, 0);
         // The empty value of a group without rows reads as a null.
         for (const PlacedValue& end : states_) read_value(arena->copy(end.value), &column);
@@ -202,11 +202,13 @@ private:
         return is_last_ ? a > b : a < b;
     }
 
-    void offer(const PlacedValue::Place& place, std::string_view value, PlacedValue* end) const {
+    void offer(const PlacedValue::Place& place, std::string_view item, std::string_view value,
+               PlacedValue* end) const {
+        using Rank = std::tuple<PlacedValue::Place, std::string_view, std::string_view>;
         if (end->value.empty() ||
-            (place == end->place ? is_beyond<std::string_view>(value, end->value)
-                                 : is_beyond(place, end->place))) {
+            is_beyond(Rank(place, item, value), Rank(end->place, end->item, end->value))) {
             end->place = place;
+            end->item = item;
             end->value = value;
         }
     }
@@ -214,70 +216,6 @@ private:
     const bool is_last_;
     const bool skips_nulls_;
     Column checked_;  // Receives merged values, to find out whether they are malformed.
-};
-
-using DistinctValues = std::set<std::string, std::less<>>;
-
-// The number of distinct values, of which null is one. Keeps them as the JSON of keys, in which
-// equal values have equal bytes, and saves them in order as sized texts.
-class DistinctCounts final : public GroupStates<DistinctValues> {
-public:
-    explicit DistinctCounts(const Type& argument)
-        : GroupStates({Kind::integer}, false), schema_{{.type = argument}} {}
-
-    void add(const Input& input) override {
-        JsonWriter writer(JsonLayout::value, JsonWriter::Numbers::distinct, schema_,
-                          {input.values});
-        each_row(input, [&](DistinctValues& values, std::size_t row) {
-            insert(writer.write(row), &values);
-        });
-    }
-
-    void merge(std::uint32_t group, std::string_view partial) override {
-        PartReader reader(partial);
-        std::vector<std::string_view> values;
-        while (reader.remaining_bytes() > 0) values.push_back(reader.get_sized());
-        if (!reader.ok()) return;
-        if (has_several_spellings(schema_[0].type))
-            return insert_respelled(values, &states_[group]);
-        for (const std::string_view value : values) insert(value, &states_[group]);
-    }
-
-    void save(std::uint32_t group, std::string* out) const override {
-        for (const std::string& value : states_[group]) put_sized(value, out);
-    }
-
-    Column finish(Arena*, std::vector<RowError>*) const override {
-        Column column = nulls(type_, 0);
-        for (const DistinctValues& values : states_) append_integer(std::ssize(values), &column);
-        return column;
-    }
-
-private:
-    // State from the time when these were texts has them as they were sent.
-    static bool has_several_spellings(const Type& type) {
-        return type.kind == Kind::decimal || type.kind == Kind::time || type.form == Form::uuid ||
-               std::ranges::any_of(type.fields, has_several_spellings, &Field::type);
-    }
-
-    void insert_respelled(std::span<const std::string_view> stored, DistinctValues* values) const {
-        Arena arena;
-        Column column = nulls(schema_[0].type, 0);
-        JsonReader reader(JsonLayout::value, JsonReader::Nulls::allowed, schema_, {&column},
-                          &arena);
-        JsonWriter writer(JsonLayout::value, JsonWriter::Numbers::distinct, schema_, {&column});
-        for (const std::string_view value : stored) {
-            insert(reader.read(value) ? writer.write(0) : value, values);
-            truncate(0, &column);
-        }
-    }
-
-    static void insert(std::string_view value, DistinctValues* values) {
-        const auto next = values->lower_bound(value);
-        if (next == values->end() || *next != value) values->emplace_hint(next, value);
-    }
-
-    const Schema schema_;
 };
 
 }  // namespace
@@ -290,10 +228,6 @@ AccumulatorPtr extreme_accumulator(bool is_max, const Type& argument) {
 
 AccumulatorPtr end_accumulator(bool is_last, bool skips_nulls, const Type& argument) {
     return std::make_unique<EndValues>(is_last, skips_nulls, argument);
-}
-
-AccumulatorPtr distinct_accumulator(const Type& argument) {
-    return std::make_unique<DistinctCounts>(argument);
 }
 
 }  // namespace pabal::columns

@@ -114,7 +114,7 @@ public:
         for (const ScaleSum& part : merged_) state.add(part);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         for (const std::int64_t count : states_[group].counts_without_digits)
             put_signed(count, out);
         for (const ScaleSum& part : states_[group].parts) {
@@ -129,7 +129,7 @@ public:
         }
     }
 
-    Column finish(Arena* arena, std::vector<RowError>* errors) const override {
+    Column finish(Arena* arena, std::vector<RowError>* errors) override {
         Column column = nulls(type_, 0);
         for (const DecimalSum& state : states_) {
             if (const std::string_view result = state.result_without_digits(); !result.empty()) {

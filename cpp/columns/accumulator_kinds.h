@@ -28,7 +28,9 @@ AccumulatorPtr decimal_accumulator(Statistic statistic, const Type& argument);
 // In accumulator_choices.cc.
 AccumulatorPtr extreme_accumulator(bool is_max, const Type& argument);
 AccumulatorPtr end_accumulator(bool is_last, bool skips_nulls, const Type& argument);
-AccumulatorPtr distinct_accumulator(const Type& argument);
+
+// In accumulator_sketch.cc.
+AccumulatorPtr sketch_accumulator(const Type& argument);
 
 inline std::int64_t weight_of(const Accumulator::Input& input, std::size_t row) {
     return input.weights.empty() ? 1 : input.weights[row];

@@ -42,11 +42,11 @@ public:
         if (reader.is_complete()) states_[group] = wrapping_add(states_[group], count);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         put_signed(states_[group], out);
     }
 
-    Column finish(Arena*, std::vector<RowError>*) const override {
+    Column finish(Arena*, std::vector<RowError>*) override {
         Column column = column_of(type_.kind, states_);
         if (type_.kind == Kind::boolean) {
             for (std::int64_t& count : column.integers)
@@ -106,7 +106,7 @@ public:
         states_[group].sum += low + (high << 64);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         const IntegerSum& state = states_[group];
         const auto low = static_cast<std::int64_t>(state.sum);
         put_signed(state.count, out);
@@ -115,7 +115,7 @@ public:
                    out);
     }
 
-    Column finish(Arena*, std::vector<RowError>* errors) const override {
+    Column finish(Arena*, std::vector<RowError>* errors) override {
         Column column = nulls(type_, 0);
         for (const IntegerSum& state : states_) {
             const auto sum = static_cast<__int128_t>(state.sum);
@@ -217,13 +217,13 @@ public:
         state.squares.add(squares);
     }
 
-    void save(std::uint32_t group, std::string* out) const override {
+    void save(std::uint32_t group, std::string* out) override {
         for (const std::int64_t count : states_[group].counts) put_signed(count, out);
         states_[group].sum.save(out);
         states_[group].squares.save(out);
     }
 
-    Column finish(Arena*, std::vector<RowError>* errors) const override {
+    Column finish(Arena*, std::vector<RowError>* errors) override {
         Column column = nulls(type_, 0);
         for (const Moments& state : states_) {
             if (statistic_ == Statistic::sum) {

@@ -37,6 +37,15 @@ inline void put_sized(std::string_view text, std::string* out) {
     out->append(text);
 }
 
+// Appends a text so that it sorts like the text, whatever follows.
+inline void put_sortable_text(std::string_view text, std::string* out) {
+    for (const char c : text) {
+        out->push_back(c);
+        if (c == '\0') out->push_back('\1');
+    }
+    out->append(2, '\0');
+}
+
 // Reads parts from any bytes. After the first failure, all parts are zero or empty.
 class PartReader {
 public:

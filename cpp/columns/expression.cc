@@ -11,9 +11,11 @@
 namespace pabal::columns {
 namespace {
 
-constexpr std::string_view aggregate_names[] = {"all", "any", "count", "first", "last",
-                                                "len", "max", "mean",  "min",   "n_unique",
-                                                "std", "sum", "var"};
+constexpr std::string_view aggregate_names[] = {
+    "all",    "any",    "approx_n_unique", "bottom_k", "bottom_k_by", "count",
+    "first",  "implode", "last",           "len",      "max",         "max_by",
+    "mean",   "median", "min",             "min_by",   "n_unique",    "quantile",
+    "std",    "sum",    "top_k",           "top_k_by", "unique",      "var"};
 
 ColumnPtr literal_kernel(Call& call) {
     const Expression::Value& value = call.term().written->value;
@@ -49,8 +51,8 @@ std::vector<const Operation*> operations_named(std::string_view name) {
     std::vector<const Operation*> found;
     for (const auto table :
          {arithmetic_operations(), decimal_operations(), time_arithmetic_operations(),
-          cast_operations(), logic_operations(), nested_operations(), pattern_operations(),
-          text_operations(), time_operations(), time_text_operations()}) {
+          cast_operations(), logic_operations(), nested_operations(), json_operations(),
+          pattern_operations(), text_operations(), time_operations(), time_text_operations()}) {
         for (const Operation& operation : table) {
             if (operation.name == name) found.push_back(&operation);
         }

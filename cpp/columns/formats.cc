@@ -113,8 +113,10 @@ Column encode_keys(const Schema& schema, const Frame& frame, Arena* arena) {
 Frame decode_keys(const Schema& schema, const Column& keys, Arena* arena,
                   std::vector<RowError>* errors) {
     std::vector<RowError> ignored;
+    std::vector<std::string_view> views = views_of(keys);
+    std::ranges::replace(views, null_group_key, std::string_view());
     return decode_rows(layout_of_keys(schema), JsonReader::Nulls::allowed, schema,
-                       std::vector<bool>(schema.size(), true), views_of(keys), {}, arena,
+                       std::vector<bool>(schema.size(), true), views, {}, arena,
                        errors ? errors : &ignored);
 }
 

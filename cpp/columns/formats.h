@@ -32,11 +32,16 @@ Frame decode_values(Format format, const Schema& schema, const std::vector<bool>
 std::vector<std::string_view> encode_values(Format format, const Schema& schema, const Frame& frame,
                                             Arena* arena);
 
+// The key of the group of nulls, U+2400. A record without a key has no partition of its own, and a
+// compacted topic refuses it.
+inline constexpr std::string_view null_group_key = "\xE2\x90\x80";
+
 // Returns a key for each row, as a column of bytes. A single column is written as `Format::plain`,
 // so that Java's partitioner agrees on texts, and a null stays a null. Several columns are written
 // as a JSON array. Equal values give equal bytes.
 Column encode_keys(const Schema& schema, const Frame& frame, Arena* arena);
-// Reverses `encode_keys`. A key that cannot be decoded gives nulls, and one of `errors`.
+// Reverses `encode_keys`, and reads `null_group_key` as a null.
+// A key that cannot be decoded gives nulls, and one of `errors`.
 Frame decode_keys(const Schema& schema, const Column& keys, Arena* arena,
                   std::vector<RowError>* errors = nullptr);
 

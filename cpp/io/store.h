@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,6 +60,20 @@ public:
         std::string_view from = {}) = 0;
     // Makes everything written so far durable.
     virtual IoStatus flush() = 0;
+
+    // The next two have plain implementations, which a store may replace with faster ones.
+
+    // Calls `found` with the index and the value of each key that exists. The keys are sorted.
+    using Found = std::function<void(std::size_t index, std::string_view value)>;
+    virtual IoStatus get_many(std::span<const std::string_view> keys, const Found& found);
+    // Writes `count` changes like one logged batch, without keeping them in memory. Their keys
+    // ascend. A change is valid until the next one is asked for.
+    struct Change {
+        std::string_view key;
+        std::string_view value;  // Removes the key if its data is null.
+    };
+    using ChangeAt = std::function<Change(std::size_t index)>;
+    virtual IoStatus write_sorted(std::size_t count, const ChangeAt& change_at);
 };
 
 }  // namespace pabal::io

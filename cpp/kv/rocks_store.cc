@@ -6,6 +6,7 @@
 #include <rocksdb/status.h>
 #include <rocksdb/write_batch.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <optional>
@@ -39,10 +40,20 @@ IoError store_error(const rocksdb::Status& status, std::string what) {
     return IoError{EIO, what + status.ToString()};
 }
 
+// A file has to be synced, which pays only for many changes or for large ones.
+bool is_worth_a_file(std::size_t count, const io::Store::ChangeAt& change_at) {
+    constexpr std::size_t least_changes = 10'000;
+    constexpr std::size_t least_bytes = 2 << 20;
+    if (count >= least_changes) return true;
+    std::size_t bytes = 0;
+    for (std::size_t index = 0; index < count; ++index) bytes += change_at(index).value.size();
+    return bytes >= least_bytes;
+}
+
 class RocksStore final : public io::Store {
 public:
-    RocksStore(std::string directory, std::unique_ptr<rocksdb::DB> database, bool ingests)
-        : directory_(std::move(directory)), ingests_(ingests), database_(std::move(database)) {}
+    RocksStore(std::string directory, std::unique_ptr<rocksdb::DB> database)
+        : directory_(std::move(directory)), database_(std::move(database)) {}
     // RocksDB never recovers from a damaged file, so the next run begins with an empty store.
     ~RocksStore() override {
         database_.reset();
@@ -62,10 +73,35 @@ public:
             ASSERT(operation.key.empty() || operation.key[0] != '\0',
                    "keys that begin with a zero byte are reserved for the store");
         }
-        if (!ingests_ || !is_worth_a_file(batch)) return write_any(batch, durability);
+        return write_any(batch, durability);
+    }
+
+    IoStatus get_many(std::span<const std::string_view> keys, const Found& found) override {
+        // Each value keeps its block in the cache until it is reset.
+        constexpr std::size_t most_at_once = 128;
+        std::vector<rocksdb::PinnableSlice> values(std::min(keys.size(), most_at_once));
+        std::vector<rocksdb::Status> statuses(values.size());
+        std::vector<rocksdb::Slice> slices(values.size());
+        for (std::size_t first = 0; first < keys.size(); first += most_at_once) {
+            const std::size_t count = std::min(keys.size() - first, most_at_once);
+            std::ranges::transform(keys.subspan(first, count), slices.begin(), slice);
+            database_->MultiGet(rocksdb::ReadOptions(), database_->DefaultColumnFamily(), count,
+                                slices.data(), values.data(), statuses.data(), true);
+            for (std::size_t index = 0; index < count; ++index) {
+                if (statuses[index].IsNotFound()) continue;
+                if (!statuses[index].ok()) return failure(statuses[index], "read from");
+                found(first + index, {values[index].data(), values[index].size()});
+                values[index].Reset();
+            }
+        }
+        return {};
+    }
+
+    IoStatus write_sorted(std::size_t count, const ChangeAt& change_at) override {
+        if (!is_worth_a_file(count, change_at)) return Store::write_sorted(count, change_at);
         const std::string path =
             directory_ + "/" + std::to_string(++file_count_) + std::string(batch_file_suffix);
-        const auto status = ingest(database_.get(), batch, path);
+        const auto status = ingest(database_.get(), count, change_at, path);
         if (!status.ok()) return failure(status, "write to");
         return {};
     }
@@ -140,7 +176,6 @@ private:
     }
 
     const std::string directory_;
-    const bool ingests_;
     std::atomic<std::uint64_t> file_count_{0};
     // Set if something was written without the write-ahead log.
     std::atomic<bool> unlogged_{false};
@@ -189,12 +224,12 @@ IoStatus check_format(RocksStore& store, const std::string& directory) {
 }
 
 IoResult<std::unique_ptr<io::Store>> open_with(const rocksdb::Options& options,
-                                               const std::string& directory, bool ingests = false) {
+                                               const std::string& directory) {
     rocksdb::DB* opened = nullptr;
     const auto status = rocksdb::DB::Open(options, directory, &opened);
     std::unique_ptr<rocksdb::DB> database(opened);
     if (!status.ok()) return store_error(status, "cannot open the store " + directory);
-    auto store = std::make_unique<RocksStore>(directory, std::move(database), ingests);
+    auto store = std::make_unique<RocksStore>(directory, std::move(database));
     PABAL_TRY(check_format(*store, directory));
     return std::unique_ptr<io::Store>(std::move(store));
 }
@@ -211,7 +246,7 @@ IoResult<std::unique_ptr<io::Store>> open_temporary_store(const std::string& dir
 
 IoResult<std::unique_ptr<io::Store>> open_large_store(const std::string& directory,
                                                       std::size_t memory_bytes) {
-    PABAL_TRY_ASSIGN(auto store, open_with(options_within(memory_bytes), directory, true));
+    PABAL_TRY_ASSIGN(auto store, open_with(options_within(memory_bytes), directory));
     remove_batch_files(directory);
     return store;
 }

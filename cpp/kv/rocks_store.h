@@ -29,8 +29,7 @@ IoResult<std::unique_ptr<io::Store>> open_store(const std::string& directory);
 IoResult<std::unique_ptr<io::Store>> open_temporary_store(const std::string& directory);
 
 // Does the same for the state of a stream processing application, which is larger. Its cache and
-// write buffers take `memory_bytes`. It writes a large batch as a file, which is durable at once,
-// together with all earlier writes to the range of its keys.
+// write buffers take `memory_bytes`.
 IoResult<std::unique_ptr<io::Store>> open_large_store(const std::string& directory,
                                                       std::size_t memory_bytes);
 

@@ -30,6 +30,13 @@ public:
         if (power_->is_off()) return killed_error("cannot flush the store");
         return store_->flush();
     }
+    IoStatus get_many(std::span<const std::string_view> keys, const Found& found) override {
+        return store_->get_many(keys, found);
+    }
+    IoStatus write_sorted(std::size_t count, const ChangeAt& change_at) override {
+        if (power_->is_off()) return killed_error("cannot write to the store");
+        return store_->write_sorted(count, change_at);
+    }
 
 private:
     std::shared_ptr<const Power> power_;

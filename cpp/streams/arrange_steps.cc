@@ -23,6 +23,10 @@ struct Placement {
     bool is_mixed = false;         // Their order depends on how partitions were interleaved.
     bool is_global = false;
     std::optional<std::string> key_column;    // The column that is known to equal "@key".
+    std::string gathered_by;  // Another key than "@key" whose rows are all in one task.
+    // A table may yield the deletion of a key that it has never had.
+    bool has_idle_deletions = false;
+    bool has_own_times = false;  // They come from a source with `Source::time`.
 };
 
 std::string topic_name(std::string name) {
@@ -32,6 +36,12 @@ std::string topic_name(std::string name) {
     };
     std::ranges::replace_if(name, is_illegal, '_');
     return name;
+}
+
+std::string text_of(const Key& key) {
+    std::string all;
+    for (const NamedExpression& part : key) all += text(part.expression) + ";";
+    return all;
 }
 
 class Arranger {
@@ -57,8 +67,10 @@ public:
             Step step = program_.steps[index];
             for (std::size_t& input : step.inputs) input = node_of[input];
             step.name = shapes[index].name;
-            PABAL_TRY(prepare_inputs(&step, feeds_join_[index]));
-            PABAL_TRY_ASSIGN(node_of[index], add(std::move(step)));
+            const bool keeps_versions = is_one_of<JoinTables, JoinForeign>(step) &&
+                                        feeds_join_[index] && shapes[index].history;
+            PABAL_TRY(prepare_inputs(&step, feeds_join_[index], keeps_versions));
+            PABAL_TRY_ASSIGN(node_of[index], add(std::move(step), keeps_versions));
             Plan::Node& node = plan_.nodes.back();
             node.shape = shapes[index];
             node.written = index;
@@ -89,20 +101,29 @@ private:
     }
 
     // Replaces the inputs of a step by the steps that it needs before it.
-    Status prepare_inputs(Step* step, bool feeds_join) {
+    Status prepare_inputs(Step* step, bool feeds_join, bool keeps_versions) {
         std::vector<std::size_t>& inputs = step->inputs;
         const Action& action = step->action;
         PABAL_TRY(check_global_inputs(*step));
+        for (std::size_t& input : inputs) {
+            if (!plan_.nodes[input].shape.has_deletions || passes_deletions(*step)) continue;
+            PABAL_TRY_ASSIGN(input, add_before(*step, ToStream(), input, ""));
+        }
         if (const auto* aggregate = std::get_if<Aggregate>(&action)) {
             if (plan_.nodes[inputs[0]].shape.is_table) {
                 PABAL_TRY_ASSIGN(inputs[0], add_before(*step, Retract(), inputs[0], "-rows"));
             }
-            PABAL_TRY_ASSIGN(inputs[0], by_key(*step, {aggregate->key, true}, inputs[0]));
-            if (aggregate->fold || aggregate->window.kind == Window::Kind::session || feeds_join) {
+            PABAL_TRY_ASSIGN(inputs[0], by_key(*step, group_key(aggregate->key), inputs[0]));
+            if (aggregate->fold || aggregate->ttl || feeds_join ||
+                aggregate->window.kind == Window::Kind::session) {
                 return put_in_order(step);
             }
+        } else if (const auto* over = std::get_if<Over>(&action)) {
+            PABAL_TRY_ASSIGN(inputs[0], gathered_once(*step, over->aggregate.key, inputs[0]));
+            const Window::Kind kind = over->aggregate.window.kind;
+            if (kind == Window::Kind::none || kind == Window::Kind::rows) return put_in_order(step);
         } else if (const auto* process = std::get_if<Process>(&action)) {
-            PABAL_TRY_ASSIGN(inputs[0], by_key(*step, {process->key, true}, inputs[0]));
+            PABAL_TRY_ASSIGN(inputs[0], by_key(*step, group_key(process->key), inputs[0]));
             return put_in_order(step);
         } else if (const auto* unique = std::get_if<Unique>(&action)) {
             PABAL_TRY_ASSIGN(inputs[0], gathered(*step, unique->key, inputs[0], ""));
@@ -111,44 +132,57 @@ private:
             if (places_[inputs[0]].is_global) return {};
             PABAL_TRY_ASSIGN(inputs[0], gathered(*step, {}, inputs[0], ""));
         } else if (is_one_of<JoinTable, JoinStreams, JoinTables>(*step)) {
-            return prepare_join(step, feeds_join);
+            return prepare_join(step, feeds_join, keeps_versions);
         } else if (is_one_of<JoinForeign>(*step)) {
-            return prepare_foreign_join(step, feeds_join);
+            return prepare_foreign_join(step, feeds_join, keeps_versions);
         }
         return {};
     }
 
-    Status prepare_join(Step* step, bool feeds_join) {
+    static WithKey group_key(const Key& key) { return {key, KeyUse::group, true}; }
+    // A record without a key is more likely a mistake than a row that is meant to match nothing.
+    static WithKey join_key(const Key& key, bool keeps_unmatched) {
+        return {key, KeyUse::join, !keeps_unmatched && is_record_key(key)};
+    }
+
+    void join_tables(std::size_t left, std::size_t right, bool feeds_join, bool keeps_versions) {
+        for (const std::size_t table : {left, right}) {
+            if (feeds_join) plan_.nodes[table].is_eager = true;
+            if (keeps_versions) plan_.nodes[table].is_joined = true;
+        }
+    }
+
+    Status prepare_join(Step* step, bool feeds_join, bool keeps_versions) {
         std::size_t& left = step->inputs[0];
         std::size_t& right = step->inputs[1];
         if (const auto* join = std::get_if<JoinStreams>(&step->action)) {
-            const WithKey left_key{join->left_key, join->kind == JoinKind::inner, true};
-            const WithKey right_key{join->right_key, join->kind != JoinKind::full, true};
+            const WithKey left_key = join_key(join->left_key, join->kind != JoinKind::inner);
+            const WithKey right_key = join_key(join->right_key, join->kind == JoinKind::full);
             PABAL_TRY_ASSIGN(left, by_key(*step, left_key, left, "-left"));
             PABAL_TRY_ASSIGN(right, by_key(*step, right_key, right, "-right"));
         } else if (const auto* lookup = std::get_if<JoinTable>(&step->action)) {
             PABAL_TRY_ASSIGN(right, stored(*step, right, "-table"));
             if (places_[right].is_global) return {};
             plan_.nodes[right].is_joined = true;
-            const WithKey key{lookup->key, lookup->kind == JoinKind::inner, true};
+            const WithKey key = join_key(lookup->key, lookup->kind != JoinKind::inner);
             PABAL_TRY_ASSIGN(left, by_key(*step, key, left));
         } else {
             PABAL_TRY_ASSIGN(left, stored(*step, left, "-left"));
             PABAL_TRY_ASSIGN(right, stored(*step, right, "-right"));
-            if (feeds_join) plan_.nodes[left].is_eager = plan_.nodes[right].is_eager = true;
+            join_tables(left, right, feeds_join, keeps_versions);
+            step->name += "-updates";
         }
         require_same_partitioning(places_[left], places_[right]);
         return {};
     }
 
     // The join's second input becomes the answers of the right table.
-    Status prepare_foreign_join(Step* step, bool feeds_join) {
+    Status prepare_foreign_join(Step* step, bool feeds_join, bool keeps_versions) {
         std::size_t& left = step->inputs[0];
         std::size_t& right = step->inputs[1];
-        // The steps before have already left out the updates that came too late.
-        PABAL_TRY_ASSIGN(left, stored(*step, left, "-left", {std::nullopt}));
-        PABAL_TRY_ASSIGN(right, stored(*step, right, "-right", {std::nullopt}));
-        if (feeds_join) plan_.nodes[left].is_eager = plan_.nodes[right].is_eager = true;
+        PABAL_TRY_ASSIGN(left, stored(*step, left, "-left", keeps_versions));
+        PABAL_TRY_ASSIGN(right, stored(*step, right, "-right", keeps_versions));
+        join_tables(left, right, feeds_join, keeps_versions);
 
         const Subscribe subscribe{std::get<JoinForeign>(step->action).key};
         PABAL_TRY_ASSIGN(std::size_t requests, add_before(*step, subscribe, left, "-keys"));
@@ -156,6 +190,7 @@ private:
         require_same_partitioning(places_[requests], places_[right]);
         PABAL_TRY_ASSIGN(const std::size_t answers,
                          add_before(*step, Answer(), requests, "-subscriptions", right));
+        plan_.nodes[answers].keeps_versions = keeps_versions;
         PABAL_TRY_ASSIGN(right, gathered(*step, {}, answers, "-answers"));
         require_same_partitioning(places_[left], places_[right]);
         step->name += "-times";
@@ -201,12 +236,21 @@ private:
         return add_before(user, Receive(), send, suffix);
     }
 
+    // Does the same, unless the rows are together already.
+    Result<std::size_t> gathered_once(const Step& user, const Key& key, std::size_t input) {
+        if (places_[input].gathered_by == text_of(key)) return input;
+        PABAL_TRY_ASSIGN(input, gathered(user, key, input, ""));
+        places_[input].gathered_by = text_of(key);
+        return input;
+    }
+
     Result<std::size_t> stored(const Step& user, std::size_t input, const char* suffix,
-                               Table table = {}) {
+                               bool keeps_history = true) {
         if (is_one_of<Table>(plan_.nodes[input].step)) return input;
         if (!places_[input].is_global) {
             PABAL_TRY_ASSIGN(input, gathered(user, {}, input, suffix));
         }
+        const Table table{keeps_history ? plan_.nodes[input].shape.history : std::nullopt};
         return add_before(user, table, input, suffix);
     }
 
@@ -227,15 +271,24 @@ private:
         return index;
     }
 
-    Result<std::size_t> add(Step step) {
+    Result<std::size_t> add(Step step, bool keeps_versions = false) {
         Plan::Node node{std::move(step)};
+        node.keeps_versions = keeps_versions;
         PABAL_TRY(add_topics(&node));
         const Placement place = placement_of(node);
-        if (auto* table = std::get_if<Table>(&node.step.action); table && place.is_global) {
-            table->history.reset();
+        if (auto* table = std::get_if<Table>(&node.step.action)) {
+            if (place.is_global && table->ttl) {
+                return Error{ErrorCode::invalid_request,
+                             "a table with everywhere=True has no time, so it takes no ttl="};
+            }
+            if (place.is_global) table->history.reset();
+            node.orders_by_time = table->history && comes_in_any_order(node.step.inputs[0]);
         }
+        const bool tracks_keys = is_one_of<Sink>(node.step) && place.has_idle_deletions;
+        if (tracks_keys) node.step.name = unused_name(node.step.name + "-in-" + plan_.topics[node.topic].name);
         const bool has_state =
-            is_one_of<Aggregate, Unique, Process, Table, JoinStreams, Order, Retract>(node.step) ||
+            tracks_keys || keeps_versions ||
+            is_one_of<Aggregate, Over, Unique, Process, Table, JoinStreams, Order, Retract>(node.step) ||
             is_one_of<Subscribe, Answer, JoinForeign>(node.step) ||
             (is_one_of<JoinTable>(node.step) && !places_[node.step.inputs[1]].is_global);
         if (has_state) PABAL_TRY(add_store(&node, place.is_global));
@@ -244,12 +297,29 @@ private:
         return plan_.nodes.size() - 1;
     }
 
+    // Otherwise the last update of a key wins, as in a compacted topic.
+    bool comes_in_any_order(std::size_t input) const {
+        const Placement& place = places_[input];
+        if (!plan_.nodes[input].shape.is_table) return place.is_mixed || place.has_own_times;
+        while (is_one_of<Send, Receive>(plan_.nodes[input].step))
+            input = plan_.nodes[input].step.inputs[0];
+        return is_one_of<Source>(plan_.nodes[input].step) && place.has_own_times;
+    }
+
+    // The name has to fit into that of a topic.
+    std::string unused_name(std::string name) const {
+        name.resize(std::min<std::size_t>(name.size(), 160));
+        while (std::ranges::count(plan_.stores, name, &Plan::Store::name) > 0) name += '_';
+        return name;
+    }
+
     Status add_topics(Plan::Node* node) {
         const Action& action = node->step.action;
         std::string late_topic;
         if (const auto* source = std::get_if<Source>(&action)) {
             node->topic = topic(source->topic);
             plan_.topics[node->topic].kind = Plan::Topic::Kind::source;
+            if (source->is_table) plan_.topics[node->topic].is_table = true;
             for (const Plan::Node& other : plan_.nodes) {
                 const auto* same = std::get_if<Source>(&other.step.action);
                 if (!same || other.topic != node->topic || same->is_global == source->is_global)
@@ -259,13 +329,14 @@ private:
                     source->topic + " cannot be read both with and without everywhere=True"};
             }
         } else if (const auto* sink = std::get_if<Sink>(&action)) {
-            node->topic = topic(sink->topic);
+            if (!sink->topic.empty()) node->topic = topic(sink->topic);
+            for (const std::string& name : sink->topics) node->topics.push_back(topic(name));
         } else if (is_one_of<Send>(node->step)) {
             PABAL_TRY_ASSIGN(node->topic,
                              internal_topic(node->step, Plan::Topic::Kind::repartition));
         } else if (is_one_of<Receive>(node->step)) {
             node->topic = plan_.nodes[node->step.inputs[0]].topic;
-        } else if (const auto* aggregate = std::get_if<Aggregate>(&action)) {
+        } else if (const Aggregate* aggregate = aggregate_of(node->step)) {
             late_topic = aggregate->window.late_topic;
         } else if (const auto* join = std::get_if<JoinStreams>(&action)) {
             late_topic = join->late_topic;
@@ -293,13 +364,17 @@ private:
         if (const auto* source = std::get_if<Source>(&step.action)) {
             const bool is_anywhere = source->repartitions || !source->key.empty();
             const auto by = is_anywhere ? Placement::By::nothing : Placement::By::producer;
-            return {by, {node.topic}, false, source->is_global};
+            return {.by = by,
+                    .topics = {node.topic},
+                    .is_global = source->is_global,
+                    .has_own_times = source->time.has_value()};
         }
         Placement place = places_[step.inputs[0]];
         if (is_one_of<Receive>(step)) {
             const Key& key = std::get<Send>(plan_.nodes[step.inputs[0]].step.action).key;
             const auto by = is_record_key(key) ? Placement::By::hash : Placement::By::nothing;
-            return {by, {node.topic}, true, false, place.key_column};
+            return {by, {node.topic}, true, false, place.key_column, "", place.has_idle_deletions,
+                    place.has_own_times};
         }
         for (const std::size_t input : std::span(step.inputs).subspan(1)) {
             const Placement& other = places_[input];
@@ -317,11 +392,18 @@ private:
                 place.by = Placement::By::nothing;
                 place.key_column = column;
             }
-        } else if (!is_one_of<Filter, JoinTable, Send, Order>(step)) {
+        } else if (!is_one_of<Filter, JoinTable, Send, Order, Over>(step)) {
             place.key_column.reset();
         }
         if (is_one_of<Subscribe, Answer>(step)) place.by = Placement::By::nothing;
         if (is_one_of<Order>(step)) place.is_mixed = false;
+        if (!is_one_of<Order, Over>(step)) place.gathered_by.clear();
+        const auto* call = std::get_if<Call>(&step.action);
+        if (is_one_of<Filter, JoinTables>(step) || (call && !call->serializes)) {
+            place.has_idle_deletions = plan_.nodes[step.inputs[0]].shape.is_table;
+        } else if (!is_one_of<Select, Call, Send, Sink>(step)) {
+            place.has_idle_deletions = false;
+        }
         return place;
     }
 

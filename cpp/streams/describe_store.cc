@@ -35,7 +35,7 @@ std::vector<columns::Schema> key_schemas(const Plan& plan, const Plan::Node& nod
         return is_record_key(key) ? input.key : KeyMaker::of(key, input)->schema();
     };
     const Action& action = node.step.action;
-    if (const auto* one = std::get_if<Aggregate>(&action)) return {schema_of(one->key)};
+    if (const Aggregate* one = aggregate_of(node.step)) return {schema_of(one->key)};
     if (const auto* one = std::get_if<Unique>(&action)) return {schema_of(one->key)};
     if (const auto* one = std::get_if<Process>(&action)) return {schema_of(one->key)};
     if (const auto* one = std::get_if<JoinTable>(&action)) return {schema_of(one->key)};
@@ -48,15 +48,35 @@ std::string window_text(const Window& window) {
     const std::int64_t size = window.size.to_milliseconds();
     if (window.kind == Window::Kind::none) return "";
     if (window.kind == Window::Kind::session) return fmt::format(" in sessions of {} ms", size);
-    return fmt::format(" in windows of {} ms every {} ms", size, window.step.to_milliseconds());
+    if (window.kind == Window::Kind::sliding) return fmt::format(" in the last {} ms", size);
+    if (window.kind == Window::Kind::rows) return fmt::format(" in the last {} rows", window.row_count);
+    std::string all =
+        window.months > 0
+            ? fmt::format(" in windows of {} months every {}", window.months, window.step_months)
+            : fmt::format(" in windows of {} ms every {} ms", size, window.step.to_milliseconds());
+    if (window.offset != Duration()) all += fmt::format(" from {} ms", window.offset.to_milliseconds());
+    return window.zone.empty() ? all : all + " in " + window.zone;
+}
+
+// The items of a collector cannot be converted to another type, so the text does not end with one.
+std::string options_text(const Aggregation& aggregation) {
+    const std::string& function = aggregation.function;
+    const columns::AggregateOptions& options = aggregation.options;
+    if (function == "quantile")
+        return fmt::format(" at {}, {}", options.quantile, options.interpolation);
+    if (function == "implode" || function == "unique") return " of all rows";
+    if (options.count == 0 && options.reverse.empty()) return "";
+    std::string all = fmt::format(" of {} rows", std::max<std::int64_t>(options.count, 1));
+    for (const bool is_reversed : options.reverse) all += is_reversed ? ", reversed" : ", ordered";
+    return all;
 }
 
 }  // namespace
 
 std::string definition_of(const Aggregation& aggregation, const columns::Type& result) {
-    return fmt::format("{}({}): {}", aggregation.function,
+    return fmt::format("{}({}): {}{}", aggregation.function,
                        aggregation.argument ? text(*aggregation.argument) : "",
-                       stored_text(result));
+                       stored_text(result), options_text(aggregation));
 }
 
 void describe_store(const Plan& plan, Plan::Store* store) {
@@ -71,7 +91,7 @@ void describe_store(const Plan& plan, Plan::Store* store) {
     };
     store->keys = key_schemas(plan, node);
     const Action& action = node.step.action;
-    if (const auto* aggregate = std::get_if<Aggregate>(&action)) {
+    if (const Aggregate* aggregate = aggregate_of(node.step)) {
         store->definition = (aggregate->fold ? "a fold by " : "aggregates by ") +
                             key_text(aggregate->key, input) + window_text(aggregate->window);
         if (aggregate->fold) add_fields(aggregate->fold->schema);
@@ -80,10 +100,19 @@ void describe_store(const Plan& plan, Plan::Store* store) {
             store->fields[one.name] = definition_of(one, node.shape.schema[index].type);
             store->schema.push_back(node.shape.schema[index]);
         }
-        if (!aggregates_table(plan, node)) return;
         // A new aggregate would take back rows that it never had.
-        for (const auto& [name, field] : store->fields)
-            store->definition += fmt::format(", {} = {}", name, field);
+        if (changes_of(*aggregate, aggregates_table(plan, node)) != columns::Changes::added) {
+            for (const auto& [name, field] : store->fields)
+                store->definition += fmt::format(", {} = {}", name, field);
+        }
+        if (is_one_of<Over>(node.step)) {
+            store->definition = "for each row, " + store->definition;
+            add_fields(input.schema);
+        }
+    } else if (is_one_of<Sink>(node.step)) {
+        store->definition = "the keys that were written" + read_key_text(input);
+    } else if (is_one_of<JoinTables>(node.step)) {
+        store->definition = "updates that wait for another table" + read_key_text(input);
     } else if (const auto* unique = std::get_if<Unique>(&action)) {
         store->definition = "unique rows by " + key_text(unique->key, input);
     } else if (const auto* process = std::get_if<Process>(&action)) {

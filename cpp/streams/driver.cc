@@ -59,6 +59,7 @@ struct Runner {
     std::vector<Input> inputs;
     std::vector<std::pair<std::size_t, StoredRecord>> written;  // With their topics.
     bool has_read = false;                                      // Since the last commit.
+    std::deque<State> states;                                   // By store of the part.
     std::unique_ptr<Task> task;
 };
 
@@ -106,8 +107,15 @@ struct Driver::World {
 
     void start(TaskId id) {
         Runner& one = runners.emplace_back(id);
-        for (const std::size_t store : plan().parts[id.part].stores) restore(store, id);
         Task::Options given;
+        for (const std::size_t store : plan().parts[id.part].stores) {
+            given.states.push_back(
+                &one.states.emplace_back(&state(store, id), plan().stores[store].is_queryable));
+            restore(store, id, &one.states.back());
+        }
+        given.is_first_start = std::ranges::all_of(inputs_of(layout, id), [&](TaskInput input) {
+            return topic(input.topic).partitions[static_cast<std::size_t>(input.partition)].position == 0;
+        });
         given.write = [&one](std::size_t to, std::span<const Record> records) {
             for (const Record& record : records) {
                 one.written.push_back(
@@ -116,7 +124,6 @@ struct Driver::World {
                       record.timestamp, record.partition}});
             }
         };
-        given.saved = [this, id](std::size_t store) { return &state(store, id); };
         given.global = [this](std::size_t part) { return runner({part, 0}).task.get(); };
         given.stops_at_end = stops_at_end;
         one.task = std::make_unique<Task>(&layout, id, std::move(given), options.now);
@@ -129,19 +136,19 @@ struct Driver::World {
         }
     }
 
-    void restore(std::size_t store, TaskId id) {
+    void restore(std::size_t store, TaskId id, State* restored) {
         if (plan().stores[store].changelog == none) return;
         const MemoryTopic& changelog = topic(plan().stores[store].changelog);
         const auto& offsets = changelog.partitions[static_cast<std::size_t>(id.partition)].records;
-        RestoredState& saved = state(store, id);
-        for (; saved.changelog_offset < offsets.size(); ++saved.changelog_offset) {
-            const StoredRecord& record = changelog.records[offsets[saved.changelog_offset]];
-            saved.apply(*record.key, viewed(record.value));
-        }
+        std::vector<Record> records;
+        for (const std::size_t index : std::span(offsets).subspan(state(store, id).changelog_offset))
+            records.push_back({*changelog.records[index].key, viewed(changelog.records[index].value)});
+        restored->restore(records);
     }
 
     // Gives the task a batch of each input. Returns true if it did any work.
     bool step(Runner& one) {
+        if (random) one.task->pace(chance(4) ? 1 + random->below(8) : most_rows_per_pass);
         for (std::size_t index = 0; const Runner::Input& input : one.inputs) {
             if (input.position < input.partition->records.size()) one.task->fell_behind(index);
             ++index;
@@ -198,17 +205,16 @@ struct Driver::World {
     }
 
     void save(Runner& one) {
-        one.task->save([&](std::size_t store, std::string_view key, std::string_view value) {
-            state(store, one.id).apply(key, value);
-        });
-        for (const std::size_t store : plan().parts[one.id.part].stores) {
+        for (std::size_t place = 0; const std::size_t store : plan().parts[one.id.part].stores) {
+            State& saved = one.states[place++];
+            state(store, one.id).save(&saved);
+            if (chance(2)) saved.evict(random->below(saved.memory_bytes() + 1));
             const std::size_t changelog = plan().stores[store].changelog;
             if (changelog == none) continue;
             const auto& partition =
                 topic(changelog).partitions[static_cast<std::size_t>(one.id.partition)];
             state(store, one.id).changelog_offset = partition.records.size();
         }
-        if (chance(2)) one.task->evict();
     }
 
     Status run(bool commits) {

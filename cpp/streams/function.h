@@ -29,7 +29,7 @@ public:
     };
 
     virtual ~Function() = default;
-    // `rows` has the columns of rows.h. Those from "@value" to "@unchanged" may be missing.
+    // `rows` has the columns of rows.h. Those of the record from "@value" on may be missing.
     virtual Outcome call(const columns::Frame& rows, columns::Arena* arena) = 0;
 };
 

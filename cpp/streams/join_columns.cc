@@ -8,29 +8,28 @@ namespace pabal::streams {
 
 std::vector<std::size_t> right_columns(const Action& action, const Shape& left,
                                        const Shape& right) {
-    std::set<std::string> left_out;
-    const auto leave_out = [&](const Key& key) {
+    const auto plain_columns = [](const Key& key) {
+        std::set<std::string> names;
         for (const NamedExpression& part : key) {
-            if (const auto name = plain_column(part.expression)) left_out.insert(*name);
+            if (const auto name = plain_column(part.expression)) names.insert(*name);
         }
+        return names;
     };
-    // A source's row keeps all of its columns, whether or not its key is known.
-    const auto leave_out_own_key = [&](const Shape& side) {
-        if (side.key_form != KeyForm::own) return;
-        for (const columns::Field& field : side.key) left_out.insert(field.name);
+    // A table's column is left out only if it is known to hold the key. That of another name may be
+    // the only place where the result has it.
+    std::set<std::string> left_out = right.key_columns;
+    const auto only_among = [&](const std::set<std::string>& names) {
+        std::erase_if(left_out, [&](const std::string& name) { return !names.contains(name); });
     };
     if (const auto* join = std::get_if<JoinStreams>(&action)) {
-        leave_out(join->right_key);
+        left_out = plain_columns(join->right_key);
     } else if (const auto* lookup = std::get_if<JoinTable>(&action)) {
-        leave_out(lookup->key);
-        leave_out_own_key(right);
+        if (right.key_form != KeyForm::own) only_among(plain_columns(lookup->key));
     } else if (const auto* foreign = std::get_if<JoinForeign>(&action)) {
-        // In a table that refers to itself, a column named like the foreign key is not the key.
-        if (right.key_form == KeyForm::own) leave_out(foreign->key);
-        std::erase_if(left_out,
-                      [&](const auto& name) { return !find_field(right.key, name, "").ok(); });
+        only_among(right.key_form == KeyForm::own ? plain_columns(foreign->key)
+                                                  : std::set<std::string>());
     } else {
-        leave_out_own_key(left);
+        only_among(left.key_form == KeyForm::own ? left.key_columns : std::set<std::string>());
     }
     std::vector<std::size_t> kept;
     for (std::size_t index = 0; index < right.schema.size(); ++index) {

@@ -11,6 +11,17 @@ void treat_decimals_as_texts(columns::Type* type, columns::Column* column) {
         treat_decimals_as_texts(&type->fields[index].type, &column->children[index]);
 }
 
+void group_nulls(columns::Column* keys, std::vector<columns::RowError>* errors) {
+    for (std::uint32_t row = 0; row < keys->size; ++row) {
+        if (!keys->is_valid(row)) {
+            keys->texts[row] = columns::null_group_key;
+        } else if (keys->texts[row] == columns::null_group_key) {
+            errors->push_back({row, "", "its key is U+2400, which stands for the group of nulls"});
+        }
+    }
+    keys->valid.clear();
+}
+
 }  // namespace
 
 bool is_record_key(const Key& key) {
@@ -63,7 +74,7 @@ void KeyMaker::reject_nulls(const columns::Column& keys,
     }
 }
 
-columns::ColumnPtr KeyMaker::keys(const columns::Frame& rows, bool is_for_join,
+columns::ColumnPtr KeyMaker::keys(const columns::Frame& rows, KeyUse use,
                                   columns::Arena* arena,
                                   std::vector<columns::RowError>* errors) const {
     if (computations_.empty()) return rows.columns[meta::key];
@@ -72,10 +83,11 @@ columns::ColumnPtr KeyMaker::keys(const columns::Frame& rows, bool is_for_join,
         parts.columns.push_back(one.evaluate(rows, arena, errors));
     columns::Column encoded = keys_of(schema_, parts, keeps_digits_, arena);
     for (const columns::ColumnPtr& part : parts.columns) {
-        if (!is_for_join || part->valid.empty()) continue;
+        if (use != KeyUse::join || part->valid.empty()) continue;
         if (encoded.valid.empty()) encoded.valid.assign(encoded.size, 1);
         for (std::size_t row = 0; row < encoded.size; ++row) encoded.valid[row] &= part->valid[row];
     }
+    if (use == KeyUse::group) group_nulls(&encoded, errors);
     return share(std::move(encoded));
 }
 

@@ -25,8 +25,8 @@ public:
     static Result<KeyMaker> of(const Key& key, const Shape& input);
 
     const columns::Schema& schema() const { return schema_; }
-    // Returns a key for each row. For a join, a key with a null in it is null.
-    columns::ColumnPtr keys(const columns::Frame& rows, bool is_for_join, columns::Arena* arena,
+    // Returns a key for each row. A record without a key belongs to no group.
+    columns::ColumnPtr keys(const columns::Frame& rows, KeyUse use, columns::Arena* arena,
                             std::vector<columns::RowError>* errors) const;
     // Adds an error for each null among the result of `keys`.
     void reject_nulls(const columns::Column& keys, std::vector<columns::RowError>* errors) const;

@@ -5,15 +5,17 @@
 #include <map>
 #include <string>
 
-#include "streams/saved_state.h"
+#include "streams/state.h"
 
 namespace pabal::streams {
 
 class MemoryState : public SavedState {
 public:
-    std::optional<std::string> get(std::string_view key) override {
-        const auto found = entries_.find(key);
-        return found == entries_.end() ? std::nullopt : std::optional(found->second);
+    void get(std::span<const std::string_view> keys, const Found& found) override {
+        for (std::size_t index = 0; index < keys.size(); ++index) {
+            const auto entry = entries_.find(keys[index]);
+            if (entry != entries_.end()) found(index, entry->second);
+        }
     }
 
     void scan(std::string_view prefix, std::string_view from, const Visit& visit) override {
@@ -23,13 +25,16 @@ public:
         }
     }
 
-    // A null value removes the key.
-    void apply(std::string_view key, std::string_view value) {
-        if (value.data() == nullptr) {
-            entries_.erase(std::string(key));
-        } else {
-            entries_[std::string(key)] = value;
-        }
+    void save(State* state) {
+        state->save([this](std::span<Slot* const> slots) {
+            for (const Slot* slot : slots) {
+                if (slot->exists()) {
+                    entries_[std::string(slot->key())] = slot->value();
+                } else {
+                    entries_.erase(std::string(slot->key()));
+                }
+            }
+        });
     }
 
 private:

@@ -48,14 +48,40 @@ void cut_into_parts(Plan* plan) {
     }
 }
 
+void mark_calls_at_commit(Plan* plan) {
+    std::vector<bool> is_deferred(plan->nodes.size());
+    for (std::size_t index = 0; index < plan->nodes.size(); ++index) {
+        const Plan::Node& node = plan->nodes[index];
+        if (is_one_of<Receive>(node.step)) continue;
+        const auto* aggregate = std::get_if<Aggregate>(&node.step.action);
+        const auto* sink = std::get_if<Sink>(&node.step.action);
+        const std::size_t read_count = is_one_of<JoinTable>(node.step) ? 1 : node.step.inputs.size();
+        for (const std::size_t input : std::span(node.step.inputs).first(read_count))
+            is_deferred[index] = is_deferred[index] || is_deferred[input];
+        const bool calls = is_one_of<Call, Process>(node.step) || (sink && sink->key_serializer) ||
+                           (aggregate && aggregate->fold);
+        if (calls && is_deferred[index]) plan->parts[node.part].calls_at_commit = true;
+        if (aggregate ? node.shape.is_table || aggregate->emits_updates : is_one_of<Table>(node.step))
+            is_deferred[index] = true;
+    }
+}
+
+bool needs_all_rows(const Step& step) {
+    const Aggregate* aggregate = aggregate_of(step);
+    const auto* table = std::get_if<Table>(&step.action);
+    if (aggregate == nullptr) return is_one_of<Unique, JoinStreams>(step) || (table && table->ttl);
+    const Window::Kind kind = aggregate->window.kind;
+    return aggregate->ttl || (kind != Window::Kind::none && kind != Window::Kind::rows);
+}
+
 void mark_uses_of_time(Plan* plan) {
     for (auto node = plan->nodes.rbegin(); node != plan->nodes.rend(); ++node) {
         const Step& step = node->step;
         const auto* aggregate = std::get_if<Aggregate>(&step.action);
         const auto* table = std::get_if<Table>(&step.action);
-        node->is_timed = node->is_timed || is_one_of<Unique, Process, JoinStreams, Order>(step) ||
-                         (is_one_of<JoinTable>(step) && !reads_global_table(*node)) ||
-                         (aggregate && aggregate->window.kind != Window::Kind::none);
+        node->needs_all_rows = node->needs_all_rows || needs_all_rows(step);
+        node->is_timed = node->is_timed || node->needs_all_rows || is_one_of<Process, Order>(step) ||
+                         (is_one_of<JoinTable>(step) && !reads_global_table(*node));
         // The timestamps of an aggregate's updates never go back, whatever its rows have.
         if (aggregate) node->compares_times = false;
         node->compares_times = node->compares_times || node->is_timed || (table && table->history);
@@ -64,7 +90,20 @@ void mark_uses_of_time(Plan* plan) {
             if (plan->parts[input.part].is_global) continue;
             input.is_timed = input.is_timed || node->is_timed;
             input.compares_times = input.compares_times || node->compares_times;
+            // The rows of a look-up have the time of its stream.
+            if (!is_one_of<JoinTable>(step) || index == step.inputs[0])
+                input.needs_all_rows = input.needs_all_rows || node->needs_all_rows;
         }
+    }
+}
+
+// Time follows the clock by default only where that cannot make a row late.
+void choose_idle_times(Plan* plan) {
+    for (Plan::Node& node : plan->nodes) {
+        auto* source = std::get_if<Source>(&node.step.action);
+        if (source == nullptr || source->idle) continue;
+        const bool has_clock_time = source->time && text(*source->time) == "record.processing_time";
+        if (has_clock_time || !node.needs_all_rows) source->idle = longest_beat;
     }
 }
 
@@ -105,14 +144,14 @@ Duration beat_of(const Plan& plan) {
     Duration beat = longest_beat;
     for (const Plan::Node& node : plan.nodes) {
         const auto* source = std::get_if<Source>(&node.step.action);
-        if (source) beat = std::min(beat, source->idle);
+        if (source && source->idle) beat = std::min(beat, *source->idle);
     }
     return std::max(beat, shortest_beat);
 }
 
 std::uint32_t fingerprint_of(const Plan& plan) {
     // An instance of an earlier format could misread the rows, so it gives up its tasks.
-    std::string all = "format 2;";
+    std::string all = "format 4;";
     for (const Plan::Part& part : plan.parts) {
         for (const std::size_t topic : part.topics) all += plan.topics[topic].name + ",";
         for (const std::size_t index : part.stores) {
@@ -131,6 +170,17 @@ bool reads_global_table(const Plan::Node& node) {
     return is_one_of<JoinTable>(node.step) && node.store == none;
 }
 
+const Aggregate* aggregate_of(const Step& step) {
+    const auto* over = std::get_if<Over>(&step.action);
+    return over != nullptr ? &over->aggregate : std::get_if<Aggregate>(&step.action);
+}
+
+columns::Changes changes_of(const Aggregate& aggregate, bool is_of_table) {
+    const Window::Kind kind = aggregate.window.kind;
+    if (kind == Window::Kind::sliding || kind == Window::Kind::rows) return columns::Changes::slid;
+    return is_of_table ? columns::Changes::replaced : columns::Changes::added;
+}
+
 bool aggregates_table(const Plan& plan, const Plan::Node& node) {
     const Plan::Node* input = &plan.nodes[node.step.inputs[0]];
     while (input->written == none && !is_one_of<Retract>(input->step)) {
@@ -145,7 +195,9 @@ Result<std::shared_ptr<const Plan>> make_plan(Program program) {
     plan.on_failure = std::move(program.on_failure);
     cut_into_parts(&plan);
     prune_columns(&plan);
+    mark_calls_at_commit(&plan);
     mark_uses_of_time(&plan);
+    choose_idle_times(&plan);
     let_streams_wait_for_tables(&plan);
     for (Plan::Store& store : plan.stores) describe_store(plan, &store);
     plan.beat = beat_of(plan);

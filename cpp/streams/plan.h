@@ -26,6 +26,7 @@ struct Plan {
         Kind kind = Kind::source;
         // A source whose keys must be partitioned by Kafka's default hash.
         bool needs_default_hash = false;
+        bool is_table = false;  // A source that a step reads as a table.
     };
 
     // What a field of a store was in earlier versions of the program, whose rows may still exist.
@@ -57,6 +58,7 @@ struct Plan {
         std::size_t written = none;  // The index in `Program::steps`, unless the planner added it.
         std::size_t part = 0;
         std::size_t topic = none;  // That it reads or writes.
+        std::vector<std::size_t> topics;  // Those of `Sink::topics`.
         std::size_t late_topic = none;
         std::size_t store = none;
         std::vector<bool> needed;     // The columns of rows.h that later steps read.
@@ -64,6 +66,10 @@ struct Plan {
         bool compares_times = false;  // This step or a later one compares timestamps.
         bool is_eager = false;        // A later join needs every update, not one for each commit.
         bool is_joined = false;       // A `Table` in which a `JoinTable` looks up rows.
+        bool needs_all_rows = false;  // This step or a later one goes wrong if time passes a row.
+        // A `Table` whose updates may come in any order, so that their timestamps decide.
+        bool orders_by_time = false;
+        bool keeps_versions = false;  // A join of tables; see stages/update_order.h.
         // For a step that reads a topic: the joins that may pause it until their tables catch up.
         std::vector<std::size_t> waits_for;
     };
@@ -75,6 +81,7 @@ struct Plan {
         std::vector<std::size_t> stores;
         bool is_global = false;  // It has one task on every thread, which reads all partitions.
         bool calls_functions = false;
+        bool calls_at_commit = false;  // A function gets rows that a step yields once for each commit.
     };
 
     std::string id;

@@ -24,8 +24,18 @@ bool is_one_of(const Step& step) {
     return (std::holds_alternative<Actions>(step.action) || ...);
 }
 
+// Returns true if the step takes the deletions in a stream; see `Shape::has_deletions`.
+inline bool passes_deletions(const Step& step) {
+    if (const auto* call = std::get_if<Call>(&step.action)) return call->serializes;
+    return is_one_of<Select, Filter, WithKey, Table, Sink, Send, Receive>(step);
+}
+
 // Returns true if the node joins a table with `Source::is_global`.
 bool reads_global_table(const Plan::Node& node);
+// Returns the aggregate of an `Aggregate` or an `Over`, or else null.
+const Aggregate* aggregate_of(const Step& step);
+// Returns how the rows change that such a step aggregates.
+columns::Changes changes_of(const Aggregate& aggregate, bool is_of_table);
 // Returns true if the `Aggregate` has a table as its input.
 bool aggregates_table(const Plan& plan, const Plan::Node& node);
 // Returns the function of an aggregation with its argument and its type.

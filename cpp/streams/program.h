@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <variant>
@@ -12,8 +13,10 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "columns/collector.h"
 #include "columns/expression.h"
 #include "columns/formats.h"
+#include "streams/drops.h"
 #include "streams/function.h"
 
 namespace pabal::streams {
@@ -42,7 +45,9 @@ struct Source {
     columns::Schema schema;
     columns::Format format = columns::Format::json;
     std::optional<columns::Expression> time;  // A timestamp, or milliseconds since 1970.
-    Duration idle = Duration::seconds(1);
+    // How long a partition is silent before its time follows the clock. The planner fills it in
+    // unless that could make a row late; then the time never does.
+    std::optional<Duration> idle;
     bool is_table = false;
     bool is_global = false;  // A table of which every thread has all partitions.
     // The topic's keys are not partitioned by Kafka's default hash, so steps that need all rows of
@@ -54,6 +59,7 @@ struct Source {
     // The columns that the records' keys hold. Without them, keys are bytes.
     columns::Schema key;
     KeyForm key_form = KeyForm::own;
+    bool is_key_guessed = false;  // From the records, when the program started.
     // A join compares these keys with columns, so a key that is a JSON object stops the task.
     bool needs_plain_keys = false;
 
@@ -66,7 +72,7 @@ struct Source {
     Translation translation = Translation::foreign;
 };
 
-// Computes columns. It may also set "@branch".
+// Computes columns. It may also set "@branch", "@headers" and "@destination".
 struct Select {
     std::vector<NamedExpression> columns;
     bool keeps_others = false;
@@ -84,35 +90,56 @@ struct Explode {
 
 struct Merge {};
 
+// What a null in a key means.
+enum class KeyUse {
+    record,  // A single null is a record without a key.
+    group,   // Nulls are equal. A single one is `columns::null_group_key`.
+    join,    // It matches nothing, so the whole key is null.
+};
+
 struct WithKey {
     Key key;
     // The planner sets these for the step that needs the key.
+    KeyUse use = KeyUse::record;
     bool rejects_nulls = false;
-    bool is_for_join = false;  // A key of several columns is null if one of them is.
 };
 
 // In a table, the function does not see deletions, and a row without a result becomes one.
 struct Call {
     std::shared_ptr<Function> function;
     std::optional<columns::Schema> schema;  // Of the results. Nothing if it only selects rows.
+    bool serializes = false;                // It makes the values that a sink writes.
 };
 
 // Turns the updates of a table into a stream, without the deletions.
 struct ToStream {};
 
 struct Window {
-    enum class Kind { none, fixed, session };
+    enum class Kind {
+        none,
+        fixed,
+        session,
+        sliding,  // One ends at the time of each row, which it includes.
+        rows,     // Only for `Over`: the last `row_count` rows.
+    };
     Kind kind = Kind::none;
     Duration size;  // The gap of a session.
     Duration step;  // Of fixed windows; equal to `size` if they tumble.
     Duration grace;
-    std::string late_topic;  // Empty if late rows are only counted.
+    std::string late_topic;  // Empty if late rows go to the dead letters.
+    // Of fixed windows; see window_grid.h. Months take the place of `size` and `step`.
+    std::int64_t months = 0;
+    std::int64_t step_months = 0;
+    Duration offset;
+    std::string zone;
+    std::int64_t row_count = 0;
 };
 
 struct Aggregation {
     std::string name;
     std::string function;                         // See columns/accumulator.h.
     std::optional<columns::Expression> argument;  // Nothing for "len".
+    columns::AggregateOptions options;
 };
 
 // Aggregates with a function instead of `Aggregation`s, without a window or in tumbling ones. The
@@ -132,6 +159,13 @@ struct Aggregate {
     std::optional<Fold> fold;
     // Yields a row for each changed window and commit instead of one when the window closes.
     bool emits_updates = false;
+    std::optional<Duration> ttl;  // Without a window: a key is deleted so long after its last row.
+};
+
+// Appends the aggregates of its key to each row: those up to the row, or those of its whole window
+// if that tumbles. Rows keep their keys.
+struct Over {
+    Aggregate aggregate;
 };
 
 struct Unique {
@@ -146,11 +180,14 @@ struct Process {
     columns::Schema state_fields;  // Only compared when the program changes.
 };
 
+inline constexpr Duration usual_history = Duration::seconds(86'400);
+
 // Keeps the newest row of each key of a stream or table, for joins and for queries.
 struct Table {
     // How long replaced versions are kept for joins. With nothing, the table ignores timestamps:
     // the last update wins, and a join sees the newest row.
-    std::optional<Duration> history = Duration::seconds(86'400);
+    std::optional<Duration> history = usual_history;
+    std::optional<Duration> ttl;  // A key is deleted so long after its last update.
 };
 
 enum class JoinKind { inner, left, full };
@@ -170,7 +207,9 @@ struct JoinStreams {
     Key left_key;
     Key right_key;
     JoinKind kind = JoinKind::inner;
-    Duration within;
+    // How much earlier and later than the left row the right one may be. Nothing is no bound.
+    std::optional<Duration> before;
+    std::optional<Duration> after;
     Duration grace;
     std::string late_topic;
     std::string suffix = "_right";
@@ -195,6 +234,8 @@ struct Sink {
     columns::Format format = columns::Format::json;
     // Gets the columns of each key, or the column "key" of bytes, and gives the bytes to write.
     std::shared_ptr<Function> key_serializer;
+    // Without `topic`: those that "@destination" may name.
+    std::vector<std::string> topics;
 };
 
 // Only the planner adds the next six.
@@ -215,7 +256,7 @@ struct Subscribe {
 struct Answer {};
 
 using Action = std::variant<Source, Select, Filter, Explode, Merge, WithKey, Call, ToStream,
-                            Aggregate, Unique, Process, Table, JoinTable, JoinStreams, JoinTables,
+                            Aggregate, Over, Unique, Process, Table, JoinTable, JoinStreams, JoinTables,
                             JoinForeign, Sink, Send, Receive, Order, Retract, Subscribe, Answer>;
 
 struct Step {
@@ -235,12 +276,18 @@ struct Shape {
     // Decimals in keys are spelled as they were sent, so that 9.50 and 9.5 differ. State whose keys
     // were texts needs this, because the bytes of a key choose its partition.
     bool keeps_digits = false;
+    std::set<std::string> key_columns;  // The columns that are known to equal their part of the key.
+    // A stream with rows that are "@deleted": they take back sessions that were merged into others.
+    bool has_deletions = false;
+    // These two are those of the table that the rows come from.
+    std::optional<Duration> history = usual_history;
+    std::optional<Duration> ttl;
 };
 
 // Checks one step, given the shapes of its inputs. The error is meant for the program's author.
 Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs);
 
-// A record that a step could not handle.
+// A record that a step could not handle, or the first of several that it has dropped.
 struct Failure {
     std::string step;
     std::string topic;  // Empty if the row has no source record.
@@ -250,6 +297,8 @@ struct Failure {
     std::string message;
     std::string exception;  // Empty unless a function raised it.
     std::string trace;
+    Drop reason = Drop::failed;
+    std::uint64_t count = 1;
 };
 // Returns e.g. "map(invoice) failed for orders-2 at offset 17, field amount: ...".
 std::string text(const Failure& failure);

@@ -23,9 +23,14 @@ struct Progress {
     bool is_idle = false;
     Time as_of = no_time;  // The wall time at which this was true.
 
+    // The run stops at the end of its inputs, and the lane has handed on all that it will.
+    bool is_finished = false;
+    Time last = no_time;  // What `time` was before the end of the run made it `end_of_time`.
+
+    Time last_time() const { return time == end_of_time ? last : time; }
     // Returns the progress of a lane that has a row with this "@seen" still to come.
     Progress held_at(Time seen) const {
-        return {std::min(time, seen), std::min(reach, seen), was_at_end, false, as_of};
+        return {std::min(time, seen), std::min(reach, seen), was_at_end, false, as_of, is_finished};
     }
 };
 
@@ -33,10 +38,12 @@ struct Progress {
 inline constexpr Duration report_lifetime = Duration::seconds(3);
 
 // The time of one source partition: the greatest timestamp that was read. When the partition has
-// been silent for longer than `idle`, its time goes on at the speed of the wall clock.
+// been silent for longer than `idle`, its time goes on at the speed of the wall clock. Without
+// `idle`, only a partition that has never had a record becomes idle.
 class SourceTime {
 public:
-    SourceTime(Duration idle, Duration beat, Time now) : idle_(idle), beat_(beat), arrival_(now) {}
+    SourceTime(std::optional<Duration> idle, Duration beat, Time now)
+        : idle_(idle), beat_(beat), arrival_(now) {}
 
     // The greatest timestamp, and the wall time at which the last record was read.
     Time seen() const { return seen_; }
@@ -45,11 +52,11 @@ public:
     void fell_behind();
     void read(Time seen, Time arrival);
     void reached_end(Time at, bool has_open_transaction);
-    void finish() { progress_.time = end_of_time; }
+    void finish(bool closes_windows);
     Progress progress(Time now) const;
 
 private:
-    Duration idle_;
+    std::optional<Duration> idle_;
     Duration beat_;
     Time seen_ = no_time;
     Time arrival_;
@@ -61,9 +68,10 @@ private:
 class Deferral {
 public:
     Progress behind(const Progress& input, bool has_deferred_rows) {
-        if (has_deferred_rows) return input.held_at(flushed_);
-        flushed_ = input.time;
-        return input;
+        if (!has_deferred_rows) flushed_ = input.time;
+        Progress progress = has_deferred_rows ? input.held_at(flushed_) : input;
+        progress.is_finished = progress.is_finished && !has_deferred_rows;
+        return progress;
     }
 
 private:

@@ -51,14 +51,27 @@ public:
         for (const Aggregation& aggregation : aggregate.aggregations) {
             if (aggregation.argument) need(*aggregation.argument);
         }
-        if (aggregate.fold || node_.late_topic != none) need_record();
+        input()[meta::item] = true;
+        const bool writes_late_rows = node_.late_topic != none || plan_.dead_letters != none;
+        if (aggregate.fold || (aggregate.window.kind != Window::Kind::none && writes_late_rows))
+            need_record();
         if (aggregates_table(plan_, node_)) input()[meta::deleted] = true;
     }
+    void operator()(const Over& over) {
+        pass_on(input().size());
+        need(over.aggregate.key);
+        (*this)(over.aggregate);
+    }
     void operator()(const Unique& unique) { pass_on_with(unique.key); }
-    void operator()(const Process&) { need_record(); }
+    void operator()(const Process&) {
+        need_record();
+        input()[meta::item] = node_.needed[meta::item] || input()[meta::item];
+    }
     void operator()(const Table&) {
         need_value();
         if (input_shape(plan_, node_).is_table) input()[meta::change] = true;
+        if (node_.orders_by_time && plan_.dead_letters != none) need_record();
+        if (node_.is_eager) pass_on(meta::count);
         if (reads_source_table()) input()[meta::unchanged] = true;
     }
     void operator()(const JoinTable& join) {
@@ -68,22 +81,32 @@ public:
     void operator()(const JoinStreams&) {
         need_record(0);
         need_record(1);
+        input()[meta::item] = node_.needed[meta::item] || input()[meta::item];
     }
     void operator()(const JoinTables&) {
         need_value(0);
         need_value(1);
     }
-    void operator()(const Sink&) { need_record(); }
+    void operator()(const Sink& sink) {
+        need_record();
+        if (sink.topic.empty()) input()[meta::destination] = true;
+    }
     void operator()(const Send& send) { pass_on_with(send.key); }
     void operator()(const Receive&) { pass_on(); }
-    void operator()(const Order&) { pass_on(); }
+    void operator()(const Order&) {
+        pass_on();
+        input()[meta::item] = true;
+    }
     void operator()(const Retract&) { need_value(); }
     void operator()(const Subscribe&) { need_value(); }
     void operator()(const Answer&) {
         need_value();
         input()[meta::deleted] = true;
     }
-    void operator()(const JoinForeign&) { need_value(1); }
+    void operator()(const JoinForeign&) {
+        need_value(1);
+        if (node_.keeps_versions) input(1)[meta::change] = true;
+    }
 
 private:
     std::vector<bool>& input(std::size_t side = 0) {
@@ -131,10 +154,19 @@ void prune_columns(Plan* plan) {
     for (Plan::Node& node : plan->nodes) {
         node.needed.assign(meta::count + node.shape.schema.size(), false);
         std::fill_n(node.needed.begin(), meta::headers, true);
-        node.needed[meta::deleted] = node.shape.is_table;
+        node.needed[meta::deleted] = node.shape.is_table || node.shape.has_deletions;
     }
     for (auto node = plan->nodes.rbegin(); node != plan->nodes.rend(); ++node) {
         std::visit(Needs(plan, *node), node->step.action);
+    }
+    // Only some steps make several rows of a record.
+    std::vector<bool> has_items(plan->nodes.size());
+    for (std::size_t index = 0; index < plan->nodes.size(); ++index) {
+        Plan::Node& node = plan->nodes[index];
+        const auto has = [&](std::size_t input) { return has_items[input]; };
+        has_items[index] = is_one_of<Explode, Call, Process>(node.step) ||
+                           std::ranges::any_of(node.step.inputs, has);
+        if (!has_items[index]) node.needed[meta::item] = false;
     }
 }
 

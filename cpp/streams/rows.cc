@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include "columns/binary_parts.h"
+
 namespace pabal::streams {
 
 columns::Schema with_meta(const columns::Schema& value) {
@@ -13,6 +15,8 @@ columns::Schema with_meta(const columns::Schema& value) {
         {"\1headers", {Kind::bytes}},     {"\1value", {Kind::bytes}},
         {"\1deleted", {Kind::boolean}},   {"\1branch", {Kind::integer}},
         {"\1change", {Kind::integer}},    {"\1unchanged", {Kind::bytes}},
+        {"\1item", {Kind::bytes}},        {"\1processing_time", {Kind::timestamp}},
+        {"\1destination", {Kind::text}},
     };
     schema.insert(schema.end(), value.begin(), value.end());
     return schema;
@@ -48,6 +52,20 @@ columns::Frame with_values(columns::Frame rows, const std::vector<columns::Colum
 
 columns::Frame values_of(const columns::Frame& rows) {
     return {rows.row_count, {rows.columns.begin() + meta::count, rows.columns.end()}};
+}
+
+columns::ColumnPtr numbered_items(const columns::Column* before,
+                                  std::span<const std::uint32_t> sources, columns::Arena* arena) {
+    std::vector<std::string_view> items(sources.size());
+    std::string item;
+    std::uint64_t number = 0;
+    for (std::size_t row = 0; row < sources.size(); ++row) {
+        number = row > 0 && sources[row] == sources[row - 1] ? number + 1 : 0;
+        item = before != nullptr && sources[row] != columns::no_row ? before->texts[sources[row]] : "";
+        columns::put_word(number, &item);
+        items[row] = arena->copy(item);
+    }
+    return share(column_of(columns::Kind::bytes, std::move(items)));
 }
 
 }  // namespace pabal::streams

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "columns/arena.h"
 #include "columns/column.h"
 #include "streams/time.h"
 
@@ -34,6 +35,10 @@ enum : std::size_t {
     // These two are for the update of a table; see change_records.h.
     change,     // "@change", integer: a `ChangeKind`
     unchanged,  // "@unchanged", bytes: the header that lists the columns which it leaves out
+    item,       // "@item", bytes: orders the rows that were made of one record
+    // "@processing_time": the wall time at which the record was read, or the row was computed
+    processing_time,
+    destination,  // "@destination", text: the topic that a sink with `Sink::topics` writes to
     count,
 };
 }  // namespace meta
@@ -50,6 +55,11 @@ columns::Frame new_rows(columns::Column keys, std::vector<Time> times,
 columns::Frame with_values(columns::Frame rows, const std::vector<columns::ColumnPtr>& values);
 // Returns only the columns of the value.
 columns::Frame values_of(const columns::Frame& rows);
+
+// Returns "@item" for rows that were made of these `sources`. `before` is that of the sources, or
+// null.
+columns::ColumnPtr numbered_items(const columns::Column* before,
+                                  std::span<const std::uint32_t> sources, columns::Arena* arena);
 
 inline const std::vector<std::int64_t>& numbers_in(const columns::Frame& rows, std::size_t column) {
     return rows.columns[column]->integers;

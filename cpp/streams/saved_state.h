@@ -1,21 +1,22 @@
-// The state of one store and partition as it is on disk. A task only reads it. Its owner writes it:
-// from the changelog before the task starts, and from `Task::save` afterwards. If a read fails, the
-// owner must discard the task without committing.
+// The state of one store and partition as it is on disk. A task only reads it. Its owner writes it,
+// from `State::save`. If a read fails, the owner must discard the task without committing.
 #pragma once
 
+#include <cstddef>
 #include <functional>
-#include <optional>
-#include <string>
+#include <span>
 #include <string_view>
 
 namespace pabal::streams {
 
 class SavedState {
 public:
+    using Found = std::function<void(std::size_t index, std::string_view value)>;
     using Visit = std::function<bool(std::string_view key, std::string_view value)>;
 
     virtual ~SavedState() = default;
-    virtual std::optional<std::string> get(std::string_view key) = 0;
+    // Calls `found` for each of the keys that exists. They are sorted.
+    virtual void get(std::span<const std::string_view> keys, const Found& found) = 0;
     // Calls `visit` for the keys that begin with `prefix` and are not below `from`, in order, until
     // it returns false.
     virtual void scan(std::string_view prefix, std::string_view from, const Visit& visit) = 0;

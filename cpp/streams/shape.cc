@@ -7,9 +7,10 @@
 #include "columns/accumulator.h"
 #include "streams/join_columns.h"
 #include "streams/keys.h"
-#include "streams/program.h"
+#include "streams/planning.h"
 #include "streams/record_keys.h"
 #include "streams/rows.h"
+#include "streams/window_shape.h"
 
 namespace pabal::streams {
 namespace {
@@ -20,28 +21,10 @@ Error mistake(std::string message) {
     return {ErrorCode::invalid_request, std::move(message)};
 }
 
-std::string in_units(Duration duration) {
-    const std::int64_t milliseconds = duration.to_milliseconds();
-    for (const auto& [size, unit] :
-         {std::pair{86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1000, "s"}}) {
-        if (milliseconds % size == 0) return fmt::format("{}{}", milliseconds / size, unit);
-    }
-    return fmt::format("{}ms", milliseconds);
-}
-
 std::string names_in(const Key& key) {
     std::string names;
     for (const NamedExpression& part : key) names += "-" + part.name;
     return key.empty() ? "-key" : names;
-}
-
-// Limits keep sums of times far from an overflow.
-Status check_duration(const char* name, Duration duration, bool may_be_zero) {
-    constexpr Duration century = Duration::seconds(100LL * 366 * 86'400);
-    const Duration least = Duration::milliseconds(may_be_zero ? 0 : 1);
-    if (duration >= least && duration <= century) return {};
-    return mistake(fmt::format("{} must be between {} ms and 100 years, not {} ms", name,
-                               least.to_milliseconds(), duration.to_milliseconds()));
 }
 
 class ShapeOf {
@@ -49,9 +32,12 @@ public:
     ShapeOf(const Step& step, std::span<const Shape> inputs) : step_(step), inputs_(inputs) {}
 
     Result<Shape> operator()(const Source& source) const {
-        const Shape shape{source.schema, source.key, source.is_table, source.topic,
-                          source.key_form};
-        PABAL_TRY(check_duration("idle", source.idle, false));
+        Shape shape{source.schema, source.key, source.is_table, source.topic, source.key_form};
+        for (const columns::Field& field : source.key) {
+            if (source.key_form == KeyForm::object && !source.is_key_guessed)
+                shape.key_columns.insert(field.name);
+        }
+        if (source.idle) PABAL_TRY(check_duration("idle", *source.idle, false));
         if (!source.time) return shape;
         PABAL_TRY_ASSIGN(const columns::Type type, type_of(*source.time, shape));
         if (type.kind == Kind::timestamp || type.kind == Kind::integer) return shape;
@@ -65,7 +51,8 @@ public:
         if (!select.keeps_others) shape.schema.clear();
         for (const auto& [name, expression] : select.columns) {
             PABAL_TRY_ASSIGN(const columns::Type type, type_of(expression, input()));
-            if (name == "\1branch") continue;
+            if (name == "\1branch" || name == "\1headers" || name == "\1destination") continue;
+            if (plain_column(expression) != name) shape.key_columns.erase(name);
             columns::Field field{name, type};
             // Stored rows that are older than a column get its default.
             if (const auto plain = plain_column(expression))
@@ -97,6 +84,7 @@ public:
             return mistake(
                 fmt::format("explode needs a list, but '{}' is {}", explode.column, text(list)));
         }
+        shape.key_columns.erase(explode.column);
         shape.schema[index] = {explode.column, list.fields.front().type};
         return shape;
     }
@@ -139,12 +127,13 @@ public:
     Result<Shape> operator()(const Call& call) const {
         Shape shape = input();
         if (call.schema) shape.schema = *call.schema;
+        if (call.schema) shape.key_columns.clear();
         return shape;
     }
 
     Result<Shape> operator()(const ToStream&) const {
         Shape shape = input();
-        shape.is_table = false;
+        shape.is_table = shape.has_deletions = false;
         return shape;
     }
 
@@ -155,21 +144,37 @@ public:
         shape.is_table = window.kind == Window::Kind::none;
         shape.name += "-by" + names_in(aggregate.key);
         if (!shape.is_table || aggregate.fold) PABAL_TRY(require_streams());
+        for (const columns::Field& field : shape.key) shape.key_columns.insert(field.name);
+        shape.history = usual_history;
+        shape.ttl = aggregate.ttl;
+        if (aggregate.ttl) PABAL_TRY(check_duration("ttl", *aggregate.ttl, false));
+        if (aggregate.ttl && (input().is_table || !shape.is_table)) {
+            return mistake(input().is_table ? "the groups of a table last as long as their rows; "
+                                              "give ttl= to the table instead"
+                                            : "a window ends by itself, so it takes no ttl=");
+        }
         if (!shape.is_table) {
             PABAL_TRY_ASSIGN(const std::string suffix, check_window(aggregate));
             shape.name += suffix;
-            shape.schema.push_back({"window_start", {Kind::timestamp}});
-            shape.schema.push_back({"window_end", {Kind::timestamp}});
+            shape.has_deletions = window.kind == Window::Kind::session && aggregate.emits_updates;
+            const columns::Type bound{.kind = Kind::timestamp, .zone = window.zone};
+            shape.schema.push_back({"window_start", bound});
+            shape.schema.push_back({"window_end", bound});
         }
         if (aggregate.fold) {
             const columns::Schema& fields = aggregate.fold->schema;
             shape.schema.insert(shape.schema.end(), fields.begin(), fields.end());
         }
-        for (const Aggregation& aggregation : aggregate.aggregations) {
-            PABAL_TRY_ASSIGN(const columns::Type type, type_of(aggregation));
-            shape.schema.push_back({aggregation.name, type});
-        }
-        return shape;
+        return with_results(std::move(shape), aggregate);
+    }
+
+    Result<Shape> operator()(const Over& over) const {
+        PABAL_TRY(require_streams());
+        PABAL_TRY(keyed(over.aggregate.key, input()));
+        PABAL_TRY_ASSIGN(const std::string suffix, check_window(over.aggregate));
+        Shape shape = input();
+        shape.name += "-over" + names_in(over.aggregate.key) + suffix;
+        return with_results(std::move(shape), over.aggregate);
     }
 
     Result<Shape> operator()(const Unique& unique) const {
@@ -192,7 +197,10 @@ public:
     Result<Shape> operator()(const Table& table) const {
         if (table.history) PABAL_TRY(check_duration("history", *table.history, true));
         Shape shape = input();
+        if (table.ttl) PABAL_TRY(check_duration("ttl", *table.ttl, false));
         shape.is_table = true;
+        shape.history = table.history;
+        if (table.ttl) shape.ttl = std::min(*table.ttl, shape.ttl.value_or(*table.ttl));
         return shape;
     }
 
@@ -211,7 +219,7 @@ public:
 
     Result<Shape> operator()(const JoinStreams& join) const {
         PABAL_TRY(require_streams());
-        PABAL_TRY(check_duration("within", join.within, true));
+        PABAL_TRY(check_bounds(join));
         PABAL_TRY(check_duration("grace", join.grace, true));
         PABAL_TRY_ASSIGN(Shape shape, keyed_for_join(join.left_key, input()));
         PABAL_TRY_ASSIGN(const Shape right, keyed_for_join(join.right_key, inputs_[1]));
@@ -242,6 +250,10 @@ public:
     }
 
     Result<Shape> operator()(const Sink& sink) const {
+        if (sink.topic.empty() && (input().is_table || input().has_deletions)) {
+            return mistake(step_.label +
+                           " cannot tell the topic of a deletion; filter the rows for each topic");
+        }
         if (sink.format == columns::Format::json || input().schema.size() == 1) return input();
         return mistake(fmt::format("{} writes one column, but {} has ({})", step_.label,
                                    input().name, columns_text(input().schema)));
@@ -275,29 +287,57 @@ private:
         return computation.type();
     }
 
-    Result<columns::Type> type_of(const Aggregation& aggregation) const {
-        columns::Type argument;
-        if (aggregation.argument) {
-            PABAL_TRY_ASSIGN(argument, type_of(*aggregation.argument, input()));
+    Result<Shape> with_results(Shape shape, const Aggregate& aggregate) const {
+        const columns::Changes changes = changes_of(aggregate, input().is_table);
+        for (const Aggregation& aggregation : aggregate.aggregations) {
+            columns::Type argument;
+            if (aggregation.argument) {
+                PABAL_TRY_ASSIGN(argument, type_of(*aggregation.argument, input()));
+            }
+            const auto type = result_type(aggregation, argument, changes);
+            if (!type.ok()) {
+                return mistake(
+                    fmt::format("cannot compute '{}': {}", aggregation.name, type.error().message));
+            }
+            shape.schema.push_back({aggregation.name, *type});
         }
-        const auto accumulator = columns::Accumulator::of(aggregation.function, argument);
-        if (!accumulator.ok()) {
-            return mistake(fmt::format("cannot compute '{}': {}", aggregation.name,
-                                       accumulator.error().message));
+        return shape;
+    }
+
+    Result<columns::Type> result_type(const Aggregation& aggregation, const columns::Type& argument,
+                                      columns::Changes changes) const {
+        const std::string& function = aggregation.function;
+        PABAL_TRY_ASSIGN(const auto collector,
+                         columns::Collector::of(function, argument, aggregation.options, changes));
+        if (collector) return collector->type();
+        PABAL_TRY_ASSIGN(const auto accumulator, columns::Accumulator::of(function, argument));
+        if (changes == columns::Changes::added || accumulator->can_subtract())
+            return accumulator->type();
+        return mistake(fmt::format(
+            "{}() cannot take back a row of the table {} that is replaced; use max_by or min_by "
+            "with a column, or call to_stream() first to aggregate all updates",
+            function, input().name));
+    }
+
+    static Status check_bounds(const JoinStreams& join) {
+        for (const auto& bound : {join.before, join.after}) {
+            if (bound) PABAL_TRY(check_duration("within", *bound, true));
         }
-        if (input().is_table && !(*accumulator)->can_subtract()) {
-            return mistake(fmt::format(
-                "cannot compute '{}' over the table {}: {}() cannot take back a row that is "
-                "replaced; call to_stream() first to aggregate all updates",
-                aggregation.name, input().name, aggregation.function));
-        }
-        return (*accumulator)->type();
+        if ((join.kind == JoinKind::inner || join.after) && (join.kind != JoinKind::full || join.before))
+            return {};
+        return mistake(
+            "a row that waits for ever is never known to have no match; give within= a bound, or "
+            "use how='inner'");
     }
 
     static Result<Shape> keyed(const Key& key, Shape shape) {
         PABAL_TRY_ASSIGN(const KeyMaker maker, KeyMaker::of(key, shape));
         shape.key = maker.schema();
         shape.key_form = KeyForm::own;
+        if (!is_record_key(key)) shape.key_columns.clear();
+        for (const auto& [name, expression] : key) {
+            if (plain_column(expression) == name) shape.key_columns.insert(name);
+        }
         return shape;
     }
 
@@ -305,30 +345,6 @@ private:
     static Result<Shape> keyed_for_join(const Key& key, const Shape& shape) {
         if (is_record_key(key) && shape.key_form != KeyForm::own) return shape;
         return keyed(key, shape);
-    }
-
-    // Returns the end of the store's name.
-    static Result<std::string> check_window(const Aggregate& aggregate) {
-        const Window& window = aggregate.window;
-        const bool is_session = window.kind == Window::Kind::session;
-        PABAL_TRY(
-            check_duration(is_session ? "a session's gap" : "a window's size", window.size, false));
-        PABAL_TRY(check_duration("grace", window.grace, true));
-        if (!is_session && window.step == window.size) return "-" + in_units(window.size);
-        if (aggregate.fold) {
-            return mistake(
-                "fold works without a window or in tumbling ones, because its results "
-                "cannot be merged; use agg or process");
-        }
-        if (is_session) return "-session-" + in_units(window.size);
-        PABAL_TRY(check_duration("a window's step", window.step, false));
-        if (window.step > window.size) {
-            return mistake(
-                fmt::format("a window of {} cannot move in steps of {}: rows between "
-                            "windows would be lost",
-                            in_units(window.size), in_units(window.step)));
-        }
-        return "-" + in_units(window.size) + "-every-" + in_units(window.step);
     }
 
     Shape joined(Shape shape, const auto& join) const {
@@ -344,6 +360,8 @@ private:
             shape.schema.push_back(std::move(field));
         }
         shape.name += "-join-" + right.name;
+        if (shape.is_table) shape.history = std::max(shape.history, right.history);
+        shape.ttl.reset();
         return shape;
     }
 
@@ -370,6 +388,9 @@ Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs) {
                             step.label, field.name));
         }
     }
+    if (!shape.is_table) shape.ttl.reset();
+    if (!is_one_of<Aggregate>(step) && (shape.is_table || !passes_deletions(step)))
+        shape.has_deletions = false;
     if (!step.name.empty()) shape.name = step.name;
     return shape;
 }

@@ -1,119 +1,129 @@
 #include "streams/state.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/assert.h"
+#include "streams/sort_by_key.h"
 
 namespace pabal::streams {
 namespace {
 
-// A slot with its share of the hash table, the lists and a node of the sorted index.
-constexpr std::size_t slot_overhead_bytes = 224;
-
-std::size_t bytes_of(const State::Slot& slot) {
-    return slot_overhead_bytes + slot.first.size() + slot.second.value.capacity();
-}
+// A sweep keeps the chunks that it frees until it has updated all lists of slots.
+constexpr std::size_t sweeps_per_round = 4;
+constexpr std::size_t keys_ahead = 8;
 
 }  // namespace
 
-State::State(SavedState* saved, bool is_queryable) : saved_(*saved), is_queryable_(is_queryable) {
-    saved_.scan("", "", [this](std::string_view, std::string_view) {
-        is_complete_ = false;
-        return false;
-    });
+State::State(SavedState* saved, bool is_queryable)
+    : saved_(*saved), is_queryable_(is_queryable), evicted_(saved) {}
+
+// --- Reading
+
+Slot* State::slot(std::string_view key) {
+    const std::uint64_t hashed = SlotTable::hash(key);
+    if (Slot* found = find_slot(key, hashed)) return found;
+    if (evicted_.may_have(key, hashed)) return look_up({&key, 1}, true).front();
+    return add_slot(key, hashed, expected_bytes(key));
 }
 
-State::Slot* State::add_slot(std::string_view key, std::size_t hashed) {
-    Slot* added = slots_.add(key, hashed);
-    spaces_[key.front()].unsorted.push_back(added);
-    memory_bytes_ += bytes_of(*added);
-    ++removed_count_;
-    return added;
-}
-
-State::Slot* State::slot(std::string_view key, std::size_t hashed) {
-    if (Slot* found = slots_.find(key, hashed)) return found;
-    Slot* added = add_slot(key, hashed);
-    if (is_complete_) return added;
-    if (const auto value = saved_.get(key)) {
-        set_value(added, *value);
-        added->second.is_committed = added->second.is_on_disk = true;
+std::vector<Slot*> State::look_up(std::span<const std::string_view> keys, bool adds_missing) {
+    std::vector<std::uint64_t> hashes(keys.size() + 2 * keys_ahead);
+    std::ranges::transform(keys, hashes.begin(), SlotTable::hash);
+    std::vector<Slot*> found(keys.size());
+    const auto add_if_missing = [&](std::size_t index) {
+        if (found[index] == nullptr && adds_missing)
+            found[index] = add_slot(keys[index], hashes[index], expected_bytes(keys[index]));
+    };
+    std::vector<std::size_t> on_disk;
+    std::vector<std::string_view> keys_on_disk;
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+        prefetch(std::span(hashes).subspan(index));
+        if (keys[index].empty()) continue;
+        found[index] = find_slot(keys[index], hashes[index]);
+        if (found[index] == nullptr && evicted_.may_have(keys[index], hashes[index])) {
+            on_disk.push_back(index);
+            keys_on_disk.push_back(keys[index]);
+        } else {
+            add_if_missing(index);
+        }
     }
-    return added;
+    if (!on_disk.empty()) load(std::move(keys_on_disk));
+    for (const std::size_t index : on_disk) {
+        found[index] = slots_.find(keys[index], hashes[index]);
+        add_if_missing(index);
+    }
+    return found;
+}
+
+// Starts to load the memory for the keys that follow the first of `hashes`.
+void State::prefetch(std::span<const std::uint64_t> hashes) const {
+    slots_.prefetch_bucket(hashes[2 * keys_ahead]);
+    evicted_.prefetch(hashes[2 * keys_ahead]);
+    slots_.prefetch_slot(hashes[keys_ahead]);
+}
+
+// Adds slots for those of the keys that are on the disk. None of them has a slot.
+void State::load(std::vector<std::string_view> keys) {
+    sort_by_key(&keys, std::identity());
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    std::size_t missed_count = keys.size();
+    saved_.get(keys, [&](std::size_t index, std::string_view value) {
+        Slot* added = add_slot(keys[index], SlotTable::hash(keys[index]), value.size());
+        set_value(added, value);
+        added->is_committed_ = added->is_on_disk_ = true;
+        --missed_count;
+    });
+    evicted_.missed(missed_count);
 }
 
 State::Groups State::group(std::span<const std::string_view> keys) {
-    constexpr std::size_t ahead = 6;
-    std::vector<std::size_t> hashes(keys.size() + 3 * ahead);
-    std::ranges::transform(keys, hashes.begin(), slots_.hash);
+    const std::vector<Slot*> found = slots(keys);
     Groups groups{{}, std::vector<std::uint32_t>(keys.size(), UINT32_MAX)};
+    // A hash table of the groups, by the addresses of their slots.
+    std::vector<std::uint32_t> table(std::bit_ceil(2 * keys.size() + 1), UINT32_MAX);
+    const std::size_t mask = table.size() - 1;
     for (std::size_t index = 0; index < keys.size(); ++index) {
-        slots_.prefetch_bucket(hashes[index + 3 * ahead]);
-        slots_.prefetch_slot(hashes[index + 2 * ahead]);
-        slots_.prefetch_key(hashes[index + ahead]);
-        if (keys[index].empty()) continue;
-        Slot* found = slot(keys[index], hashes[index]);
-        if (found->second.group == UINT32_MAX) {
-            found->second.group = static_cast<std::uint32_t>(groups.slots.size());
-            groups.slots.push_back(found);
+        if (found[index] == nullptr) continue;
+        const std::uint64_t address = std::bit_cast<std::uintptr_t>(found[index]);
+        std::size_t at = (address * 0x9e37'79b9'7f4a'7c15U >> 32U) & mask;
+        while (table[at] != UINT32_MAX && groups.slots[table[at]] != found[index])
+            at = (at + 1) & mask;
+        if (table[at] == UINT32_MAX) {
+            table[at] = static_cast<std::uint32_t>(groups.slots.size());
+            groups.slots.push_back(found[index]);
         }
-        groups.indexes[index] = found->second.group;
+        groups.indexes[index] = table[at];
     }
-    for (Slot* found : groups.slots) found->second.group = UINT32_MAX;
     return groups;
 }
 
+Slot* State::find_slot(std::string_view key, std::uint64_t hashed) {
+    Slot* found = slots_.find(key, hashed);
+    if (found != nullptr) found->is_used_ = true;
+    return found;
+}
+
 std::optional<std::string_view> State::get(std::string_view key) {
-    if (!is_complete_) return value_of(*slot(key), false);
-    const Slot* found = slots_.find(key, slots_.hash(key));
-    return found ? value_of(*found, false) : std::nullopt;
+    const std::uint64_t hashed = SlotTable::hash(key);
+    const Slot* found = evicted_.may_have(key, hashed) ? slot(key) : find_slot(key, hashed);
+    return found != nullptr ? value_of(*found, false) : std::nullopt;
 }
 
 std::optional<std::string_view> State::get_committed(std::string_view key) {
-    return value_of(*slot(key), true);
+    const Slot* found = find({&key, 1}).front();
+    return found != nullptr ? value_of(*found, true) : std::nullopt;
 }
 
-std::optional<std::string_view> State::value_of(const Slot& slot, bool is_committed) const {
-    const Entry& entry = slot.second;
-    if (is_committed && entry.is_changed) {
-        if (!entry.is_committed) return std::nullopt;
-        return committed_values_.at(&slot);
+std::optional<std::string_view> State::value_of(const Slot& slot, bool is_committed) {
+    if (is_committed && slot.is_changed_) {
+        if (!slot.is_committed_) return std::nullopt;
+        replaced_by_slot_.insert(replaced_.begin(), replaced_.end());
+        replaced_.clear();
+        return replaced_by_slot_.at(&slot);
     }
-    if (!entry.exists) return std::nullopt;
-    return entry.value;
-}
-
-void State::begin_change(Slot* slot) {
-    Entry& entry = slot->second;
-    if (std::exchange(entry.is_changed, true)) return;
-    changes_.push_back(slot);
-    if (is_queryable_ && entry.exists) committed_values_.emplace(slot, entry.value);
-}
-
-void State::set_value(Slot* slot, std::string_view value) {
-    Entry& entry = slot->second;
-    memory_bytes_ -= entry.value.capacity();
-    entry.value.assign(value);
-    memory_bytes_ += entry.value.capacity();
-    if (!std::exchange(entry.exists, true) && removed_count_ > 0) --removed_count_;
-}
-
-void State::put(Slot* slot, std::string_view value) {
-    begin_change(slot);
-    set_value(slot, value);
-}
-
-void State::insert(std::string_view key, std::string_view value) {
-    const std::size_t hashed = slots_.hash(key);
-    Slot* found = slots_.find(key, hashed);
-    put(found ? found : add_slot(key, hashed), value);
-}
-
-void State::erase(Slot* slot) {
-    if (!slot->second.exists) return;
-    begin_change(slot);
-    slot->second.exists = false;
-    ++removed_count_;
+    if (!slot.exists_) return std::nullopt;
+    return slot.value();
 }
 
 void State::scan(std::string_view prefix, std::string_view from, const SavedState::Visit& visit) {
@@ -128,27 +138,27 @@ void State::scan_committed(std::string_view prefix, std::string_view from,
 // Visits the slots and the saved keys in one order. A slot hides the saved value of its key.
 void State::merge(std::string_view prefix, std::string_view from, bool is_committed,
                   const SavedState::Visit& visit) {
-    Space& space = spaces_[prefix.front()];
-    for (Slot* added : space.unsorted) {
-        space.sorted.emplace_hint(space.sorted.end(), added->first, added);
+    const char space = prefix.front();
+    if (!sorted_.contains(space)) {
+        SortedSlots& all = sorted_[space];
+        slots_.for_each([&](Slot* one) {
+            if (one->key().front() == space) all.add(one);
+        });
     }
-    space.unsorted.clear();
-
-    auto next = space.sorted.lower_bound(std::max(prefix, from));
+    SortedSlots::Cursor next = sorted_.at(space).from(std::max(prefix, from));
     bool goes_on = true;
     const auto has_slot = [&] {
-        return goes_on && next != space.sorted.end() && next->first.starts_with(prefix);
+        return goes_on && next.slot() != nullptr && next.slot()->key().starts_with(prefix);
     };
     const auto visit_slot = [&] {
-        if (const auto value = value_of(*next->second, is_committed)) {
-            goes_on = visit(next->first, *value);
-        }
-        ++next;
+        if (const auto value = value_of(*next.slot(), is_committed))
+            goes_on = visit(next.slot()->key(), *value);
+        next.next();
     };
-    if (!is_complete_) {
+    if (evicted_.has_space(space)) {
         saved_.scan(prefix, from, [&](std::string_view key, std::string_view value) {
-            while (has_slot() && next->first < key) visit_slot();
-            if (has_slot() && next->first == key) {
+            while (has_slot() && next.slot()->key() < key) visit_slot();
+            if (has_slot() && next.slot()->key() == key) {
                 visit_slot();
             } else if (goes_on) {
                 goes_on = visit(key, value);
@@ -159,62 +169,181 @@ void State::merge(std::string_view prefix, std::string_view from, bool is_commit
     while (has_slot()) visit_slot();
 }
 
+// --- Writing
+
+Slot* State::add_slot(std::string_view key, std::uint64_t hashed, std::size_t value_bytes) {
+    Slot* added = slots_.add(key, hashed, value_bytes);
+    if (const auto space = sorted_.find(key.front()); space != sorted_.end())
+        space->second.add(added);
+    ++gone_count_;
+    return added;
+}
+
+std::size_t State::expected_bytes(std::string_view key) const {
+    return recent_bytes_[static_cast<unsigned char>(key.front())];
+}
+
+void State::begin_change(Slot* slot) {
+    if (slot->is_changed_) return;
+    slot->is_changed_ = true;
+    changes_.push_back(slot);
+    if (is_queryable_ && slot->exists_)
+        replaced_.emplace_back(slot, replaced_bytes_.copy(slot->value()));
+}
+
+// A null value removes the key.
+void State::set_value(Slot* slot, std::string_view value) {
+    gone_count_ -= is_gone(*slot) ? 1 : 0;
+    if (value.data() == nullptr) {
+        slots_.clear_value(slot);
+    } else {
+        slots_.set_value(slot, value);
+    }
+    gone_count_ += is_gone(*slot) ? 1 : 0;
+}
+
+void State::set_on_disk(Slot* slot, bool is_on_disk) {
+    gone_count_ -= is_gone(*slot) ? 1 : 0;
+    slot->is_on_disk_ = is_on_disk;
+    gone_count_ += is_gone(*slot) ? 1 : 0;
+}
+
+void State::put(Slot* slot, std::string_view value) {
+    if (!slot->exists_) {
+        // Follows growing sizes at once, but not a single large one, and shrinking sizes slowly.
+        std::uint16_t& recent = recent_bytes_[static_cast<unsigned char>(slot->key().front())];
+        const std::size_t most = std::min<std::size_t>(2 * std::size_t{recent} + 32, UINT16_MAX);
+        const std::size_t least = recent - (recent + 15U) / 16;
+        recent = static_cast<std::uint16_t>(std::clamp(value.size(), least, most));
+    }
+    begin_change(slot);
+    set_value(slot, value.empty() ? "" : value);
+}
+
+void State::erase(Slot* slot) {
+    if (!slot->exists_) return;
+    begin_change(slot);
+    set_value(slot, {});
+}
+
+void State::insert(std::string_view key, std::string_view value) {
+    const std::uint64_t hashed = SlotTable::hash(key);
+    Slot* found = slots_.find(key, hashed);
+    put(found != nullptr ? found : add_slot(key, hashed, value.size()), value);
+}
+
+void State::erase_found(std::string_view key) {
+    const std::uint64_t hashed = SlotTable::hash(key);
+    if (Slot* found = slots_.find(key, hashed)) return erase(found);
+    Slot* added = add_slot(key, hashed, 0);
+    set_on_disk(added, true);
+    added->is_committed_ = true;
+    begin_change(added);
+}
+
 void State::committed() {
-    for (Slot* slot : changes_) {
-        Entry& entry = slot->second;
-        entry.is_changed = false;
-        entry.is_committed = entry.exists;
-        if (!std::exchange(entry.is_unsaved, true)) unsaved_.push_back(slot);
-    }
+    for (Slot* slot : changes_) note_committed(slot);
     changes_.clear();
-    committed_values_.clear();
-    drop_removed_slots();
+    replaced_.clear();
+    replaced_by_slot_ = {};
+    replaced_bytes_.clear();
+    drop_gone_slots();
 }
 
-void State::save(const std::function<void(std::string_view, std::string_view)>& write) {
-    ASSERT(changes_.empty(), "only committed state is saved");
-    for (Slot* slot : unsaved_) {
-        Entry& entry = slot->second;
-        if (entry.exists) {
-            write(slot->first, entry.value);
-        } else if (entry.is_on_disk) {
-            write(slot->first, {});
-            ++removed_count_;
+void State::note_committed(Slot* slot) {
+    slot->is_changed_ = false;
+    slot->is_committed_ = slot->exists_;
+    if (!slot->is_unsaved_) unsaved_.push_back(slot);
+    slot->is_unsaved_ = true;
+}
+
+// --- Restoring, saving and evicting
+
+void State::restore(std::span<const Record> records) {
+    std::vector<std::uint64_t> hashes(records.size() + 2 * keys_ahead);
+    std::ranges::transform(records, hashes.begin(), SlotTable::hash, &Record::key);
+    for (std::size_t index = 0; index < records.size(); ++index) {
+        prefetch(std::span(hashes).subspan(index));
+        const std::string_view key = records[index].key;
+        const std::string_view value = records[index].value;
+        if (key.empty()) continue;  // No task has written this record.
+        Slot* found = find_slot(key, hashes[index]);
+        if (found == nullptr) {
+            const bool may_be_on_disk = evicted_.may_have(key, hashes[index]);
+            if (value.data() == nullptr && !may_be_on_disk) continue;
+            found = add_slot(key, hashes[index], value.size());
+            set_on_disk(found, may_be_on_disk);
         }
-        entry.is_unsaved = false;
-        entry.is_on_disk = entry.exists;
+        set_value(found, value);
+        note_committed(found);
     }
-    unsaved_.clear();
-    drop_removed_slots();
+    drop_gone_slots();
 }
 
-// Frees the slots of keys that neither exist nor have to be removed from the disk, once there are
-// enough of them to pay for a pass over all slots.
-void State::drop_removed_slots() {
-    if (removed_count_ <= slots_.size() / 2) return;
-    const auto is_gone = [](const Slot* slot) {
-        return !slot->second.exists && !slot->second.is_on_disk;
-    };
-    std::erase_if(unsaved_, is_gone);
-    for (auto& [name, space] : spaces_) {
-        std::erase_if(space.unsorted, is_gone);
-        std::erase_if(space.sorted, [&](const auto& one) { return is_gone(one.second); });
-    }
-    slots_.remove_if([&](const Slot* slot) {
-        if (is_gone(slot)) memory_bytes_ -= bytes_of(*slot);
-        return is_gone(slot);
+void State::save(const std::function<void(std::span<Slot* const>)>& write) {
+    ASSERT(changes_.empty(), "only committed state is saved");
+    std::vector<Slot*> slots = std::exchange(unsaved_, {});
+    std::size_t removed_count = 0;
+    std::erase_if(slots, [&](Slot* slot) {
+        const bool was_gone = is_gone(*slot);
+        removed_count += !was_gone && !slot->exists_ ? 1 : 0;
+        slot->is_unsaved_ = false;
+        set_on_disk(slot, slot->exists_);
+        return was_gone;
     });
-    removed_count_ = 0;
+    sort_by_key(&slots, [](const Slot* slot) { return slot->key(); });
+    write(slots);
+    evicted_.removed(removed_count);
+    drop_gone_slots();
 }
 
-void State::evict() {
-    ASSERT(changes_.empty() && unsaved_.empty(), "only saved state is evicted");
-    is_complete_ = is_complete_ && slots_.size() == 0;
-    spaces_.clear();
-    slots_ = {};
-    changes_.shrink_to_fit();
-    unsaved_.shrink_to_fit();
-    removed_count_ = memory_bytes_ = 0;
+bool State::evict(std::size_t most_bytes) {
+    ASSERT(changes_.empty(), "only committed state is evicted");
+    evicted_.limit(most_bytes / 4);
+    // A slot that was used stays for one round.
+    for (std::size_t left = 2 * slots_.log_bytes(); memory_bytes() > most_bytes && left > 0;) {
+        if (2 * unsaved_.size() > slots_.size()) return false;
+        const std::size_t most = slots_.log_bytes() / sweeps_per_round;
+        const std::size_t bytes = std::clamp(memory_bytes() - most_bytes, most / 4, most) + 1;
+        sweep(bytes, true);
+        left -= std::min(left, bytes);
+    }
+    return memory_bytes() <= most_bytes || unsaved_.empty();
+}
+
+// Frees the slots that are gone, once there are enough of them to pay for moving the others.
+void State::drop_gone_slots() {
+    if (2 * gone_count_ <= slots_.size()) return;
+    const std::size_t bytes = slots_.log_bytes() / sweeps_per_round + 1;
+    for (std::size_t count = 0; count < sweeps_per_round && 4 * gone_count_ > slots_.size();
+         ++count) {
+        sweep(bytes, false);
+    }
+}
+
+void State::sweep(std::size_t bytes, bool evicts) {
+    const auto stays = [&](Slot* slot) {
+        if (is_gone(*slot)) {
+            --gone_count_;
+            return false;
+        }
+        if (!evicts) return true;
+        const bool is_needed = slot->is_used_ || slot->is_unsaved_;
+        slot->is_used_ = false;
+        if (!is_needed) evicted_.add(slot->key(), 2 * slots_.size());
+        return is_needed;
+    };
+    slots_.sweep(bytes, stays, [&] {
+        SlotTable::update(&unsaved_);
+        for (auto& [space, slots] : sorted_) slots.update();
+    });
+}
+
+std::size_t State::memory_bytes() const {
+    std::size_t bytes = slots_.memory_bytes() + evicted_.memory_bytes();
+    for (const auto& [space, slots] : sorted_) bytes += slots.memory_bytes();
+    // Unsaved slots count twice, because a save sorts them.
+    return bytes + (changes_.size() + 2 * unsaved_.size()) * sizeof(void*);
 }
 
 }  // namespace pabal::streams

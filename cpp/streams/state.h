@@ -1,22 +1,26 @@
 // The keys and values of one store in one task: what was used lately, in memory, on top of the
 // saved state. A change is first uncommitted, then committed, and then saved; only committed
 // changes reach the disk. The first byte of a key is its space. Keys are sorted only in spaces that
-// are scanned.
+// are scanned. A `Slot` stays valid until the next call of `committed`, `save` or `evict`.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
+#include "columns/arena.h"
 #include "columns/binary_parts.h"
+#include "streams/evicted_keys.h"
+#include "streams/record.h"
 #include "streams/saved_state.h"
 #include "streams/slot_table.h"
+#include "streams/sorted_slots.h"
 
 namespace pabal::streams {
 
@@ -28,39 +32,31 @@ using columns::put_sortable;
 
 class State {
 public:
-    struct Entry {
-        std::string value;
-        std::uint32_t group = UINT32_MAX;  // Used by `State::group`.
-        bool is_marked = false;            // For the step that owns the state.
-        bool exists = false;
-        bool is_changed = false;  // Since the last commit.
-        bool is_unsaved = false;
-        bool is_committed = false;  // The key existed at the last commit.
-        bool is_on_disk = false;
-    };
-    // Stays valid until the next call of `committed`, `save` or `evict`.
-    using Slot = SlotTable<Entry>::Slot;
-
     // A queryable state remembers the committed values of changed keys.
     State(SavedState* saved, bool is_queryable);
 
     // Returns the slot of a key, whether the key exists or not.
-    Slot* slot(std::string_view key) { return slot(key, slots_.hash(key)); }
-    // Does the same for the keys of a batch, and faster.
+    Slot* slot(std::string_view key);
+    // Does the same for the keys of a batch, and much faster. An empty key gives null.
+    std::vector<Slot*> slots(std::span<const std::string_view> keys) { return look_up(keys, true); }
+    // Does the same for keys that will not be written. Those that do not exist may give null.
+    std::vector<Slot*> find(std::span<const std::string_view> keys) { return look_up(keys, false); }
     struct Groups {
-        std::vector<Slot*> slots;  // One for each distinct key.
-        std::vector<std::uint32_t>
-            indexes;  // Into `slots`, for each key; UINT32_MAX for an empty one.
+        std::vector<Slot*> slots;            // One for each distinct key.
+        std::vector<std::uint32_t> indexes;  // Into `slots`; UINT32_MAX for an empty key.
     };
     Groups group(std::span<const std::string_view> keys);
     // The view is valid until the key is changed, and no longer than a slot.
     std::optional<std::string_view> get(std::string_view key);
+
     void put(Slot* slot, std::string_view value);
     void put(std::string_view key, std::string_view value) { put(slot(key), value); }
-    // Does the same without reading the disk, for a key that is not there.
-    void insert(std::string_view key, std::string_view value);
     void erase(Slot* slot);
     void erase(std::string_view key) { erase(slot(key)); }
+    // These do not read the disk. They are for a key that is new, and for one that a scan has
+    // found.
+    void insert(std::string_view key, std::string_view value);
+    void erase_found(std::string_view key);
     // As in `SavedState`. `prefix` is not empty, and `visit` must not use the state.
     void scan(std::string_view prefix, std::string_view from, const SavedState::Visit& visit);
 
@@ -71,37 +67,57 @@ public:
 
     // Returns the slots that were changed since the last commit, in the order of the first change.
     const std::vector<Slot*>& changes() const { return changes_; }
+    // Returns false if the key has come and gone since the last commit.
+    static bool belongs_in_changelog(const Slot& slot) {
+        return slot.exists_ || slot.is_committed_;
+    }
     void committed();
-    // Passes each committed change on; a null value removes the key.
-    void save(const std::function<void(std::string_view key, std::string_view value)>& write);
-    void evict();
-    std::size_t memory_bytes() const { return memory_bytes_; }
+
+    // The others are for the owner, and only allowed while there is no uncommitted change.
+
+    // Applies records of the changelog.
+    void restore(std::span<const Record> records);
+    // Passes on the slots that differ from the disk, in the order of their keys.
+    void save(const std::function<void(std::span<Slot* const>)>& write);
+    // Forgets saved keys that were not used lately, until the state takes at most `most_bytes`.
+    // Returns false if it needs a save to get there.
+    bool evict(std::size_t most_bytes);
+    std::size_t memory_bytes() const;
 
 private:
-    struct Space {
-        std::map<std::string_view, Slot*> sorted;
-        std::vector<Slot*> unsorted;
-    };
-
-    Slot* slot(std::string_view key, std::size_t hashed);
-    Slot* add_slot(std::string_view key, std::size_t hashed);
+    std::vector<Slot*> look_up(std::span<const std::string_view> keys, bool adds_missing);
+    void prefetch(std::span<const std::uint64_t> hashes) const;
+    void load(std::vector<std::string_view> keys);
+    Slot* find_slot(std::string_view key, std::uint64_t hashed);
+    Slot* add_slot(std::string_view key, std::uint64_t hashed, std::size_t value_bytes);
+    std::size_t expected_bytes(std::string_view key) const;
     void begin_change(Slot* slot);
     void set_value(Slot* slot, std::string_view value);
-    std::optional<std::string_view> value_of(const Slot& slot, bool is_committed) const;
+    void set_on_disk(Slot* slot, bool is_on_disk);
+    void note_committed(Slot* slot);
+    std::optional<std::string_view> value_of(const Slot& slot, bool is_committed);
     void merge(std::string_view prefix, std::string_view from, bool is_committed,
                const SavedState::Visit& visit);
-    void drop_removed_slots();
+    void drop_gone_slots();
+    void sweep(std::size_t bytes, bool evicts);
+
+    // A slot is gone if its key neither exists nor has to be removed from the disk.
+    static bool is_gone(const Slot& slot) { return !slot.exists_ && !slot.is_on_disk_; }
 
     SavedState& saved_;
     const bool is_queryable_;
-    bool is_complete_ = true;  // Every key on disk has a slot.
-    SlotTable<Entry> slots_;
-    std::map<char, Space> spaces_;
+    SlotTable slots_;
+    EvictedKeys evicted_;
+    std::map<char, SortedSlots> sorted_;                // The spaces that were scanned.
+    std::array<std::uint16_t, 256> recent_bytes_ = {};  // By space: the size of recent values.
     std::vector<Slot*> changes_;
     std::vector<Slot*> unsaved_;
-    std::unordered_map<const Slot*, std::string> committed_values_;
-    std::size_t removed_count_ = 0;  // About how many slots have no value.
-    std::size_t memory_bytes_ = 0;
+    std::size_t gone_count_ = 0;
+
+    // The committed values of changed keys. Only a query pays for hashing them.
+    columns::Arena replaced_bytes_;
+    std::vector<std::pair<const Slot*, std::string_view>> replaced_;
+    std::unordered_map<const Slot*, std::string_view> replaced_by_slot_;
 };
 
 }  // namespace pabal::streams

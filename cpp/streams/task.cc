@@ -1,8 +1,9 @@
 #include "streams/task.h"
 
 #include <algorithm>
-#include <map>
 
+#include "base/probe.h"
+#include "streams/drop_checkpoint.h"
 #include "streams/stages/stage.h"
 #include "streams/stages/table.h"
 
@@ -11,11 +12,15 @@ namespace {
 
 std::unique_ptr<Stage> make_stage(const Stage::Setup& setup) {
     const Step& step = setup.node->step;
-    if (const auto* aggregate = std::get_if<Aggregate>(&step.action)) {
+    if (const Aggregate* aggregate = aggregate_of(step)) {
+        const bool is_over = is_one_of<Over>(step);
         switch (aggregate->window.kind) {
-            case Window::Kind::none: return make_aggregate(setup);
-            case Window::Kind::fixed: return make_fixed_windows(setup);
+            case Window::Kind::none: return is_over ? make_running(setup) : make_aggregate(setup);
+            case Window::Kind::fixed:
+                return is_over ? make_over_window(setup) : make_fixed_windows(setup);
             case Window::Kind::session: return make_sessions(setup);
+            case Window::Kind::sliding: return make_sliding(setup);
+            case Window::Kind::rows: return make_running(setup);
         }
     }
     if (is_one_of<Source>(step)) return make_source(setup);
@@ -76,6 +81,7 @@ struct Task::Parts {
 
     void pass() {
         context.has_more = false;
+        released_count = 0;
         std::vector<Progress> progress;
         for (const std::size_t index : part().nodes) {
             const Step& step = plan().nodes[index].step;
@@ -87,8 +93,12 @@ struct Task::Parts {
                 if (input.rows.row_count > 0) current.stage->accept(side, input.rows);
                 if (input.stage) progress.push_back(input.progress);
             }
+            const std::uint64_t accepted_count = current.stage->counts().rows;
             current.progress = current.stage->advance(progress);
-            current.rows = current.stage->take_output();
+            released_count = std::max<std::size_t>(released_count,
+                                                   current.stage->counts().rows - accepted_count);
+            current.rows = current.stage->finish_pass();
+            if (context.has_more) current.progress.is_finished = false;
             current.input_time = progress.empty()
                                      ? current.progress.time
                                      : std::ranges::min(progress, {}, &Progress::time).time;
@@ -101,25 +111,36 @@ struct Task::Parts {
         const std::size_t topic = plan().stores[store].changelog;
         if (topic == none) return;
         std::vector<Record> records;
-        for (const State::Slot* slot : state.changes()) {
-            const auto& [key, entry] = *slot;
-            if (!entry.exists && !entry.is_committed) continue;
-            const std::string_view value = entry.exists ? entry.value : std::string_view();
-            records.push_back({key, value, {}, context.now / 1000, -1, context.id.partition});
+        for (const Slot* slot : state.changes()) {
+            if (!State::belongs_in_changelog(*slot)) continue;
+            const std::string_view value = slot->exists() ? slot->value() : std::string_view();
+            records.push_back(
+                {slot->key(), value, {}, context.now / 1000, -1, context.id.partition});
+            if (records.size() < most_rows_per_pass) continue;
+            context.write(topic, records);
+            records.clear();
         }
         context.write(topic, records);
     }
 
-    bool is_at_end_of_time() const {
-        return std::ranges::all_of(part().nodes, [&](std::size_t index) {
-            return running[index].progress.time == end_of_time;
-        });
+    bool is_at_end() const {
+        return std::ranges::all_of(
+            part().nodes, [&](std::size_t index) { return running[index].progress.is_finished; });
     }
+
+    std::vector<StepDrops> drops() const {
+        std::vector<StepDrops> all;
+        for (const std::size_t index : part().nodes)
+            all.push_back({plan().nodes[index].step.label, running[index].stage->dropped()});
+        return all;
+    }
+
+    const std::vector<State*>& states() const { return context.options.states; }
 
     TaskContext context;
     std::vector<TaskInput> inputs;
-    std::map<std::size_t, State> states;  // By store.
-    std::vector<Running> running;         // By node; empty for those of other parts.
+    std::size_t released_count = 0;
+    std::vector<Running> running;  // By node; empty for those of other parts.
     bool is_finished = false;
 };
 
@@ -129,15 +150,11 @@ Task::Task(const Layout* layout, TaskId id, Options options, WallTime now)
     const Plan& plan = *layout->plan;
     const Options& given = parts_->context.options;
     parts_->running.resize(plan.nodes.size());
+    auto state = given.states.begin();
     for (const std::size_t index : parts_->part().nodes) {
         const Plan::Node& node = plan.nodes[index];
         Stage::Setup setup{&parts_->context, &node, nullptr, {}};
-        if (node.store != none) {
-            const bool is_queryable = plan.stores[node.store].is_queryable;
-            setup.state =
-                &parts_->states.try_emplace(node.store, given.saved(node.store), is_queryable)
-                     .first->second;
-        }
+        if (node.store != none) setup.state = *state++;
         for (const std::size_t input : node.step.inputs) {
             if (is_one_of<Receive>(node.step)) break;
             const std::size_t part = plan.nodes[input].part;
@@ -156,7 +173,7 @@ std::string Task::checkpoint(std::size_t input) const {
                             [&](InputStage& stage, const Plan::Node&, std::int32_t partition) {
                                 all += stage.checkpoint(partition);
                             });
-    return all;
+    return input == 0 ? all + drop_checkpoint(parts_->drops()) : all;
 }
 
 void Task::resume(std::size_t input, std::string_view checkpoint) {
@@ -164,6 +181,8 @@ void Task::resume(std::size_t input, std::string_view checkpoint) {
                             [&](InputStage& stage, const Plan::Node&, std::int32_t partition) {
                                 stage.resume(partition, checkpoint);
                             });
+    // Invariant: no-row-is-unaccounted.
+    if (!SABOTAGED("task-forgets-its-drops")) resume_drops(checkpoint, parts_->drops());
 }
 
 bool Task::wants(std::size_t input) const {
@@ -200,6 +219,12 @@ void Task::reached_end(std::size_t input, WallTime at, bool has_open_transaction
                             });
 }
 
+void Task::lost(std::size_t input, std::int64_t first, std::int64_t end, WallTime now) {
+    parts_->context.now = time_of(now);
+    parts_->for_each_reader(input, [&](InputStage& stage, const Plan::Node&,
+                                       std::int32_t partition) { stage.lost(partition, first, end); });
+}
+
 void Task::finish(std::size_t input) {
     parts_->for_each_reader(input, [](InputStage& stage, const Plan::Node&,
                                       std::int32_t partition) { stage.finish(partition); });
@@ -211,15 +236,23 @@ bool Task::advance(WallTime now) {
     return parts_->context.has_more && !parts_->context.error;
 }
 
+void Task::pace(std::size_t most_rows) {
+    parts_->context.rows_per_pass = std::clamp<std::size_t>(most_rows, 1, most_rows_per_pass);
+}
+
+std::size_t Task::released_count() const {
+    return parts_->released_count;
+}
+
 bool Task::has_changes(WallTime now) const {
     parts_->context.now = time_of(now);
-    const auto has_changed = [](const auto& one) { return !one.second.changes().empty(); };
+    const auto has_changed = [](const State* state) { return !state->changes().empty(); };
     const auto wants_flush = [&](std::size_t index) {
         return parts_->running[index].stage->wants_flush();
     };
-    return parts_->context.has_written || std::ranges::any_of(parts_->states, has_changed) ||
+    return parts_->context.has_written || std::ranges::any_of(parts_->states(), has_changed) ||
            std::ranges::any_of(parts_->part().nodes, wants_flush) ||
-           (!parts_->is_finished && parts_->is_at_end_of_time());
+           (!parts_->is_finished && parts_->is_at_end());
 }
 
 void Task::flush(WallTime now) {
@@ -228,13 +261,14 @@ void Task::flush(WallTime now) {
     context.is_flushing = true;
     parts_->pass();
     context.is_flushing = false;
-    for (const auto& [store, state] : parts_->states) parts_->write_changelog(store, state);
+    for (std::size_t place = 0; const State* state : parts_->states())
+        parts_->write_changelog(parts_->part().stores[place++], *state);
 }
 
 void Task::committed() {
-    for (auto& [store, state] : parts_->states) state.committed();
+    for (State* state : parts_->states()) state->committed();
     parts_->context.has_written = false;
-    parts_->is_finished = parts_->is_at_end_of_time();
+    parts_->is_finished = parts_->is_at_end();
 }
 
 bool Task::is_finished() const {
@@ -243,23 +277,6 @@ bool Task::is_finished() const {
 
 const std::optional<std::string>& Task::error() const {
     return parts_->context.error;
-}
-
-void Task::save(const Change& change) {
-    for (auto& entry : parts_->states) {
-        entry.second.save(
-            [&](std::string_view key, std::string_view value) { change(entry.first, key, value); });
-    }
-}
-
-void Task::evict() {
-    for (auto& [store, state] : parts_->states) state.evict();
-}
-
-std::size_t Task::memory_bytes() const {
-    std::size_t bytes = 0;
-    for (const auto& [store, state] : parts_->states) bytes += state.memory_bytes();
-    return bytes;
 }
 
 TableRows Task::get(std::size_t store, std::string_view key, columns::Arena* arena) {

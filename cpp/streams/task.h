@@ -7,6 +7,7 @@
 #include <compare>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -18,7 +19,7 @@
 #include "columns/arena.h"
 #include "streams/plan.h"
 #include "streams/record.h"
-#include "streams/saved_state.h"
+#include "streams/state.h"
 #include "streams/time.h"
 
 namespace pabal::streams {
@@ -37,13 +38,12 @@ struct TaskInput {
 };
 std::vector<TaskInput> inputs_of(const Layout& layout, TaskId id);
 
-// What a task has done since it was created, and what it waits for.
+// What a task has done, and what it waits for.
 struct TaskStatus {
     struct Step {
         std::size_t node = 0;
-        std::uint64_t rows = 0;  // That it yielded or wrote.
-        std::uint64_t failed = 0;
-        std::uint64_t late = 0;
+        std::uint64_t rows = 0;  // That it has yielded or written since the task was created.
+        DropCounts dropped = {};  // Since the first start of the program.
         Time time = no_time;     // Up to which its input is complete.
         Time due = end_of_time;  // The time at which its next window closes or timer fires.
     };
@@ -64,20 +64,27 @@ struct TableRows {
     columns::Frame values;  // The columns of `Shape::schema`.
 };
 
+// The most rows that a step takes from its state in one pass, unless `Task::pace` says less.
+inline constexpr std::size_t most_rows_per_pass = 8192;
+
 class Task {
 public:
     struct Options {
         // Takes records for a topic of the plan. Each has its partition.
         std::function<void(std::size_t topic, std::span<const Record> records)> write;
-        // Returns the state of a store of this task, which outlives the task.
-        std::function<SavedState*(std::size_t store)> saved;
+        // One for each store of the part. They outlive the task, and the owner saves them.
+        std::vector<State*> states;
         // Returns the task of a global part on this thread, which outlives this task. It should
         // have read its inputs to their ends before this task gets records.
         std::function<Task*(std::size_t part)> global;
         // A larger result is a failure of its row.
         std::size_t max_record_bytes = 1'000'000;
+        std::map<std::size_t, std::size_t> smaller_limits;  // Take its place for these topics.
         // The application stops at the end of its inputs; see `finish`.
         bool stops_at_end = false;
+        bool closes_windows = true;  // When it does.
+        bool is_exactly_once = true;
+        bool is_first_start = false;  // Nothing was ever committed for its inputs.
     };
 
     // `layout` must outlive the task.
@@ -102,12 +109,19 @@ public:
     // were processed. Time goes on without records only as far as these reports do. Takes effect
     // with the next `advance`.
     void reached_end(std::size_t input, WallTime at, bool has_open_transaction);
-    // Reports that a source will give no more records, so that all its windows close.
+    // Reports that the offsets from `first` up to `end` were deleted before they were read.
+    void lost(std::size_t input, std::int64_t first, std::int64_t end, WallTime now);
+    // Reports that a source will give no more records.
     void finish(std::size_t input);
     // Closes windows and fires timers that are due. Does a bounded amount of work, and returns true
     // if more is left; a commit may come before the next call. Call it after `process`,
     // `reached_end` and `finish`, and at least once in `Plan::beat`.
     bool advance(WallTime now);
+
+    // Limits the rows that a step takes from its state in one pass.
+    void pace(std::size_t most_rows);
+    // Returns the most rows that a step has yielded from its state in the last call.
+    std::size_t released_count() const;
 
     // Returns true if a commit is needed even if no record was processed since the last one.
     bool has_changes(WallTime now) const;
@@ -119,15 +133,6 @@ public:
     bool is_finished() const;
     // The reason why the task has stopped. Its open transaction must then be aborted.
     const std::optional<std::string>& error() const;
-
-    // Passes the changes since the last call to the owner, which writes them to the saved state
-    // before any other call. A null value removes the key. Only allowed right after `committed`.
-    using Change =
-        std::function<void(std::size_t store, std::string_view key, std::string_view value)>;
-    void save(const Change& change);
-    // Frees the state in memory. Only allowed right after `save`.
-    void evict();
-    std::size_t memory_bytes() const;
 
     // Queries of a store that `is_queryable`. They see committed rows only.
     TableRows get(std::size_t store, std::string_view key, columns::Arena* arena);

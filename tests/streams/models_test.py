@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import accumulate
 from random import Random
 from typing import Any, NamedTuple
 
@@ -210,17 +211,25 @@ def send_updates(test: TestDriver, topic: str, updates: list[Event]) -> None:
         test.send(topic, value, key=update.key, at=update.at * 1000)
 
 
+def version_at(updates: list[Event], key: str, time: float) -> tuple[int, int | None]:
+    """The last update wins, so its time is not before those of the earlier ones."""
+    own = [update for update in updates if update.key == key]
+    versions = zip(accumulate((u.at for u in own), max), (u.id for u in own), strict=True)
+    at, newest = max((version for version in versions if version[0] <= time), default=(0, 0))
+    return at, newest if newest % 5 else None
+
+
 def value_at(updates: list[Event], key: str, time: float) -> int | None:
-    versions = [(update.at, update.id) for update in updates if update.key == key]
-    _, newest = max((version for version in versions if version[0] <= time), default=(0, 0))
-    return newest if newest % 5 else None
+    return version_at(updates, key, time)[1]
 
 
 @pytest.mark.parametrize("how", ["inner", "left"])
 def test_the_join_of_a_stream_with_a_table(how: Any, draw: Random) -> None:
     events, updates = events_of("in", draw), events_of("table", draw)
     history = draw.choice((2, 10, 1000))
-    values = {e.id: value_at(updates, e.key, max(e.at, e.seen - history)) for e in events}
+    found = {e: version_at(updates, e.key, max(e.at, e.seen - history)) for e in events}
+    # A row whose version is beyond the history is late.
+    values = {e.id: value for e, (at, value) in found.items() if at <= e.at or not value}
     expected = [(id, value) for id, value in values.items() if value or how == "left"]
 
     program = Streams("model")

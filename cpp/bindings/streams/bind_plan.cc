@@ -91,7 +91,12 @@ Shape shape_of_step(py::handle given, const std::vector<Shape>& inputs) {
 
 void bind_failure(py::module_& module) {
     py::class_<Failure>(module, "Failure", py::is_final(),
-                        "A record that a step could not handle. `on_error` gets one.")
+                        "A record that a step could not handle, or the first of several that it "
+                        "has dropped. `on_error` and `on_drop` get one.")
+        .def_property_readonly(
+            "reason", [](const Failure& f) { return streams::drop_names.at(index_of(f.reason)); },
+            "``failed``, ``late``, ``partly_late``, ``outdated`` or ``lost``.")
+        .def_readonly("count", &Failure::count, "The number of rows that it stands for.")
         .def_readonly("step", &Failure::step, "The step, e.g. ``map(invoice)``.")
         .def_property_readonly("topic", of_source_record(&Failure::topic),
                                "None if the row has no source record, as a window's result.")
@@ -111,6 +116,9 @@ void bind_parts_of_plan(py::module_& module) {
         .def_property_readonly("is_key_read",
                                [](const Shape& s) { return s.key_form != streams::KeyForm::own; })
         .def_readonly("is_table", &Shape::is_table)
+        .def_property_readonly("history", [](const Shape& s) {
+            return s.history ? std::optional(s.history->to_microseconds()) : std::nullopt;
+        })
         .def_readonly("keeps_digits", &Shape::keeps_digits)
         .def_readonly("name", &Shape::name);
 
@@ -122,6 +130,7 @@ void bind_parts_of_plan(py::module_& module) {
                 static constexpr std::array names = {"source", "sink", "repartition", "changelog"};
                 return names.at(static_cast<std::size_t>(topic.kind));
             })
+        .def_readonly("is_table", &Plan::Topic::is_table)
         .def_readonly("needs_default_hash", &Plan::Topic::needs_default_hash);
 
     py::class_<Plan::Store>(module, "PlanStore", py::is_final())
@@ -147,6 +156,9 @@ void bind_parts_of_plan(py::module_& module) {
         .def_property_readonly("written", index_or_none(&Plan::Node::written))
         .def_readonly("part", &Plan::Node::part)
         .def_property_readonly("topic", index_or_none(&Plan::Node::topic))
+        .def_readonly("topics", &Plan::Node::topics)
+        .def_readonly("needs_all_rows", &Plan::Node::needs_all_rows)
+        .def_readonly("keeps_versions", &Plan::Node::keeps_versions)
         .def_property_readonly("late_topic", index_or_none(&Plan::Node::late_topic))
         .def_property_readonly("store", index_or_none(&Plan::Node::store));
 
@@ -180,6 +192,7 @@ void bind_plan(py::module_& module) {
         .def_readonly("partitions", &Layout::partitions)
         .def_readonly("tasks", &Layout::tasks);
 
+    module.attr("NULL_GROUP_KEY") = py::bytes(columns::null_group_key);
     module.def("shape_of", &shape_of_step, py::arg("step"), py::arg("inputs"));
     module.def("make_plan", &plan_program, py::arg("id"), py::arg("steps"), py::arg("inputs"),
                py::arg("dead_letters"), py::arg("on_failure"));

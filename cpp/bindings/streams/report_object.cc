@@ -29,7 +29,8 @@ py::dict thread_object(const application::ThreadReport& thread) {
                     "aborts"_a = totals.abort_count,
                     "commit_seconds"_a = in_seconds(totals.commit_time),
                     "memory_bytes"_a = thread.memory_bytes,
-                    "busy_seconds"_a = in_seconds(thread.age), "last_abort"_a = thread.last_abort);
+                    "busy_seconds"_a = in_seconds(thread.age), "last_abort"_a = thread.last_abort,
+                    "failed_commits"_a = thread.failed_commit_count);
 }
 
 py::dict task_object(const streams::Plan& plan, const application::TaskReport& task) {
@@ -45,10 +46,14 @@ py::dict task_object(const streams::Plan& plan, const application::TaskReport& t
     py::list steps;
     for (const auto& step : task.status.steps) {
         const streams::Plan::Node& node = plan.nodes[step.node];
+        const py::dict dropped;
+        for (std::size_t reason = 0; reason < step.dropped.size(); ++reason)
+            dropped[py::cast(streams::drop_names.at(reason))] = step.dropped.at(reason);
         const bool has_store = node.store != streams::none;
         steps.append(py::dict("node"_a = step.node, "label"_a = node.step.label,
                               "store"_a = has_store ? plan.stores[node.store].name : "",
-                              "rows"_a = step.rows, "failed"_a = step.failed, "late"_a = step.late,
+                              "rows"_a = step.rows, "failed"_a = dropped["failed"],
+                              "late"_a = dropped["late"], "dropped"_a = dropped,
                               "time"_a = optional_time(step.time),
                               "due"_a = optional_time(step.due)));
     }

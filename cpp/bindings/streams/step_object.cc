@@ -1,5 +1,7 @@
 #include "bindings/streams/step_object.h"
 
+#include <pybind11/stl.h>
+
 #include <array>
 #include <string>
 
@@ -24,6 +26,11 @@ public:
     Duration duration(const char* name) const {
         return Duration::microseconds((*this)[name].cast<std::int64_t>());
     }
+
+    std::optional<Duration> optional_duration(const char* name) const {
+        return has(name) ? std::optional(duration(name)) : std::nullopt;
+    }
+    std::int64_t number(const char* name) const { return (*this)[name].cast<std::int64_t>(); }
 
     std::vector<streams::NamedExpression> expressions(const char* name) const {
         std::vector<streams::NamedExpression> named;
@@ -55,7 +62,7 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     source.format = format_from(options["format"]);
     if (!deserializer.is_none()) source.deserializer = function_from(deserializer);
     if (options.has("time")) source.time = expression_from(options["time"]);
-    source.idle = options.duration("idle");
+    source.idle = options.optional_duration("idle");
     source.is_table = options.flag("is_table");
     source.is_global = options.flag("is_global");
     source.repartitions = options.flag("repartitions");
@@ -64,6 +71,7 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
         source.key_form =
             options.flag("names_key") ? streams::KeyForm::object : streams::KeyForm::value;
     }
+    source.is_key_guessed = !options.flag("is_key_declared");
     source.needs_plain_keys = options.flag("needs_plain_keys");
     source.translator = options.function("translator");
     using Translation = streams::Source::Translation;
@@ -74,24 +82,35 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     return source;
 }
 
-streams::Call call_action(py::handle call) {
-    streams::Call action{function_from(call), std::nullopt};
+streams::Call call_action(const StepOptions& options, py::handle call) {
+    streams::Call action{function_from(call), std::nullopt, options.flag("serializes")};
     if (const py::object result = call.attr("result"); !result.is_none()) {
         action.schema = schema_from(result.attr("schema"));
     }
     return action;
 }
 
-streams::Aggregate aggregate_action(const StepOptions& options, py::handle fold) {
+streams::Window window_from(const StepOptions& options) {
     using Kind = streams::Window::Kind;
+    const std::string kind = options.text("window");
+    if (kind == "rows") return {.kind = Kind::rows, .row_count = options.number("row_count")};
+    return {.kind = kind == "session" ? Kind::session : kind == "sliding" ? Kind::sliding : Kind::fixed,
+            .size = options.duration("size"),
+            .step = options.duration("step"),
+            .grace = options.duration("grace"),
+            .late_topic = options.text("late_topic"),
+            .months = options.number("months"),
+            .step_months = options.number("step_months"),
+            .offset = options.duration("offset"),
+            .zone = options.text("zone")};
+}
+
+streams::Aggregate aggregate_action(const StepOptions& options, py::handle fold) {
     streams::Aggregate aggregate;
     aggregate.key = options.expressions("key");
-    if (options.has("window")) {
-        aggregate.window = {options.text("window") == "session" ? Kind::session : Kind::fixed,
-                            options.duration("size"), options.duration("step"),
-                            options.duration("grace"), options.text("late_topic")};
-        aggregate.emits_updates = options.flag("emits_updates");
-    }
+    if (options.has("window")) aggregate.window = window_from(options);
+    aggregate.emits_updates = options.flag("emits_updates");
+    aggregate.ttl = options.optional_duration("ttl");
     for (const py::handle given : options["aggregations"]) {
         streams::Aggregation& aggregation = aggregate.aggregations.emplace_back();
         aggregation.name = given.attr("name").cast<std::string>();
@@ -99,6 +118,10 @@ streams::Aggregate aggregate_action(const StepOptions& options, py::handle fold)
         if (const py::object argument = given.attr("argument"); !argument.is_none()) {
             aggregation.argument = expression_from(argument);
         }
+        aggregation.options = {given.attr("k").cast<std::int64_t>(),
+                               given.attr("quantile").cast<double>(),
+                               given.attr("interpolation").cast<std::string>(),
+                               given.attr("reverse").cast<std::vector<bool>>()};
     }
     if (!fold.is_none()) {
         const py::object result = fold.attr("result");
@@ -120,9 +143,10 @@ streams::Action action_from(py::handle step) {
     if (kind == "explode") return streams::Explode{options.text("column")};
     if (kind == "merge") return streams::Merge{};
     if (kind == "with_key") return streams::WithKey{options.expressions("key")};
-    if (kind == "call") return call_action(call);
+    if (kind == "call") return call_action(options, call);
     if (kind == "to_stream") return streams::ToStream{};
     if (kind == "aggregate") return aggregate_action(options, call);
+    if (kind == "over") return streams::Over{aggregate_action(options, call)};
     if (kind == "unique") {
         return streams::Unique{options.expressions("key"), options.duration("within")};
     }
@@ -132,8 +156,7 @@ streams::Action action_from(py::handle step) {
                                 schema_from(call.attr("state_fields"))};
     }
     if (kind == "table") {
-        if (!options.has("history")) return streams::Table{std::nullopt};
-        return streams::Table{options.duration("history")};
+        return streams::Table{options.optional_duration("history"), options.optional_duration("ttl")};
     }
     if (kind == "join_table") {
         return streams::JoinTable{options.expressions("key"), options.join_kind(),
@@ -143,7 +166,8 @@ streams::Action action_from(py::handle step) {
         return streams::JoinStreams{options.expressions("left_key"),
                                     options.expressions("right_key"),
                                     options.join_kind(),
-                                    options.duration("within"),
+                                    options.optional_duration("before"),
+                                    options.optional_duration("after"),
                                     options.duration("grace"),
                                     options.text("late_topic"),
                                     options.text("suffix")};
@@ -157,7 +181,8 @@ streams::Action action_from(py::handle step) {
     }
     if (kind == "sink") {
         return streams::Sink{options.text("topic"), format_from(options["format"]),
-                             call.is_none() ? nullptr : function_from(call)};
+                             call.is_none() ? nullptr : function_from(call),
+                             options["topics"].cast<std::vector<std::string>>()};
     }
     throw py::value_error("unknown kind of step: " + kind);
 }
@@ -174,10 +199,10 @@ streams::Step step_from(py::handle step) {
 std::string_view kind_of(const streams::Action& action) {
     // In the order of the variant.
     static constexpr std::array names = {
-        "source",     "select",       "filter",      "explode",      "merge",   "with_key",
-        "call",       "to_stream",    "aggregate",   "unique",       "process", "table",
-        "join_table", "join_streams", "join_tables", "join_foreign", "sink",    "send",
-        "receive",    "order",        "retract",     "subscribe",    "answer"};
+        "source",  "select",     "filter",       "explode",     "merge",        "with_key",
+        "call",    "to_stream",  "aggregate",    "over",        "unique",       "process",
+        "table",   "join_table", "join_streams", "join_tables", "join_foreign", "sink",
+        "send",    "receive",    "order",        "retract",     "subscribe",    "answer"};
     static_assert(names.size() == std::variant_size_v<streams::Action>);
     return names[action.index()];
 }

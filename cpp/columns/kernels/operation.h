@@ -71,6 +71,7 @@ struct Operation {
 std::span<const Operation> arithmetic_operations();
 std::span<const Operation> cast_operations();
 std::span<const Operation> decimal_operations();
+std::span<const Operation> json_operations();
 std::span<const Operation> logic_operations();
 std::span<const Operation> nested_operations();
 std::span<const Operation> pattern_operations();

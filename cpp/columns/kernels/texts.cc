@@ -148,6 +148,18 @@ ColumnPtr find_headers(Call& call) {
     });
 }
 
+// A null removes the header.
+ColumnPtr set_headers(Call& call) {
+    const auto headers = call.texts(0);
+    const auto names = call.texts(1);
+    const auto values = call.texts(2);
+    return call.map_with_nulls([&](std::size_t row) {
+        const Header added{names[row], values[row].empty() ? "" : values[row]};
+        const std::size_t count = call.is_null(2, row) ? 0 : 1;
+        return call.keep(row, changed_headers(headers[row], {&added.name, 1}, {&added, count}));
+    });
+}
+
 }  // namespace
 
 std::span<const Operation> text_operations() {
@@ -156,6 +168,8 @@ std::span<const Operation> text_operations() {
         {"add", {text, text}, text, concatenate_texts, check_text_sum},
         {"concat_str", one_or_more, text, concatenate_texts, check_concatenation},
         {"header", {bytes, text}, bytes, find_headers},
+        {"with_header", {bytes, text, bytes}, bytes, set_headers},
+        {"with_header", {bytes, text, text}, bytes, set_headers},
         {"str.to_lowercase", {text}, text, change_case<'A', append_lowercase>},
         {"str.to_uppercase", {text}, text, change_case<'a', append_uppercase>},
         {"str.len_bytes", {text}, integer, count_text_bytes},

@@ -51,6 +51,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_recovery_is_prefix(policy));
     checkers.push_back(make_removed_member_commits_nothing());
     checkers.push_back(make_replay_gives_the_same());
+    checkers.push_back(make_no_row_is_unaccounted());
     checkers.push_back(make_replicas_agree());
     checkers.push_back(make_time_never_goes_back());
     return checkers;

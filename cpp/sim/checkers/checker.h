@@ -175,11 +175,13 @@ public:
     virtual void resumes_at(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void removed_member_committed(const std::string& /*group*/) {}
     // A stream processing application has sent the final result of a window; it has ended with an
-    // error; all its results were read, those without windows and those with.
+    // error; all its results were read, those without windows and those with; and so were its
+    // counts of dropped rows.
     virtual void window_closed(const std::string& /*window*/) {}
     virtual void application_failed(const std::string& /*why*/) {}
     virtual void effects_read(const Results& /*found*/, const Results& /*expected*/) {}
     virtual void windows_read(const Results& /*found*/, const Results& /*expected*/) {}
+    virtual void account_read(const Results& /*found*/, const Results& /*expected*/) {}
     virtual void logged_in(std::int32_t /*client*/) {}
     virtual void judged(const Judgement&) {}
     virtual void topic_created(const std::string& /*topic*/) {}
@@ -231,6 +233,7 @@ std::unique_ptr<Checker> make_read_committed_atomic();
 std::unique_ptr<Checker> make_recovery_is_prefix(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_removed_member_commits_nothing();
 std::unique_ptr<Checker> make_replay_gives_the_same();
+std::unique_ptr<Checker> make_no_row_is_unaccounted();
 std::unique_ptr<Checker> make_replicas_agree();
 std::unique_ptr<Checker> make_time_never_goes_back();
 

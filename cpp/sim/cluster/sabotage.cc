@@ -110,6 +110,8 @@ const std::vector<Sabotage>& sabotages() {
          "serves a stream processor that skips the end of its changelog", "streams"},
         {"task-forgets-its-time", "serves a stream processor that forgets its time in a restart",
          "streams"},
+        {"task-forgets-its-drops",
+         "serves a stream processor that forgets in a restart which rows it has dropped", "streams"},
     };
     return all;
 }

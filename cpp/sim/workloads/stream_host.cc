@@ -49,6 +49,14 @@ void StreamHost::start(const streams::Layout& layout, bool is_exactly_once) {
                     .value();
 }
 
+void StreamHost::list_tasks(std::vector<application::TaskReport>* tasks) const {
+    if (!is_up()) return;
+    application::Report report = board_->report(keeper_.clock().now());
+    for (application::TaskReport& task : report.tasks) {
+        if (task.role == application::Role::active) tasks->push_back(std::move(task));
+    }
+}
+
 io::Task<void> StreamHost::stop() {
     instance_->stop();
     const Instant deadline = keeper_.after(stop_patience);

@@ -27,6 +27,8 @@ public:
     io::Task<void> cut_off(Duration duration);
     // Tells the checkers if the instance has failed.
     void check();
+    // Appends the reports of the tasks that it runs.
+    void list_tasks(std::vector<application::TaskReport>* tasks) const;
 
 private:
     io::Task<void> bury();

@@ -74,6 +74,10 @@ std::string rejections_of(std::int64_t id) {
     return fmt::format("the number of rejections of event {} as late", id);
 }
 
+std::string rows_dropped(streams::Drop reason) {
+    return fmt::format("the number of rows dropped as {}", streams::drop_names.at(index_of(reason)));
+}
+
 }  // namespace
 
 StreamModel::StreamModel(Ledger* ledger, Prng* random)
@@ -94,9 +98,16 @@ void StreamModel::read(const std::string& topic, std::int32_t partition, WallTim
                        std::string_view value) {
     const auto field = [&](const char* name) { return number_in(value, name); };
     if (topic == names) return;
+    if (value == malformed) {
+        ++malformed_count_;
+        return;
+    }
     if (topic == events) seen_[partition] = std::max(seen_[partition], time);
     const std::int64_t user = field("user");
-    if (user < 0) return;
+    if (user < 0) {
+        closing_count_ += topic == events ? 1 : 0;
+        return;
+    }
     if (topic == events) {
         const std::int64_t closes_at = (field("second") + 1) * 1000 + grace_ms;
         events_[field("id")] = {user, field("amount"), field("second"),
@@ -122,7 +133,7 @@ void StreamModel::read(const std::string& topic, std::int32_t partition, WallTim
 Results StreamModel::expected_effects() const {
     Results expected;
     for (const auto& [id, event] : events_) {
-        expected[copies_of(id)] = 1;
+        if (event.user < user_count) expected[copies_of(id)] = 1;
         add_sums(&expected, user_named(event.user), 1, event.amount);
     }
     return expected;
@@ -140,6 +151,38 @@ Results StreamModel::expected_windows() const {
     return expected;
 }
 
+void StreamModel::read_account(std::span<const application::TaskReport> tasks) {
+    // An instance that was removed from its group may still report a task.
+    std::map<std::tuple<std::int32_t, std::size_t, std::size_t>, std::uint64_t> counts;
+    for (const application::TaskReport& task : tasks) {
+        for (const streams::TaskStatus::Step& step : task.status.steps) {
+            for (std::size_t reason = 0; reason < step.dropped.size(); ++reason) {
+                std::uint64_t& count = counts[{task.id.partition, step.node, reason}];
+                count = std::max(count, step.dropped.at(reason));
+            }
+        }
+    }
+    account_.clear();
+    for (const auto& [key, count] : counts) {
+        if (count > 0) account_[rows_dropped(streams::Drop(std::get<2>(key)))] += static_cast<std::int64_t>(count);
+    }
+}
+
+// What the results lack of the events has to be in the account.
+Results StreamModel::expected_account() const {
+    std::int64_t unmatched = closing_count_;
+    std::int64_t late = 0;
+    for (const auto& [id, event] : events_) {
+        unmatched += effects_.contains(copies_of(id)) ? 0 : 1;
+        late += windows_.contains(rejections_of(id)) ? 1 : 0;
+    }
+    Results expected = {{rows_dropped(streams::Drop::failed), malformed_count_},
+                        {rows_dropped(streams::Drop::late), late},
+                        {rows_dropped(streams::Drop::unmatched), unmatched}};
+    std::erase_if(expected, [](const auto& one) { return one.second == 0; });
+    return expected;
+}
+
 // With at-least-once, a result may be greater than expected, but not less.
 Results StreamModel::without_repeats(const Results& found, const Results& expected) const {
     if (is_exactly_once_) return found;
@@ -154,7 +197,7 @@ bool StreamModel::is_complete() const {
     const Results effects = expected_effects();
     const Results windows = expected_windows();
     return without_repeats(effects_, effects) == effects &&
-           without_repeats(windows_, windows) == windows;
+           without_repeats(windows_, windows) == windows && account_ == expected_account();
 }
 
 void StreamModel::compare() const {
@@ -164,6 +207,7 @@ void StreamModel::compare() const {
         [&](Checker& one) { one.effects_read(without_repeats(effects_, effects), effects); });
     ledger_.each(
         [&](Checker& one) { one.windows_read(without_repeats(windows_, windows), windows); });
+    ledger_.each([&](Checker& one) { one.account_read(account_, expected_account()); });
 }
 
 }  // namespace pabal::sim

@@ -4,9 +4,11 @@
 
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 
+#include "application/report.h"
 #include "base/prng.h"
 #include "sim/checkers/ledger.h"
 #include "streams/plan.h"
@@ -18,7 +20,8 @@ public:
     static constexpr const char* events = "events";
     static constexpr const char* names = "names";  // Keyed by user, with the value {"name":1}.
     static constexpr std::int32_t event_partitions = 3;
-    static constexpr int user_count = 12;
+    static constexpr int user_count = 12;  // That have names. Events also have one more.
+    static constexpr const char* malformed = "{";  // An event that fails.
 
     // Draws the guarantee, and whether windows also close when the input is silent.
     StreamModel(Ledger* ledger, Prng* random);
@@ -31,6 +34,8 @@ public:
     // Takes a committed record of a source or sink, in the order of its partition.
     void read(const std::string& topic, std::int32_t partition, WallTime time,
               std::string_view value);
+    // Takes the counts of dropped rows from the tasks that run.
+    void read_account(std::span<const application::TaskReport> tasks);
     // Returns true if the results are those of the events, given that all windows have closed.
     bool is_complete() const;
     // Passes the results and the expected ones to the checkers.
@@ -45,6 +50,7 @@ private:
     };
     Results expected_effects() const;
     Results expected_windows() const;
+    Results expected_account() const;
     Results without_repeats(const Results& found, const Results& expected) const;
 
     Ledger& ledger_;
@@ -55,6 +61,9 @@ private:
     std::map<std::int32_t, WallTime> seen_;  // By partition.
     Results effects_;
     Results windows_;
+    Results account_;  // By reason.
+    std::int64_t malformed_count_ = 0;
+    std::int64_t closing_count_ = 0;  // The events of user -1.
 };
 
 }  // namespace pabal::sim

@@ -107,10 +107,11 @@ private:
         for (auto count = random.between(1, spec_.batch_records_max); count > 0; --count) {
             const WallTime time{writer_.clock().wall_now().milliseconds -
                                 random.between(0, random.chance(1, 5) ? 4000 : 200)};
-            const auto user = static_cast<int>(random.below(StreamModel::user_count));
-            batch.append(
-                time, std::nullopt,
-                as_bytes(StreamModel::event(++last_id_, user, random.between(1, 99), time)));
+            const auto user = static_cast<int>(random.below(StreamModel::user_count + 1));
+            const std::string event =
+                random.chance(1, 50) ? StreamModel::malformed
+                                     : StreamModel::event(++last_id_, user, random.between(1, 99), time);
+            batch.append(time, std::nullopt, as_bytes(event));
         }
         const auto partition =
             static_cast<std::int32_t>(random.below(StreamModel::event_partitions));
@@ -142,6 +143,9 @@ private:
             consumer_->pump();
             io::Sleep sleep(writer_.clock(), writer_.after(result_interval));
             co_await sleep;
+            std::vector<application::TaskReport> tasks;
+            for (const auto& host : hosts_) host->list_tasks(&tasks);
+            model_.read_account(tasks);
             count = read_all() && model_.is_complete() ? count + 1 : 0;
         }
         if (!load_.abandoned) model_.compare();

@@ -1,6 +1,10 @@
 // Aggregates without a window. The state has an entry 'r' + key for each key. The result is a table
 // with one update for each changed key and commit, or one for each row if a join needs its
-// versions. A group is deleted when the last row of an aggregated table has left it.
+// versions. A group is deleted when the last row of an aggregated table has left it, or when its
+// time to live is over.
+#include <algorithm>
+
+#include "streams/stages/expiry.h"
 #include "streams/stages/groups.h"
 
 namespace pabal::streams {
@@ -8,59 +12,126 @@ namespace {
 
 class AggregateStage final : public GroupingStage {
 public:
-    using GroupingStage::GroupingStage;
+    explicit AggregateStage(const Setup& setup) : GroupingStage(setup) {
+        if (aggregate_.ttl) {
+            expiry_.emplace(&state_, add_timers('e'), *aggregate_.ttl);
+        } else {
+            forget_expiry(&state_);
+        }
+    }
 
     void accept(std::size_t, Frame given) override {
         const Frame rows = with_arguments(std::move(given));
-        if (yields_each_row()) return yield_running_totals(rows);
-        update_entries(rows, entry_keys(*rows.columns[meta::key], arena()));
+        if (!expiry_) return update(rows);
+        for (const Life& life : lives_in(rows)) {
+            expire(life.ended);
+            update(take(rows, life.rows));
+        }
     }
 
     Progress advance(std::span<const Progress> inputs) override {
+        if (expiry_) expire(expiry_->take_expired(inputs.front(), rows_per_pass()));
+        if (expiry_ && expiry_->has_more()) context_.has_more = true;
         if (yields_each_row()) return inputs.front();
         if (context_.is_flushing) yield_changes();
         return deferral_.behind(inputs.front(), !context_.is_flushing && !state_.changes().empty());
     }
 
 private:
+    // The n-th has the rows that come after their key has expired n times within the batch.
+    struct Life {
+        std::vector<Slot*> ended;
+        columns::Rows rows;
+    };
+
     bool yields_each_row() const { return node_.is_eager && !aggregate_.fold; }
+
+    void update(const Frame& rows) {
+        const auto keys = entry_keys(*rows.columns[meta::key], arena());
+        if (yields_each_row()) {
+            yield_running_totals(rows, state_.slots(keys));
+        } else {
+            update_entries(rows, state_.group(keys));
+        }
+    }
+
+    std::vector<Life> lives_in(const Frame& rows) {
+        const auto [slots, groups] = state_.group(entry_keys(*rows.columns[meta::key], arena()));
+        std::vector<Time> expiries(slots.size());
+        std::ranges::transform(slots, expiries.begin(), [&](const Slot* slot) {
+            return slot->exists() ? expiry_->expiry_of(*slot) : no_time;
+        });
+        std::vector<std::size_t> life_of_group(slots.size());
+        std::vector<Life> lives(1);
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+            const std::uint32_t group = groups[row];
+            const Time time = numbers_in(rows, meta::timestamp)[row];
+            if (expiries[group] == no_time) {
+                expiry_->watch(*slots[group], time);
+            } else if (expiries[group] <= numbers_in(rows, meta::seen)[row]) {
+                lives.resize(std::max(lives.size(), ++life_of_group[group] + 1));
+                lives[life_of_group[group]].ended.push_back(slots[group]);
+                expiries[group] = no_time;
+            }
+            expiries[group] = std::max(expiries[group], expiry_->expiry_of(time));
+            lives[life_of_group[group]].rows.push_back(row);
+        }
+        return lives;
+    }
+
+    void expire(std::span<Slot* const> slots) {
+        std::vector<std::string_view> keys;
+        std::vector<Time> times;
+        for (Slot* slot : slots) {
+            if (!slot->exists()) continue;
+            keys.push_back(slot->key().substr(1));
+            times.push_back(expiry_->expiry_of(*slot));
+            discard(slot->value());
+            state_.erase(slot);
+        }
+        yield(deletions(std::move(keys), std::move(times)));
+    }
 
     void yield_changes() {
         // `remove` adds the entry of the time to the changes, so they are copied.
-        const std::vector<State::Slot*> changes = state_.changes();
-        reset(changes.size());
-        std::vector<std::string_view> keys;
-        for (State::Slot* slot : changes) {
-            const auto group = static_cast<std::uint32_t>(keys.size());
-            load(group, slot->second.value);
-            if (is_empty(group)) remove(slot, group);
-            keys.push_back(std::string_view(slot->first).substr(1));
+        std::vector<Slot*> changes = state_.changes();
+        std::erase_if(changes, [](const Slot* slot) {
+            return !slot->exists() || !slot->key().starts_with('r');
+        });
+        // The columns of all changes would not fit into the processor's cache.
+        for (std::span<Slot*> rest = changes; !rest.empty();) {
+            const std::span<Slot*> slots = rest.first(std::min(rest.size(), most_rows_per_pass));
+            rest = rest.subspan(slots.size());
+            reset(slots.size());
+            std::vector<std::string_view> keys;
+            for (Slot* slot : slots) {
+                const auto group = static_cast<std::uint32_t>(keys.size());
+                load(group, slot->value());
+                if (is_empty(group)) remove(slot, group);
+                keys.push_back(slot->key().substr(1));
+            }
+            yield_results(std::move(keys), latest());
         }
-        yield_results(std::move(keys), latest());
     }
 
     // Each row is a group of its own, into which the total before it is merged.
-    void yield_running_totals(const Frame& rows) {
+    void yield_running_totals(const Frame& rows, std::span<Slot* const> slots) {
         const columns::Rows groups = rows_where(rows.row_count, [](std::uint32_t) { return true; });
         reset(rows.row_count);
         add(rows, groups);
         for (const std::uint32_t row : groups) {
-            State::Slot* slot =
-                state_.slot(prefixed("r", rows.columns[meta::key]->texts[row], arena()));
-            if (slot->second.exists) {
-                load(row, slot->second.value);
+            if (slots[row]->exists()) {
+                load(row, slots[row]->value());
             } else {
                 begin(row);
             }
-            if (is_empty(row)) {
-                remove(slot, row);
-            } else {
-                state_.put(slot, save(row));
-            }
+            state_.put(slots[row], save_running(row));
+            if (is_empty(row)) remove(slots[row], row);
         }
         yield_results(rows.columns[meta::key]->texts, latest());
     }
 
+    std::optional<Expiry> expiry_;
     Deferral deferral_;
 };
 

@@ -1,22 +1,15 @@
-// Tumbling and hopping windows. Time is cut into panes, of which each window covers a whole number.
-// A row is added to one pane, however many windows it is in, and a window merges its panes when it
-// closes. The state has an entry 'w' + bucket + key for each key of a pane.
+// Tumbling and hopping windows. A row is added to one pane, however many windows it is in, and a
+// window merges its panes when it closes. The state has an entry 'w' + bucket + key for each key of a pane.
 #include <algorithm>
-#include <numeric>
 #include <set>
 
 #include "streams/stages/groups.h"
+#include "streams/window_grid.h"
 
 namespace pabal::streams {
 namespace {
 
 constexpr std::string_view closing_key = "p";
-
-// Returns the greatest multiple of `unit` that is not above `time`.
-Time rounded_down(Time time, std::int64_t unit) {
-    const std::int64_t rest = time % unit;
-    return time - rest - (rest < 0 ? unit : 0);
-}
 
 // The rows of one pane that count in the same windows. Those that came late for some of the pane's
 // windows are in buckets of their own.
@@ -38,9 +31,7 @@ class FixedWindowsStage final : public GroupingStage {
 public:
     explicit FixedWindowsStage(const Setup& setup)
         : GroupingStage(setup),
-          size_(aggregate_.window.size.to_microseconds()),
-          step_(aggregate_.window.step.to_microseconds()),
-          pane_(std::gcd(size_, step_)),
+          grid_(aggregate_.window),
           grace_(aggregate_.window.grace.to_microseconds()) {
         if (const auto stored = state_.get(closing_key)) {
             PartReader parts(*stored);
@@ -55,32 +46,25 @@ public:
         const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
         const std::vector<Time>& seen = numbers_in(rows, meta::seen);
         const auto& keys = rows.columns[meta::key]->texts;
-        Bucket bucket;
-        bool is_late = false;
-        std::string prefix;
+        Placed placed;
+        columns::Rows late;
+        columns::Rows partly_late;
         std::vector<std::string_view> entries(rows.row_count);
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             // Windows that end at or before this are closed.
             const Time closed = std::max(std::max(seen[row], time()) - grace_, closed_end_);
-            const bool is_in_bucket = times[row] < bucket.pane_end &&
-                                      times[row] >= bucket.pane_end - pane_ &&
-                                      closed < bucket.first_end &&
-                                      bucket.first_end - step_ <= std::max(closed, times[row]);
-            if (!is_in_bucket) {
-                bucket = {rounded_down(times[row], pane_) + pane_,
-                          end_after(std::max(closed, times[row]))};
-                is_late = bucket.first_end > last_end(bucket);
-                prefix = bucket.prefix();
-                if (!is_late) buckets_.insert(bucket);
-            }
-            if (is_late) {
-                reject_late(rows, row);
+            if (!placed.holds(times[row], closed)) placed = place(times[row], closed);
+            if (placed.is_late) {
+                late.push_back(row);
                 continue;
             }
-            if (aggregate_.emits_updates) note_change(bucket, keys[row]);
-            entries[row] = prefixed(prefix, keys[row], arena());
+            if (placed.is_partly_late) partly_late.push_back(row);
+            if (aggregate_.emits_updates) note_change(placed.bucket, keys[row]);
+            entries[row] = prefixed(placed.prefix, keys[row], arena());
         }
-        update_entries(rows, entries);
+        drop(Drop::late, rows, late);
+        drop(Drop::partly_late, rows, partly_late);
+        update_entries(rows, state_.group(entries));
     }
 
     Progress advance(std::span<const Progress> inputs) override {
@@ -89,9 +73,9 @@ public:
         const Time limit = std::max(input.time, time());
         const auto is_due = [&] { return !buckets_.empty() && due() <= limit; };
         if (context_.is_flushing || is_due()) yield_updates();
-        for (std::size_t done = 0; done < rows_per_pass && is_due();) done += 1 + close(next_end());
+        for (std::size_t done = 0; done < rows_per_pass() && is_due();) done += 1 + close(next_end());
         if (!aggregate_.emits_updates) return delayed(input, grace_);
-        return deferral_.behind(delayed(input, size_ + grace_), !changed_.empty());
+        return deferral_.behind(delayed(input, grid_.longest() + grace_), !changed_.empty());
     }
 
     Time due() const override { return shifted(next_end(), grace_); }
@@ -103,11 +87,33 @@ private:
         const Bucket* bucket;
     };
 
-    // Returns the first end of a window that is above `time`.
-    Time end_after(Time time) const { return rounded_down(time - size_, step_) + step_ + size_; }
-    Time last_end(const Bucket& bucket) const {
-        return rounded_down(bucket.pane_end - pane_, step_) + size_;
+    // Where a row goes. Mostly the next row goes there too.
+    struct Placed {
+        Bucket bucket;
+        Time pane_start = no_time;
+        Time closed = no_time;  // Or the start of the pane, if that is later.
+        bool is_late = false;
+        bool is_partly_late = false;
+        std::string prefix;
+
+        bool holds(Time at, Time now_closed) const {
+            now_closed = std::max(now_closed, pane_start);
+            return at >= pane_start && at < bucket.pane_end && now_closed >= closed &&
+                   now_closed < bucket.first_end;
+        }
+    };
+
+    Placed place(Time at, Time closed) {
+        const WindowGrid::Pane pane = grid_.pane_of(at);
+        closed = std::max(closed, pane.start);
+        const Bucket bucket{pane.end, end_after(closed)};
+        const bool is_late = bucket.first_end > last_end(bucket);
+        if (!is_late) buckets_.insert(bucket);
+        return {bucket, pane.start, closed, is_late, bucket.first_end > end_after(at), bucket.prefix()};
     }
+
+    Time end_after(Time time) const { return grid_.end_after(time); }
+    Time last_end(const Bucket& bucket) const { return grid_.last_end(bucket.pane_end); }
 
     // Returns the end of the next window that has rows.
     Time next_end() const {
@@ -122,7 +128,7 @@ private:
 
     std::vector<const Bucket*> buckets_of(Time end) const {
         std::vector<const Bucket*> all;
-        for (auto one = buckets_.lower_bound({end - size_ + 1});
+        for (auto one = buckets_.lower_bound({grid_.start_of(end) + 1});
              one != buckets_.end() && one->pane_end <= end; ++one) {
             if (one->first_end <= end) all.push_back(&*one);
         }
@@ -147,7 +153,8 @@ private:
     std::size_t close(Time end) {
         const std::vector<const Bucket*> buckets = buckets_of(end);
         const std::size_t most =
-            std::max<std::size_t>(rows_per_pass / std::max<std::size_t>(buckets.size(), 1), 16);
+            std::max<std::size_t>(rows_per_pass() / std::max<std::size_t>(buckets.size(), 1),
+                                  std::min<std::size_t>(rows_per_pass(), 16));
         std::vector<Partial> partials;
         std::optional<std::string> rest;  // The first key that is left for the next call.
         for (const Bucket* bucket : buckets) {
@@ -188,7 +195,9 @@ private:
                 key = bucket->prefix();
             }
             key.resize(bucket_prefix_bytes);
-            if (is_finished) state_.erase(key += one.key);
+            if (!is_finished) continue;
+            discard(one.value);
+            state_.erase_found(key += one.key);
         }
     }
 
@@ -214,31 +223,33 @@ private:
             load(groups[index], partials[index].value);
         yield_results(std::move(keys),
                       aggregate_.emits_updates ? latest() : std::vector<Time>(count, end - 1),
-                      {std::vector<Time>(count, end - size_), std::vector<Time>(count, end)});
+                      {std::vector<Time>(count, grid_.start_of(end)), std::vector<Time>(count, end)});
     }
 
     void note_change(const Bucket& bucket, std::string_view key) {
-        for (Time end = bucket.first_end; end <= last_end(bucket); end += step_)
+        const Time last = last_end(bucket);
+        for (Time end = bucket.first_end; end <= last; end = end_after(end))
             changed_[end].emplace(key);
     }
 
     void yield_updates() {
         for (const auto& [end, keys] : std::exchange(changed_, {})) {
             const std::vector<const Bucket*> buckets = buckets_of(end);
-            std::vector<Partial> partials;
+            std::vector<std::string_view> entries;
             for (const std::string& key : keys) {
-                for (const Bucket* bucket : buckets) {
-                    const auto value = state_.get(bucket->prefix() + key);
-                    if (value) partials.push_back({arena()->copy(key), *value, bucket});
-                }
+                for (const Bucket* bucket : buckets)
+                    entries.push_back(prefixed(bucket->prefix(), key, arena()));
+            }
+            std::vector<Partial> partials;
+            for (const Slot* slot : state_.find(entries)) {
+                if (slot == nullptr || !slot->exists()) continue;
+                partials.push_back({slot->key().substr(bucket_prefix_bytes), slot->value(), nullptr});
             }
             yield_window(partials, end);
         }
     }
 
-    const std::int64_t size_;
-    const std::int64_t step_;
-    const std::int64_t pane_;
+    const WindowGrid grid_;
     const std::int64_t grace_;
     std::set<Bucket> buckets_;
     Time closed_end_ = no_time;  // Of the last window that was closed for all keys.

@@ -20,16 +20,37 @@ void name_aggregate(const Aggregation& aggregation, std::span<columns::RowError>
 }  // namespace
 
 GroupingStage::GroupingStage(const Setup& setup)
-    : TimedStage(setup), aggregate_(action<Aggregate>()) {
-    for (const Aggregation& aggregation : aggregate_.aggregations) {
-        columns::Type type;
-        if (aggregation.argument)
-            type = arguments_.emplace_back(computation(*aggregation.argument)).type();
-        accumulators_.push_back(*columns::Accumulator::of(aggregation.function, type));
-        tags_.add(aggregation.name, definition_of(aggregation, accumulators_.back()->type()));
-    }
+    : TimedStage(setup), aggregate_(*aggregate_of(node_.step)) {
+    if (is_over()) maker_ = *KeyMaker::of(aggregate_.key, input());
+    for (const Aggregation& aggregation : aggregate_.aggregations) add_accumulator(aggregation);
     if (counts_rows_) tags_.add("\1rows", "len()");
-    for (std::size_t field = 0; field < accumulators_.size(); ++field) add_kept_values(field);
+    for (std::size_t field = 0; field < accumulators_.size(); ++field) {
+        const Aggregation& aggregation = aggregate_.aggregations[field];
+        if (!collected_.contains(field)) {
+            add_kept_values(field);
+        } else if (aggregation.function == "n_unique") {
+            collected_earlier_[tags_.size()] = collected_[field];
+            tags_.add(aggregation.name, definition_of(aggregation, accumulators_[field]->type()));
+        }
+    }
+}
+
+void GroupingStage::add_accumulator(const Aggregation& aggregation) {
+    columns::Type type;
+    if (aggregation.argument)
+        type = arguments_.emplace_back(computation(*aggregation.argument)).type();
+    auto collector =
+        *columns::Collector::of(aggregation.function, type, aggregation.options, changes_);
+    const char* form = collector ? " in items" : "";
+    if (collector) {
+        auto values = std::make_unique<CollectedValues>(
+            std::move(collector), changes_ != columns::Changes::added, collections(), arena());
+        collected_[accumulators_.size()] = values.get();
+        accumulators_.push_back(std::move(values));
+    } else {
+        accumulators_.push_back(*columns::Accumulator::of(aggregation.function, type));
+    }
+    tags_.add(aggregation.name, definition_of(aggregation, accumulators_.back()->type()) + form);
 }
 
 void GroupingStage::add_kept_values(std::size_t field) {
@@ -70,7 +91,7 @@ void GroupingStage::merge_kept_value(std::uint32_t group, std::size_t tag, std::
     read_value(value, &stored);
     const std::string converted = converted_value(stored, 0, stored_type, result, earlier_.report);
     if (has_place) put_sized(converted, &partial);
-    accumulator.merge(group, has_place ? partial : converted.substr(1));
+    accumulator.merge(group, has_place ? partial.append(parts.rest()) : converted.substr(1));
 }
 
 Frame GroupingStage::with_arguments(Frame rows) {
@@ -85,6 +106,25 @@ Frame GroupingStage::with_arguments(Frame rows) {
         name_aggregate(aggregation, std::span(errors).subspan(error_count));
     }
     return without_failed(std::move(rows), errors);
+}
+
+columns::Schema GroupingStage::argument_schema() const {
+    columns::Schema schema;
+    for (const columns::Computation& argument : arguments_)
+        schema.push_back({"\1argument " + std::to_string(schema.size()), argument.type()});
+    return schema;
+}
+
+Frame GroupingStage::without_bad_keys(Frame rows) {
+    if (!is_over()) return rows;
+    std::vector<columns::RowError> errors;
+    maker_.reject_nulls(*maker_.keys(rows, KeyUse::group, arena(), &errors), &errors);
+    return without_failed(std::move(rows), errors);
+}
+
+columns::ColumnPtr GroupingStage::keys_of(const Frame& rows) {
+    std::vector<columns::RowError> ignored;  // Those rows have failed before.
+    return maker_.keys(rows, KeyUse::group, arena(), &ignored);
 }
 
 void GroupingStage::reset(std::size_t group_count) {
@@ -107,6 +147,8 @@ void GroupingStage::load(std::uint32_t group, std::string_view partial) {
     tags_.for_each(parts.rest(), [&](std::size_t field, std::string_view cell) {
         if (kept_values_.contains(field)) return merge_kept_value(group, field, cell);
         if (field < accumulators_.size()) return accumulators_[field]->merge(group, cell);
+        if (collected_earlier_.contains(field))
+            return collected_earlier_[field]->merge_earlier(group, cell);
         row_count = PartReader(cell).get_signed();
     });
     if (!counts_rows_) return;
@@ -132,6 +174,21 @@ std::string_view GroupingStage::save(std::uint32_t group) {
     return partial_;
 }
 
+std::string_view GroupingStage::save_running(std::uint32_t group) {
+    const std::string_view partial = save(group);
+    for (const auto& [field, values] : collected_) values->finish_next();
+    return partial;
+}
+
+void GroupingStage::discard(std::string_view partial) {
+    if (collected_.empty()) return;
+    PartReader parts(partial);
+    parts.get_signed();
+    tags_.for_each(parts.rest(), [&](std::size_t field, std::string_view cell) {
+        if (collected_.contains(field)) Collection(collections(), cell).discard();
+    });
+}
+
 void GroupingStage::add(const Frame& rows, const columns::Rows& groups) {
     const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
     for (std::size_t row = 0; row < rows.row_count; ++row) {
@@ -140,14 +197,15 @@ void GroupingStage::add(const Frame& rows, const columns::Rows& groups) {
     }
     if (aggregate_.fold) return fold(rows, groups);
     std::vector<std::int64_t> weights;
-    for (std::size_t row = 0; counts_rows_ && row < rows.row_count; ++row) {
+    for (std::size_t row = 0; changes_ != columns::Changes::added && row < rows.row_count; ++row) {
         weights.push_back(numbers_in(rows, meta::deleted)[row] != 0 ? -1 : 1);
-        if (groups[row] != columns::no_row && row_counts_[groups[row]])
+        if (counts_rows_ && groups[row] != columns::no_row && row_counts_[groups[row]])
             *row_counts_[groups[row]] += weights.back();
     }
     columns::Accumulator::Input batch{
         nullptr, groups, times, numbers_in(rows, meta::partition), numbers_in(rows, meta::offset),
         weights};
+    if (rows.columns[meta::item]) batch.items = rows.columns[meta::item]->texts;
     std::size_t argument = rows.columns.size() - arguments_.size();
     for (std::size_t field = 0; field < accumulators_.size(); ++field) {
         const bool has_argument = aggregate_.aggregations[field].argument.has_value();
@@ -180,19 +238,18 @@ void GroupingStage::begin(std::uint32_t group) {
     if (counts_rows_) latest_[group] = std::max(latest_[group], time());
 }
 
-void GroupingStage::remove(State::Slot* slot, std::uint32_t group) {
+void GroupingStage::remove(Slot* slot, std::uint32_t group) {
     state_.erase(slot);
     move_time_to(latest_[group]);
     store_time();
 }
 
-void GroupingStage::update_entries(const Frame& rows, std::span<const std::string_view> keys) {
-    const auto [slots, groups] = state_.group(keys);
+void GroupingStage::update_entries(const Frame& rows, const State::Groups& entries) {
+    const auto& [slots, groups] = entries;
     reset(slots.size());
     for (std::uint32_t group = 0; group < slots.size(); ++group) {
-        const State::Entry& entry = slots[group]->second;
-        if (entry.exists) {
-            load(group, entry.value);
+        if (slots[group]->exists()) {
+            load(group, slots[group]->value());
         } else {
             begin(group);
         }
@@ -236,6 +293,21 @@ void GroupingStage::yield_results(std::vector<std::string_view> keys, std::vecto
         mark_deleted(&rows, [&](std::uint32_t group) { return is_empty(group); });
     }
     yield(without_failed(std::move(rows), failures, node_.shape.schema));
+}
+
+void GroupingStage::yield_with_results(Frame rows, const columns::Rows& groups) {
+    std::vector<columns::RowError> failures;
+    rows.columns.resize(meta::count + input().schema.size());
+    for (const columns::ColumnPtr& result : finish(&failures))
+        rows.columns.push_back(share(take(*result, groups)));
+    std::ranges::stable_sort(failures, {}, &columns::RowError::row);
+    std::vector<columns::RowError> errors;
+    for (std::uint32_t row = 0; row < rows.row_count && !failures.empty(); ++row) {
+        const auto found = std::ranges::lower_bound(failures, groups[row], {}, &columns::RowError::row);
+        if (found != failures.end() && found->row == groups[row])
+            errors.push_back({row, found->field, found->message});
+    }
+    yield(without_failed(std::move(rows), errors));
 }
 
 }  // namespace pabal::streams

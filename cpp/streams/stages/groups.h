@@ -1,5 +1,5 @@
-// The aggregates of the groups that a batch touches, for all kinds of `Aggregate`. A stage loads
-// the stored partial results of its groups, adds the batch and stores the partial results again.
+// The aggregates of the groups that a batch touches, for each `Aggregate` and `Over`. A stage
+// loads the stored partial results of its groups, adds the batch and stores the partial results again.
 #pragma once
 
 #include <map>
@@ -10,6 +10,8 @@
 
 #include "columns/accumulator.h"
 #include "streams/cells.h"
+#include "streams/keys.h"
+#include "streams/stages/collected_values.h"
 #include "streams/stages/stage.h"
 
 namespace pabal::streams {
@@ -22,6 +24,7 @@ protected:
     // Returns the rows with the arguments of the aggregates as further columns, without the rows
     // for which one of them fails.
     Frame with_arguments(Frame rows);
+    columns::Schema argument_schema() const;
 
     void reset(std::size_t group_count);
     // Merges a result of `save` into a group. Ignores an empty one.
@@ -30,6 +33,10 @@ protected:
     void add(const Frame& rows, const columns::Rows& groups);
     // Returns the partial result of a group, valid until the next call; empty if it has none.
     std::string_view save(std::uint32_t group);
+    // Does the same for groups that are saved in their order, each to be loaded into a later one.
+    std::string_view save_running(std::uint32_t group);
+    // Called with a partial result that leaves the state. It can be loaded until the pass ends.
+    void discard(std::string_view partial);
     // Returns the greatest timestamp in each group.
     const std::vector<Time>& latest() const { return latest_; }
 
@@ -39,16 +46,23 @@ protected:
     // These are for a group that has no entry, and for the entry of an empty group. A later table
     // would ignore a group that is older than its own deletion, so `time` is that of the latest.
     void begin(std::uint32_t group);
-    void remove(State::Slot* slot, std::uint32_t group);
+    void remove(Slot* slot, std::uint32_t group);
 
-    // Adds each row to the entry with its key, and skips it if that is empty.
-    void update_entries(const Frame& rows, std::span<const std::string_view> keys);
+    // Adds each row to the entry of its group, if it has one.
+    void update_entries(const Frame& rows, const State::Groups& entries);
 
     // Yields a row for each group, or fails it if a result does not fit its type. An empty group
     // gives a deletion.
     // `bounds` has the starts and the ends of windows, or nothing.
     void yield_results(std::vector<std::string_view> keys, std::vector<Time> times,
                        std::vector<std::vector<Time>> bounds = {});
+
+    // An `Over` groups by keys that it computes, since its rows keep theirs.
+    bool is_over() const { return is_one_of<Over>(node_.step); }
+    Frame without_bad_keys(Frame rows);
+    columns::ColumnPtr keys_of(const Frame& rows);
+    // Yields each row of an `Over` with the results of its group.
+    void yield_with_results(Frame rows, const columns::Rows& groups);
 
     const Aggregate& aggregate_;
 
@@ -60,6 +74,7 @@ private:
         columns::Column scratch;
     };
 
+    void add_accumulator(const Aggregation& aggregation);
     void add_kept_values(std::size_t field);
     void merge_kept_value(std::uint32_t group, std::size_t tag, std::string_view cell);
     void fold(const Frame& rows, const columns::Rows& groups);
@@ -67,6 +82,9 @@ private:
 
     std::vector<columns::Computation> arguments_;
     std::vector<std::unique_ptr<columns::Accumulator>> accumulators_;
+    std::map<std::size_t, CollectedValues*> collected_;  // Some of those, by field.
+    std::map<std::size_t, CollectedValues*> collected_earlier_;  // By their tags up to format 3.
+    KeyMaker maker_;
     CellTags tags_;
     EarlierCells earlier_ = earlier_cells();
     std::map<std::size_t, KeptValue> kept_values_;  // By tag, if they may need a conversion.
@@ -74,6 +92,7 @@ private:
     std::vector<Time> latest_;
     // For a table, a further cell has the number of rows. Groups of format 1 lack it.
     const bool counts_rows_ = aggregates_table(plan(), node_);
+    const columns::Changes changes_ = changes_of(aggregate_, counts_rows_);
     std::vector<std::optional<std::int64_t>> row_counts_;
     std::string partial_;
     std::string cell_;

@@ -6,12 +6,15 @@
 // 3. Beside the left table, each answer is joined with the newest left row, unless that has another
 //    foreign key by now.
 //
-// The answers for one foreign key stay in order, so the last one has the newest right row.
+// The answers for one foreign key stay in order, so the last one has the newest right row. If the
+// result needs its versions, the last two stages take their inputs in the order of their times, and
+// read the tables as of those.
 #include <algorithm>
 
+#include "streams/change_records.h"
 #include "streams/join_columns.h"
 #include "streams/keys.h"
-#include "streams/stages/table.h"
+#include "streams/stages/update_order.h"
 
 namespace pabal::streams {
 namespace {
@@ -28,27 +31,28 @@ public:
         // The last stage computes the foreign key again, from what the table has stored.
         const Frame stored = new_rows(keys, times, values_of(rows).columns);
         std::vector<columns::RowError> errors;
-        const columns::ColumnPtr foreign = maker_.keys(stored, true, arena(), &errors);
+        const columns::ColumnPtr foreign = maker_.keys(stored, KeyUse::join, arena(), &errors);
         std::erase_if(errors, [&](const auto& error) { return deleted[error.row] != 0; });
         without_failed(rows, errors);  // Their foreign keys are null.
 
         columns::Rows sources;
         std::vector<std::string_view> targets;
         std::vector<std::int64_t> is_cancelled;
+        const std::vector<Slot*> slots = state_.slots(entry_keys(keys, arena()));
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             const auto send = [&](std::string_view target, bool cancels) {
                 sources.push_back(row);
                 targets.push_back(target);
                 is_cancelled.push_back(cancels);
             };
-            State::Slot* slot = state_.slot(prefixed("r", keys.texts[row], arena()));
+            Slot* slot = slots[row];
             const bool has_target = deleted[row] == 0 && foreign->is_valid(row);
-            if (slot->second.exists && (!has_target || slot->second.value != foreign->texts[row])) {
-                send(arena()->copy(slot->second.value), true);
+            if (slot->exists() && (!has_target || slot->value() != foreign->texts[row])) {
+                send(arena()->copy(slot->value()), true);
                 state_.erase(slot);
             }
             if (!has_target) continue;
-            if (!slot->second.exists) state_.put(slot, foreign->texts[row]);
+            if (!slot->exists()) state_.put(slot, foreign->texts[row]);
             send(foreign->texts[row], false);
         }
         Frame result = new_rows(column_of(columns::Kind::bytes, std::move(targets)),
@@ -69,43 +73,43 @@ private:
 class AnswerStage final : public Stage {
 public:
     explicit AnswerStage(const Setup& setup)
-        : Stage(setup), state_(*setup.state), table_(static_cast<TableStage&>(*setup.inputs[1])) {}
+        : Stage(setup), state_(*setup.state), table_(static_cast<TableStage&>(*setup.inputs[1])) {
+        if (node_.keeps_versions)
+            order_.emplace(&state_, input().schema, earlier_cells(), std::vector{&table_});
+    }
 
+    // An update of the right table is a row without a subscriber.
     void accept(std::size_t side, Frame rows) override {
-        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-            const std::string_view key = bytes_in(*rows.columns[meta::key], row);
-            const Time time = numbers_in(rows, meta::timestamp)[row];
-            if (side == 1) {
-                start_round(key, time);
-                continue;
-            }
-            const std::string_view subscriber = bytes_in(*rows.columns[meta::count], row);
-            State::Slot* slot = state_.slot(subscribers_of(key).append(subscriber));
-            if (numbers_in(rows, meta::deleted)[row] != 0) {
-                state_.erase(slot);
-                continue;
-            }
-            if (!slot->second.exists) state_.put(slot, "1");
-            answer(subscriber, key, table_.newest(key), time);
-        }
+        if (side == 1)
+            rows = with_values(rows, {share(columns::nulls({columns::Kind::bytes}, rows.row_count))});
+        if (order_) return order_->add(rows, {rows.columns[meta::count]});
+        table_.newest(*rows.columns[meta::key]);  // Reads them from the disk at once.
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) handle(rows, row);
     }
 
     Progress advance(std::span<const Progress> inputs) override {
+        Progress both = watermark_.combine(inputs);
         if (has_rounds_) continue_rounds();
+        if (order_) both = handle_in_order(both);
         if (has_rounds_) context_.has_more = true;
         Answers answers = std::exchange(answers_, {});
-        yield(new_rows(bytes_column(std::move(answers.subscribers)), std::move(answers.times),
-                       {share(bytes_column(std::move(answers.keys))),
-                        share(bytes_column(std::move(answers.rows)))}));
-        return deferral_.behind(watermark_.combine(inputs), has_rounds_);
+        Frame rows = new_rows(bytes_column(std::move(answers.subscribers)), std::move(answers.times),
+                              {share(bytes_column(std::move(answers.keys))),
+                               share(bytes_column(std::move(answers.rows)))});
+        rows.columns[meta::change] = share(column_of(columns::Kind::integer, std::move(answers.changes)));
+        yield(std::move(rows));
+        return deferral_.behind(both, has_rounds_);
     }
 
-    Time due() const override { return has_rounds_ ? context_.now : end_of_time; }
+    Time due() const override {
+        if (has_rounds_) return context_.now;
+        return order_ ? order_->due() : end_of_time;
+    }
 
 private:
     // An answer counts as this much besides its right row, which limits their number too.
     static constexpr std::size_t answer_bytes = 1024;
-    static constexpr std::size_t bytes_per_pass = rows_per_pass * answer_bytes;
+    static constexpr std::size_t bytes_per_pass = most_rows_per_pass * answer_bytes;
 
     // Answers all subscribers of a right row, in the order of their keys.
     struct Round {
@@ -118,8 +122,35 @@ private:
     struct Answers {
         std::vector<std::string_view> subscribers, keys, rows;
         std::vector<Time> times;
+        std::vector<std::int64_t> changes;
         std::size_t bytes = 0;
     };
+
+    // A round has to end before the next update, which may be for the same row.
+    Progress handle_in_order(const Progress& both) {
+        const Frame rows = order_->release(has_rounds_ ? Progress() : both, rows_per_pass(), arena());
+        std::uint32_t row = 0;
+        while (row < rows.row_count && !has_rounds_) handle(rows, row++);
+        if (row < rows.row_count) order_->put_back(row);
+        return order_->finish(both, &context_.has_more);
+    }
+
+    void handle(const Frame& rows, std::uint32_t row) {
+        const std::string_view key = bytes_in(*rows.columns[meta::key], row);
+        Time time = numbers_in(rows, meta::timestamp)[row];
+        if (order_) time = order_->place(key, time);
+        if (!rows.columns[meta::count]->is_valid(row)) return start_round(key, time);
+        const std::string_view subscriber = bytes_in(*rows.columns[meta::count], row);
+        Slot* slot = state_.slot(subscribers_of(key).append(subscriber));
+        if (numbers_in(rows, meta::deleted)[row] != 0) return state_.erase(slot);
+        if (!slot->exists()) state_.put(slot, "1");
+        answer(subscriber, key, right_row(key, time), time);
+    }
+
+    TableStage::Version right_row(std::string_view key, Time time) {
+        const TableStage::Version newest = table_.newest(key);
+        return order_ ? table_.as_of(key, newest, time, arena()) : newest;
+    }
 
     static std::string subscribers_of(std::string_view key) {
         std::string prefix = "s";
@@ -145,13 +176,14 @@ private:
         answers_.subscribers.push_back(subscriber);
         answers_.keys.push_back(key);
         answers_.rows.push_back(row.exists ? row.cells : std::string_view());
-        answers_.times.push_back(std::max(time, row.time));
+        answers_.times.push_back(order_ ? time : std::max(time, row.time));
+        answers_.changes.push_back(row.is_first || !row.exists ? snapshot_change : no_change);
         answers_.bytes += answer_bytes + row.cells.size();
     }
 
     // Returns true if the round has reached its last subscriber.
     bool answer_subscribers(std::string_view key, Round* round) {
-        const TableStage::Version row = table_.newest(key);
+        const TableStage::Version row = right_row(key, round->time);
         const std::string prefix = subscribers_of(key);
         bool is_done = true;
         state_.scan(prefix, prefix + round->next, [&](std::string_view entry, std::string_view) {
@@ -180,7 +212,7 @@ private:
         std::vector<std::string_view> entries;
         const auto collect = [&](std::string_view entry, std::string_view) {
             entries.push_back(arena()->copy(entry));
-            return entries.size() < rows_per_pass;
+            return entries.size() < most_rows_per_pass;
         };
         state_.scan("p", next_turn_, collect);
         if (entries.empty()) state_.scan("p", next_turn_ = "p", collect);
@@ -202,6 +234,7 @@ private:
 
     State& state_;
     TableStage& table_;
+    std::optional<UpdateOrder> order_;
     Answers answers_;         // Of this pass.
     bool has_rounds_ = true;  // False if the state is known to have none.
     std::string next_turn_ = "p";
@@ -219,21 +252,32 @@ public:
           table_(static_cast<TableStage&>(*setup.inputs[0])),
           right_(right_shape()),
           right_columns_(right_columns(node_.step.action, input(), right_)),
-          left_layout_(table_.layout(std::vector<bool>(input().schema.size(), true))),
+          left_layout_(table_.layout()),
           right_layout_(right_.schema, std::vector<bool>(right_.schema.size(), true),
-                        earlier_cells()) {}
+                        earlier_cells()) {
+        if (node_.keeps_versions)
+            order_.emplace(&state_, input(1).schema, earlier_cells(), std::vector{&table_});
+    }
 
     void accept(std::size_t side, Frame rows) override {
-        if (side == 1)
-            return resolve(rows, *rows.columns[meta::count], *rows.columns[meta::count + 1]);
-        // A deletion and a row whose foreign key is null get no answer.
-        const columns::Column nothing = columns::nulls({columns::Kind::bytes}, rows.row_count);
-        resolve(rows, nothing, nothing);
+        if (side == 0) {
+            // A deletion and a row whose foreign key is null get no answer.
+            const auto nothing = share(columns::nulls({columns::Kind::bytes}, rows.row_count));
+            rows = with_values(std::move(rows), {nothing, nothing});
+        }
+        if (order_) return order_->add(rows, values_of(rows).columns);
+        resolve(rows);
     }
 
     Progress advance(std::span<const Progress> inputs) override {
-        return watermark_.combine(inputs);
+        const Progress both = watermark_.combine(inputs);
+        if (!order_) return both;
+        const Frame rows = order_->release(both, rows_per_pass(), arena());
+        if (rows.row_count > 0) resolve(rows);
+        return order_->finish(both, &context_.has_more);
     }
+
+    Time due() const override { return order_ ? order_->due() : end_of_time; }
 
 private:
     const Shape& right_shape() const {
@@ -242,29 +286,43 @@ private:
         return input_shape(plan(), *node, 1);
     }
 
-    // Returns the newest left row of each key.
-    Frame left_rows(const columns::Column& keys) {
+    // Returns the left row for each of these, with the time of its result.
+    Frame left_rows(const Frame& rows) {
+        const columns::Column& keys = *rows.columns[meta::key];
         RowReader reader(&left_layout_);
-        std::vector<Time> times;
+        std::vector<Time> times = numbers_in(rows, meta::timestamp);
         std::vector<std::int64_t> deleted;
-        for (const std::string_view key : keys.texts) {
-            const TableStage::Version version = table_.newest(key);
+        std::vector<std::int64_t> changes;
+        for (std::size_t row = 0; TableStage::Version version : table_.newest(keys)) {
+            if (order_) {
+                times[row] = order_->place(keys.texts[row], times[row]);
+                version = table_.as_of(keys.texts[row], version, times[row], arena());
+            } else {
+                times[row] = std::max(times[row], version.time);
+            }
+            const bool is_first = order_ && version.is_first &&
+                                  (!rows.columns[meta::count]->is_valid(row) ||
+                                   numbers_in(rows, meta::change)[row] == snapshot_change);
             reader.read_row(version.cells);
-            times.push_back(version.time);
             deleted.push_back(!version.exists);
+            changes.push_back(is_first ? snapshot_change : no_change);
+            ++row;
         }
-        Frame rows = new_rows(keys, std::move(times), std::move(reader).finish().columns);
-        rows.columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
-        return rows;
+        Frame left = new_rows(keys, std::move(times), std::move(reader).finish().columns);
+        left.columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
+        left.columns[meta::change] = share(column_of(columns::Kind::integer, std::move(changes)));
+        return left;
     }
 
-    // `answered` has the foreign key that each of `partners` belongs to.
-    void resolve(const Frame& rows, const columns::Column& answered,
-                 const columns::Column& partners) {
+    // Each row has a partner, and the foreign key that this belongs to.
+    void resolve(const Frame& rows) {
         const columns::Column& keys = *rows.columns[meta::key];
-        const Frame left = left_rows(keys);
+        const columns::Column& answered = *rows.columns[meta::count];
+        const columns::Column& partners = *rows.columns[meta::count + 1];
+        const std::vector<Slot*> slots = state_.slots(entry_keys(keys, arena()));
+        const Frame left = left_rows(rows);
         std::vector<columns::RowError> ignored;  // The first stage reports them.
-        const columns::ColumnPtr foreign = maker_.keys(left, true, arena(), &ignored);
+        const columns::ColumnPtr foreign = maker_.keys(left, KeyUse::join, arena(), &ignored);
         RowReader reader(&right_layout_);
         std::vector<Time> times;
         std::vector<std::int64_t> deleted;
@@ -275,11 +333,8 @@ private:
             if (has_foreign && foreign->texts[row] != answered.texts[row]) return false;
             const bool exists =
                 has_left && (partners.is_valid(row) || join_.kind == JoinKind::left);
-            State::Slot* slot = state_.slot(prefixed("r", keys.texts[row], arena()));
-            if (!exists && !slot->second.exists) return false;
-            const Time time = std::max(numbers_in(rows, meta::timestamp)[row],
-                                       numbers_in(left, meta::timestamp)[row]);
-            times.push_back(note_result(slot, exists, time));
+            if (!exists && !slots[row]->exists()) return false;
+            times.push_back(note_result(slots[row], exists, numbers_in(left, meta::timestamp)[row]));
             deleted.push_back(!exists);
             reader.read_row(bytes_in(partners, row));
             return true;
@@ -291,19 +346,19 @@ private:
             result.columns.push_back(right.columns[index]);
         result.columns[meta::deleted] =
             share(column_of(columns::Kind::boolean, std::move(deleted)));
+        result.columns[meta::change] = share(take(*left.columns[meta::change], kept));
         yield(std::move(result));
     }
 
     // Returns the timestamp of the result, which is not below `earliest`.
-    Time note_result(State::Slot* slot, bool exists, Time earliest) {
-        const State::Entry& entry = slot->second;
-        const Time before = entry.exists ? PartReader(entry.value).get_signed() : time();
+    Time note_result(Slot* slot, bool exists, Time earliest) {
+        const Time before = slot->exists() ? PartReader(slot->value()).get_signed() : time();
         const Time result = std::max(before, earliest);
         if (!exists) {
             state_.erase(slot);
             move_time_to(result);
             store_time();
-        } else if (!entry.exists || result != before) {
+        } else if (!slot->exists() || result != before) {
             std::string value;
             put_signed(result, &value);
             state_.put(slot, value);
@@ -318,6 +373,7 @@ private:
     const std::vector<std::size_t> right_columns_;
     const RowLayout left_layout_;
     const RowLayout right_layout_;
+    std::optional<UpdateOrder> order_;
     Watermark watermark_{plan().beat};
 };
 

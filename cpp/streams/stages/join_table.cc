@@ -29,14 +29,20 @@ public:
             std::vector<bool>(node_.needed.begin(), node_.needed.begin() + std::ssize(schema)),
             earlier_cells());
         table_.join_reached(this, no_time);
+        if (!held_->empty()) latest_ = held_->earliest();
     }
 
     void accept(std::size_t side, Frame rows) override {
         if (side == 1) return;
-        if (held_) return held_->add(std::move(rows));
+        if (held_) {
+            latest_ = std::max(latest_, std::ranges::max(numbers_in(rows, meta::seen)));
+            arrival_ = context_.now;
+            return held_->add(std::move(rows));
+        }
         std::vector<columns::RowError> errors;
-        rows.columns.push_back(maker_.keys(rows, true, arena(), &errors));
-        if (join_.kind == JoinKind::inner) maker_.reject_nulls(*rows.columns.back(), &errors);
+        rows.columns.push_back(maker_.keys(rows, KeyUse::join, arena(), &errors));
+        if (join_.kind == JoinKind::inner && is_record_key(join_.key))
+            maker_.reject_nulls(*rows.columns.back(), &errors);
         rows = without_failed(std::move(rows), errors);
         const columns::ColumnPtr keys = std::move(rows.columns.back());
         rows.columns.pop_back();
@@ -48,7 +54,7 @@ public:
         if (!held_) return stream;
         const Progress& table = table_.own_progress();
         const Time limit = limit_of(stream, table);
-        Frame rows = held_->release(limit, arena());
+        Frame rows = held_->release(limit, rows_per_pass(), arena());
         if (rows.row_count > 0) {
             const columns::ColumnPtr keys = rows.columns[meta::key];
             look_up(std::move(rows), *keys);
@@ -77,18 +83,34 @@ private:
         if (!table.was_at_end) return no_time;
         const std::int64_t wait = join_.wait.to_microseconds();
         if (wait == 0) return table.reach;
-        return shifted(std::max(table.time, std::min(table.reach, stream.time)), -wait);
+        // While the stream is silent, the clock measures how long its rows have waited.
+        const Time waited = stream.reach == end_of_time && !stream.is_finished
+                                ? shifted(latest_, context_.now - arrival_)
+                                : no_time;
+        const Time time = std::max(stream.time, waited);
+        return shifted(std::max(table.time, std::min(table.reach, time)), -wait);
     }
 
     void look_up(Frame rows, const columns::Column& keys) {
-        const std::vector<TableStage::Version> versions = table_.as_of(keys, rows, arena());
+        const std::vector<TableStage::Version> newest = table_.newest(keys);
         RowReader reader(&right_layout_, arena());
+        columns::Rows late;
         const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
-            const TableStage::Version& version = versions[row];
+            const Time at = numbers_in(rows, meta::timestamp)[row];
+            // Older versions may or may not be gone, and the result must not depend on that.
+            const Time time = std::max(at, table_.horizon(numbers_in(rows, meta::seen)[row]));
+            const TableStage::Version version =
+                table_.as_of(keys.texts[row], newest[row], time, arena());
+            if (version.exists && version.time > at && !version.is_first) {
+                late.push_back(row);
+                return false;
+            }
             if (!version.exists && join_.kind == JoinKind::inner) return false;
             reader.read_row(version.cells);
             return true;
         });
+        drop(Drop::late, rows, late);
+        count(Drop::unmatched, rows.row_count - kept.size() - late.size());
         if (kept.size() < rows.row_count) rows = take(rows, kept);
         const Frame right = std::move(reader).finish();
         for (const std::size_t index : right_columns_) rows.columns.push_back(right.columns[index]);
@@ -102,6 +124,8 @@ private:
     KeyMaker maker_;                // For a global table, which needs no repartitioning.
     std::optional<HeldRows> held_;  // For the others.
     bool is_waiting_ = true;
+    Time latest_ = no_time;  // The greatest "@seen" of the held rows, and when the last one came.
+    Time arrival_ = context_.started;
 };
 
 }  // namespace

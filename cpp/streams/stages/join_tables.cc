@@ -1,9 +1,11 @@
-// Joins two tables by their keys. It has no state: each update is joined with the newest row of the
-// other table. An update that is older than its table's newest row never gets here.
+// Joins two tables by their keys. Each update gives the result for its key anew, from the rows that
+// the tables have. Those are the newest, unless the result needs its versions; see update_order.h.
 #include <algorithm>
+#include <array>
 
+#include "streams/change_records.h"
 #include "streams/join_columns.h"
-#include "streams/stages/table.h"
+#include "streams/stages/update_order.h"
 
 namespace pabal::streams {
 namespace {
@@ -14,52 +16,77 @@ public:
         : Stage(setup),
           tables_{static_cast<TableStage*>(setup.inputs[0]),
                   static_cast<TableStage*>(setup.inputs[1])},
-          right_columns_(right_columns(node_.step.action, input(0), input(1))) {}
+          layouts_{tables_[0]->layout(), tables_[1]->layout()},
+          right_columns_(right_columns(node_.step.action, input(0), input(1))) {
+        if (!node_.keeps_versions) return;
+        order_.emplace(setup.state, columns::Schema(), earlier_cells(),
+                       std::vector(tables_.begin(), tables_.end()));
+    }
 
-    void accept(std::size_t side, Frame rows) override {
-        TableStage& other = *tables_[1 - side];
-        const RowLayout layout =
-            other.layout(std::vector<bool>(input(1 - side).schema.size(), true));
-        RowReader reader(&layout);
-        columns::Rows own_rows;
+    void accept(std::size_t, Frame rows) override {
+        if (order_) return order_->add(rows);
+        join(rows);
+    }
+
+    Progress advance(std::span<const Progress> inputs) override {
+        const Progress both = watermark_.combine(inputs);
+        if (!order_) return both;
+        const Frame updates = order_->release(both, rows_per_pass(), arena());
+        if (updates.row_count > 0) join(updates);
+        return order_->finish(both, &context_.has_more);
+    }
+
+    Time due() const override { return order_ ? order_->due() : end_of_time; }
+
+private:
+    void join(const Frame& updates) {
+        const columns::Column& keys = *updates.columns[meta::key];
+        std::array versions = {tables_[0]->newest(keys), tables_[1]->newest(keys)};
+        std::array readers = {RowReader(layouts_.data()), RowReader(&layouts_[1])};
         std::vector<Time> times;
         std::vector<std::int64_t> deleted;
-        const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
-            const bool exists = numbers_in(rows, meta::deleted)[row] == 0;
-            const TableStage::Version partner = other.newest(rows.columns[meta::key]->texts[row]);
+        std::vector<std::int64_t> changes;
+        const columns::Rows kept = rows_where(updates.row_count, [&](std::uint32_t row) {
+            Time time = numbers_in(updates, meta::timestamp)[row];
+            TableStage::Version left = versions[0][row];
+            TableStage::Version right = versions[1][row];
+            if (order_) {
+                time = order_->place(keys.texts[row], time);
+                left = tables_[0]->as_of(keys.texts[row], left, time, arena());
+                right = tables_[1]->as_of(keys.texts[row], right, time, arena());
+            } else {
+                time = std::max({time, left.time, right.time});
+            }
+            const bool exists = has_result(left.exists, right.exists);
             // A deletion is always passed on, because the partner may have gone just before.
-            if (exists && !has_result(side, true, partner.exists)) return false;
-            own_rows.push_back(exists ? row : columns::no_row);
-            times.push_back(std::max(numbers_in(rows, meta::timestamp)[row], partner.time));
-            deleted.push_back(!has_result(side, exists, partner.exists));
-            reader.read_row(partner.cells);
+            if (!exists && numbers_in(updates, meta::deleted)[row] == 0) return false;
+            const bool is_first = (left.is_first || !left.exists) && (right.is_first || !right.exists);
+            times.push_back(time);
+            deleted.push_back(exists ? 0 : 1);
+            changes.push_back(is_first ? snapshot_change : no_change);
+            readers[0].read_row(left.cells);
+            readers[1].read_row(right.cells);
             return true;
         });
-        Frame sides[2];
-        sides[side] = take(values_of(rows), own_rows);
-        sides[1 - side] = std::move(reader).finish();
         Frame result =
-            new_rows(take(*rows.columns[meta::key], kept), std::move(times), sides[0].columns);
+            new_rows(take(keys, kept), std::move(times), std::move(readers[0]).finish().columns);
+        const Frame right = std::move(readers[1]).finish();
         for (const std::size_t index : right_columns_)
-            result.columns.push_back(sides[1].columns[index]);
+            result.columns.push_back(right.columns[index]);
         result.columns[meta::deleted] =
             share(column_of(columns::Kind::boolean, std::move(deleted)));
+        result.columns[meta::change] = share(column_of(columns::Kind::integer, std::move(changes)));
         if (action<JoinTables>().kind == JoinKind::full) fill_key_columns(&result);
         yield(std::move(result));
     }
 
-    Progress advance(std::span<const Progress> inputs) override {
-        return watermark_.combine(inputs);
-    }
-
-private:
-    bool has_result(std::size_t side, bool has_own, bool has_other) const {
+    bool has_result(bool has_left, bool has_right) const {
         switch (action<JoinTables>().kind) {
-            case JoinKind::inner: return has_own && has_other;
-            case JoinKind::left: return side == 0 ? has_own : has_other;
+            case JoinKind::inner: return has_left && has_right;
+            case JoinKind::left: return has_left;
             case JoinKind::full: break;
         }
-        return has_own || has_other;
+        return has_left || has_right;
     }
 
     // The key's columns are those of the left table, which may have no row.
@@ -70,12 +97,16 @@ private:
         for (std::size_t part = 0; part < key.size(); ++part) {
             const auto index = find_field(input().schema, key[part].name, "");
             if (!index.ok() || !(input().schema[*index].type == key[part].type)) continue;
+            if (input().key_form == KeyForm::own && !input().key_columns.contains(key[part].name))
+                continue;
             result->columns[meta::count + *index] = decoded.columns[part];
         }
     }
 
-    TableStage* const tables_[2];
+    const std::array<TableStage*, 2> tables_;
+    const std::array<RowLayout, 2> layouts_;
     const std::vector<std::size_t> right_columns_;
+    std::optional<UpdateOrder> order_;
     Watermark watermark_{plan().beat};
 };
 

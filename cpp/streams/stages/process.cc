@@ -1,7 +1,8 @@
 // Calls a function with state and timers for each key. The state has an entry 'r' + key with the
-// time of the key's next timer and the function's state, and a timer at that time.
+// time of the key's next timer and the function's state, and a timer at that time or before.
+#include <algorithm>
+
 #include "streams/stages/stage.h"
-#include "streams/timers.h"
 
 namespace pabal::streams {
 namespace {
@@ -9,7 +10,7 @@ namespace {
 class ProcessStage final : public Stage {
 public:
     explicit ProcessStage(const Setup& setup)
-        : Stage(setup), state_(*setup.state), timers_(setup.state) {}
+        : Stage(setup), state_(*setup.state), timers_(*add_timers()) {}
 
     void accept(std::size_t, Frame rows) override {
         const auto [slots, key_of_row] =
@@ -19,21 +20,50 @@ public:
 
     Progress advance(std::span<const Progress> inputs) override {
         const Progress& input = inputs.front();
-        if (has_finished_) return input;
-        // Timers that set further timers would never end, so the end of a run fires each key once.
-        has_finished_ = input.time == end_of_time;
-        std::vector<State::Slot*> slots;
-        for (const std::string& key :
-             timers_.take_due(input.time, has_finished_ ? SIZE_MAX : rows_per_pass)) {
-            slots.push_back(state_.slot("r" + key));
-        }
+        const std::vector<Slot*> slots =
+            input.time == end_of_time ? take_unfinished() : take_due(input.time);
         if (!slots.empty()) call(no_rows(), {}, slots, input.time);
-        return has_finished_ ? input : delayed(input, 0);
+        if (input.time != end_of_time) return delayed(input, 0);
+        if (!unfinished_) return input;
+        context_.has_more = true;
+        return input.held_at(shifted(timers_.next(), -1));
     }
 
     Time due() const override { return timers_.next(); }
 
 private:
+    static Time timer_in(std::string_view value) { return PartReader(value).get_signed(); }
+
+    std::vector<Slot*> take_due(Time time) {
+        std::vector<std::string_view> keys = timers_.take_due(time, rows_per_pass());
+        for (std::string_view& key : keys) key = prefixed("r", key, arena());
+        std::vector<Slot*> slots = state_.group(keys).slots;
+        std::erase_if(slots, [&](const Slot* slot) {
+            const Time timer = slot->exists() ? timer_in(slot->value()) : end_of_time;
+            if (timer > time && timer != end_of_time) timers_.set(timer, slot->key().substr(1));
+            return timer > time;
+        });
+        return slots;
+    }
+
+    // Timers that set further timers would never end, so the end of a run fires each key once.
+    std::vector<Slot*> take_unfinished() {
+        const std::optional<std::string> from = std::exchange(unfinished_, std::nullopt);
+        if (!from || timers_.next() == end_of_time) return {};
+        std::vector<std::string_view> keys;
+        state_.scan("r", *from, [&](std::string_view key, std::string_view value) {
+            if (keys.size() == rows_per_pass()) {
+                unfinished_ = key;
+            } else if (timer_in(value) != end_of_time) {
+                keys.push_back(arena()->copy(key));
+            }
+            return !unfinished_;
+        });
+        std::vector<Slot*> slots = state_.slots(keys);
+        std::ranges::stable_sort(slots, {}, [](const Slot* slot) { return timer_in(slot->value()); });
+        return slots;
+    }
+
     Frame no_rows() const {
         Frame rows;
         for (const columns::Field& field : with_meta(input().schema)) {
@@ -43,19 +73,18 @@ private:
     }
 
     void call(const Frame& rows, const columns::Rows& key_of_row,
-              const std::vector<State::Slot*>& slots, Time time) {
+              const std::vector<Slot*>& slots, Time time) {
         if (context_.error) return;
         std::vector<std::string_view> names;
         std::vector<KeyedFunction::KeyState> states(slots.size());
         std::vector<Time> timers(slots.size(), end_of_time);  // Those that are set.
         for (std::size_t index = 0; index < slots.size(); ++index) {
-            const auto& [name, entry] = *slots[index];
-            names.push_back(std::string_view(name).substr(1));
-            if (!entry.exists) continue;
-            PartReader parts(entry.value);
+            names.push_back(slots[index]->key().substr(1));
+            if (!slots[index]->exists()) continue;
+            PartReader parts(slots[index]->value());
             states[index].next_timer = parts.get_signed();
             states[index].state = parts.rest();
-            if (time == no_time) timers[index] = states[index].next_timer;
+            if (time == no_time || time == end_of_time) timers[index] = states[index].next_timer;
         }
         const columns::Column keys = column_of(columns::Kind::bytes, names);
         const Frame key_values = decode_keys(node_.shape.key, keys, arena());
@@ -85,14 +114,16 @@ private:
             if (source != columns::no_row) seen[result] = numbers_in(rows, meta::seen)[source];
         }
         results.columns[meta::seen] = share(column_of(columns::Kind::timestamp, std::move(seen)));
+        if (node_.needed[meta::item]) {
+            results.columns[meta::item] =
+                numbered_items(rows.columns[meta::item].get(), outcome.sources, arena());
+        }
         yield(std::move(results));
     }
 
-    void store(State::Slot* slot, const KeyedFunction::KeyState& after, Time timer) {
-        const std::string_view key = std::string_view(slot->first).substr(1);
+    void store(Slot* slot, const KeyedFunction::KeyState& after, Time timer) {
         const Time next = after.state ? after.next_timer : end_of_time;
-        if (next != timer && timer != end_of_time) timers_.cancel(timer, key);
-        if (next != timer && next != end_of_time) timers_.set(next, key);
+        timers_.set_by(next, slot->key().substr(1), &timer);
         if (!after.state) return state_.erase(slot);
         std::string value;
         put_signed(next, &value);
@@ -100,8 +131,8 @@ private:
     }
 
     State& state_;
-    Timers timers_;
-    bool has_finished_ = false;
+    Timers& timers_;
+    std::optional<std::string> unfinished_ = "r";  // The first entry that the end of the run has left.
 };
 
 }  // namespace

@@ -31,10 +31,11 @@ public:
 
     void accept(std::size_t, Frame rows) override {
         std::vector<columns::RowError> ignored;  // The step that needs the key reports them.
-        const columns::ColumnPtr keys = maker_.keys(rows, false, arena(), &ignored);
+        const columns::ColumnPtr keys = maker_.keys(rows, KeyUse::group, arena(), &ignored);
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-            by_partition_[static_cast<std::size_t>(
-                              context_.partition_for(node_.topic, bytes_in(*keys, row)))]
+            // A later step may group the rows that a join has found no key for.
+            const auto key = keys->is_valid(row) ? bytes_in(*keys, row) : columns::null_group_key;
+            by_partition_[static_cast<std::size_t>(context_.partition_for(node_.topic, key))]
                 .push_back(row);
         }
         std::vector<columns::RowError> errors;
@@ -63,7 +64,7 @@ public:
 
 private:
     static std::int64_t flags_of(const Progress& progress) {
-        return progress.was_at_end | progress.is_idle << 1;
+        return progress.was_at_end | progress.is_idle << 1 | progress.is_finished << 2;
     }
 
     void begin_record(RecordKind kind) {
@@ -103,6 +104,7 @@ private:
         put_signed(progress_.reach, &value_);
         put_signed(flags_of(progress_), &value_);
         put_signed(progress_.as_of, &value_);
+        put_signed(progress_.last, &value_);
         for (std::size_t partition = 0; partition < by_partition_.size(); ++partition)
             write_record(partition);
         marked_ = progress_;
@@ -151,10 +153,11 @@ public:
         if (has_no_partition()) return progress_without_partition();
         const Time oldest = context_.now - report_lifetime.to_microseconds();
         for (std::size_t sender = 0; sender < senders_.size(); ++sender) {
-            if (heard_at_[sender] < oldest) senders_[sender].reach = senders_[sender].time;
+            if (heard_at_[sender] < oldest && !senders_[sender].is_finished)
+                senders_[sender].reach = senders_[sender].time;
         }
         const Progress all = watermark_.combine(senders_);
-        return is_behind_ ? all.held_at(all.time) : all;
+        return is_behind_ && !all.is_finished ? all.held_at(all.time) : all;
     }
 
     void describe(std::vector<TaskStatus::Lane>* lanes) const override {
@@ -173,13 +176,14 @@ private:
             const Time time = parts.get_signed();
             const Time reach = parts.get_signed();
             const std::int64_t flags = parts.get_signed();
-            const Progress mark{time, reach, (flags & 1) != 0, (flags & 2) != 0,
-                                parts.get_signed()};
+            Progress mark{time, reach, (flags & 1) != 0, (flags & 2) != 0, parts.get_signed()};
+            mark.is_finished = (flags & 4) != 0 || time == end_of_time;
+            if (parts.remaining_bytes() > 0) mark.last = parts.get_signed();
             if (parts.ok() && sender < senders_.size()) take_mark(sender, mark);
             return parts.ok();
         }
         const auto count = static_cast<std::size_t>(parts.get_signed());
-        if (sender < senders_.size()) senders_[sender].is_idle = false;
+        if (sender < senders_.size()) senders_[sender].is_idle = senders_[sender].is_finished = false;
         return kind == rows_kind && parts.ok() && count <= most_rows_per_record &&
                reader->read_rows(parts.rest(), count);
     }
@@ -187,7 +191,7 @@ private:
     void take_mark(std::size_t sender, Progress mark) {
         // Records may have come to the sender's input since a mark from before this task's start.
         const bool is_old = mark.as_of < context_.started;
-        if (mark.time == end_of_time && (is_old || !context_.options.stops_at_end)) return;
+        if (mark.is_finished && (is_old || !context_.options.stops_at_end)) return;
         if (is_old) mark.reach = mark.time;
         mark.was_at_end = (mark.was_at_end && !is_old) || senders_[sender].was_at_end;
         senders_[sender] = mark;

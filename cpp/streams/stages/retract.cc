@@ -20,11 +20,12 @@ public:
         columns::Rows sources;
         std::vector<std::int64_t> is_old;
         std::string cells;
+        const auto slots = state_.slots(entry_keys(*rows.columns[meta::key], arena()));
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-            State::Slot* slot = state_.slot("r" + std::string(rows.columns[meta::key]->texts[row]));
+            Slot* slot = slots[row];
             const auto yield_stored = [&](bool as_old) {
-                if (!slot->second.exists) return;
-                reader.read_row(arena()->copy(slot->second.value));
+                if (!slot->exists()) return;
+                reader.read_row(arena()->copy(slot->value()));
                 sources.push_back(row);
                 is_old.push_back(as_old);
             };

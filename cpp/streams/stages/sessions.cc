@@ -1,10 +1,11 @@
 // Session windows. The state has an entry 'r' + key with the open sessions of each key, and one
 // timer for the key. The timer is not moved when a session grows: it fires early and is set again.
+// The updates of a session are known by its start, so a deletion follows when that is gone.
 #include <algorithm>
+#include <map>
 
 #include "streams/disjoint_sets.h"
 #include "streams/stages/groups.h"
-#include "streams/timers.h"
 
 namespace pabal::streams {
 namespace {
@@ -18,12 +19,12 @@ struct Session {
 };
 
 struct KeySessions {
-    State::Slot* slot = nullptr;
+    Slot* slot = nullptr;
     Time timer = end_of_time;
     std::vector<Session> sessions;
     std::size_t closed_count = 0;  // The first sessions, which no row of the batch can join.
 
-    std::string_view key() const { return std::string_view(slot->first).substr(1); }
+    std::string_view key() const { return slot->key().substr(1); }
 };
 
 class SessionsStage final : public GroupingStage {
@@ -32,31 +33,29 @@ public:
         : GroupingStage(setup),
           gap_(aggregate_.window.size.to_microseconds()),
           delay_(gap_ + aggregate_.window.grace.to_microseconds()),
-          timers_(setup.state) {}
+          timers_(*add_timers()) {}
 
     void accept(std::size_t, Frame given) override {
-        const Frame rows = with_arguments(std::move(given));
+        const Frame rows = without_late(with_arguments(std::move(given)), delay_);
+        report_partly_late(rows, delay_ - gap_);
         const auto [slots, key_of_row] =
             state_.group(entry_keys(*rows.columns[meta::key], arena()));
         std::vector<KeySessions> keys;
+        keys.reserve(slots.size());
         DisjointSets merged;
         std::vector<std::string_view> stored;  // By group.
-        for (State::Slot* slot : slots) {
+        for (Slot* slot : slots) {
             for (Session& session : keys.emplace_back(read(slot)).sessions) {
                 session.group = merged.add();
                 stored.push_back(session.partial);
             }
         }
-        columns::Rows groups(rows.row_count, columns::no_row);
+        columns::Rows groups(rows.row_count);
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             const Time at = numbers_in(rows, meta::timestamp)[row];
             const Time now = std::max(numbers_in(rows, meta::seen)[row], time());
-            if (at + delay_ < now) {
-                reject_late(rows, row);
-            } else {
-                groups[row] =
-                    static_cast<std::uint32_t>(place(at, now, &keys[key_of_row[row]], &merged));
-            }
+            groups[row] =
+                static_cast<std::uint32_t>(place(at, now, &keys[key_of_row[row]], &merged));
         }
 
         reset(merged.size());
@@ -65,7 +64,7 @@ public:
         };
         for (std::size_t group = 0; group < stored.size(); ++group)
             load(root(group), stored[group]);
-        for (std::uint32_t& group : groups) group = group == columns::no_row ? group : root(group);
+        for (std::uint32_t& group : groups) group = root(group);
         add(rows, groups);
         for (KeySessions& key : keys) {
             for (Session& session : key.sessions)
@@ -79,8 +78,10 @@ public:
         move_time_to(inputs.front().time);
         const Time limit = std::max(inputs.front().time, time());
         Results results;
-        for (const std::string& key : timers_.take_due(limit, rows_per_pass))
-            close(key, limit, &results);
+        std::vector<std::string_view> due = timers_.take_due(limit, rows_per_pass());
+        for (std::string_view& key : due) key = prefixed("r", key, arena());
+        for (Slot* slot : state_.group(due).slots) close(slot, limit, &results);
+        if (!due.empty()) store_time();
         if (context_.is_flushing && std::exchange(has_updates_, false)) collect_updates(&results);
         yield_sessions(std::move(results));
         return deferral_.behind(delayed(inputs.front(), delay_), has_updates_);
@@ -94,7 +95,7 @@ private:
     Time closes_at(const Session& session) const { return session.last + delay_ + 1; }
 
     // Adds a row to the sessions of its key, merges those that it connects, and returns its group.
-    std::size_t place(Time at, Time now, KeySessions* key, DisjointSets* merged) const {
+    std::size_t place(Time at, Time now, KeySessions* key, DisjointSets* merged) {
         std::vector<Session>& sessions = key->sessions;
         while (key->closed_count < sessions.size() &&
                closes_at(sessions[key->closed_count]) <= now) {
@@ -104,6 +105,8 @@ private:
         const auto absorb = [&](const Session& other) {
             if (closes_at(other) <= now || at < other.first - gap_ || at > other.last + gap_)
                 return false;
+            if (aggregate_.emits_updates && !other.is_changed)
+                replaced_.emplace(key->key(), std::pair(other.first, other.last));
             if (joined.group == none) joined.group = other.group;
             merged->unite(joined.group, other.group);
             joined.first = std::min(joined.first, other.first);
@@ -118,22 +121,25 @@ private:
         return joined.group;
     }
 
-    void close(const std::string& name, Time limit, Results* results) {
-        KeySessions key = read(state_.slot("r" + name));
+    void close(Slot* slot, Time limit, Results* results) {
+        KeySessions key = read(slot);
+        if (!slot->exists() || key.timer > limit) return;
         key.timer = end_of_time;
         std::erase_if(key.sessions, [&](const Session& session) {
             if (closes_at(session) > limit) return false;
             if (!aggregate_.emits_updates || session.is_changed)
                 results->emplace_back(key.key(), session);
+            discard(session.partial);
+            // After the end of a run, rows that would have extended the session are reported.
+            move_time_to(closes_at(session));
             return true;
         });
         write(&key);
-        store_time();
     }
 
     void collect_updates(Results* results) {
-        for (State::Slot* slot : state_.changes()) {
-            if (!slot->first.starts_with('r')) continue;
+        for (Slot* slot : std::vector(state_.changes())) {
+            if (!slot->key().starts_with('r')) continue;
             KeySessions key = read(slot);
             for (Session& session : key.sessions) {
                 if (std::exchange(session.is_changed, false))
@@ -145,6 +151,7 @@ private:
 
     void yield_sessions(Results results) {
         std::ranges::stable_sort(results, {}, [](const auto& one) { return one.second.last; });
+        if (!replaced_.empty()) yield_deletions(results);
         reset(results.size());
         std::vector<std::string_view> keys;
         std::vector<Time> starts;
@@ -156,10 +163,32 @@ private:
         yield_results(std::move(keys), latest(), {std::move(starts), latest()});
     }
 
-    KeySessions read(State::Slot* slot) {
+    void yield_deletions(const Results& results) {
+        std::vector<std::string_view> keys;
+        std::vector<Time> starts;
+        std::vector<Time> ends;
+        for (const auto& [key, session] : results) {
+            for (auto [one, end] = replaced_.equal_range(key); one != end;) {
+                const auto [first, last] = one->second;
+                const bool is_part = first >= session.first && last <= session.last;
+                one = is_part ? replaced_.erase(one) : std::next(one);
+                if (!is_part || first == session.first) continue;
+                keys.push_back(key);
+                starts.push_back(first);
+                ends.push_back(last);
+            }
+        }
+        Frame rows = deletions(std::move(keys), ends);
+        auto values = decode_keys(node_.shape.key, *rows.columns[meta::key], arena()).columns;
+        values.push_back(share(column_of(columns::Kind::timestamp, std::move(starts))));
+        values.push_back(share(column_of(columns::Kind::timestamp, std::move(ends))));
+        yield(with_values(std::move(rows), values));
+    }
+
+    KeySessions read(Slot* slot) {
         KeySessions key{slot};
-        if (!slot->second.exists) return key;
-        PartReader parts(arena()->copy(slot->second.value));
+        if (!slot->exists()) return key;
+        PartReader parts(arena()->copy(slot->value()));
         key.timer = parts.get_signed();
         while (parts.remaining_bytes() > 0) {
             key.sessions.push_back({parts.get_signed(), parts.get_signed(), parts.get_signed() != 0,
@@ -171,27 +200,26 @@ private:
     // The sessions are sorted by their ends.
     void write(KeySessions* key) {
         if (key->sessions.empty()) return state_.erase(key->slot);
-        const Time earliest = closes_at(key->sessions.front());
-        if (earliest < key->timer) {
-            if (key->timer != end_of_time) timers_.cancel(key->timer, key->key());
-            timers_.set(key->timer = earliest, key->key());
-        }
-        std::string value;
-        put_signed(key->timer, &value);
+        timers_.set_by(closes_at(key->sessions.front()), key->key(), &key->timer);
+        value_.clear();
+        put_signed(key->timer, &value_);
         for (const Session& session : key->sessions) {
-            put_signed(session.first, &value);
-            put_signed(session.last, &value);
-            put_signed(session.is_changed, &value);
-            put_sized(session.partial, &value);
+            put_signed(session.first, &value_);
+            put_signed(session.last, &value_);
+            put_signed(session.is_changed, &value_);
+            put_sized(session.partial, &value_);
         }
-        state_.put(key->slot, value);
+        state_.put(key->slot, value_);
     }
 
     const std::int64_t gap_;
     const std::int64_t delay_;  // The gap and the grace.
-    Timers timers_;
+    Timers& timers_;
+    // By key: the bounds of the sessions that have changed since their update was yielded.
+    std::multimap<std::string, std::pair<Time, Time>, std::less<>> replaced_;
     bool has_updates_ = false;
     Deferral deferral_;
+    std::string value_;
 };
 
 }  // namespace

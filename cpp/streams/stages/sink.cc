@@ -1,8 +1,11 @@
-// Encodes rows and writes them to a topic.
+// Encodes rows and writes them to their topic. If a table may delete keys that it never had, as a
+// filtered one does, the state has an entry 'r' + key for each key that the topic has.
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 
+#include "columns/json_cursor.h"
 #include "streams/change_records.h"
 #include "streams/record_keys.h"
 #include "streams/stages/stage.h"
@@ -13,45 +16,89 @@ namespace {
 // Brokers refuse timestamps that are more than an hour ahead, as that of a day's window can be.
 constexpr Duration furthest_written = Duration::seconds(1800);
 
+// Exists if the state knows all keys that were ever written.
+constexpr std::string_view complete_key = "c";
+
 class SinkStage final : public Stage {
 public:
     explicit SinkStage(const Setup& setup)
-        : Stage(setup), sink_(action<Sink>()), headers_(input(), sink_.format) {}
+        : Stage(setup), sink_(action<Sink>()), headers_(input(), sink_.format) {
+        for (const std::size_t topic : node_.topics) topics_[plan().topics[topic].name] = topic;
+        if (setup.state == nullptr) return;
+        // Without exactly-once, a crash leaves records that the state has not heard of.
+        if (!context_.options.is_exactly_once) {
+            setup.state->erase(complete_key);
+        } else if (context_.options.is_first_start) {
+            setup.state->put(complete_key, "");
+        }
+        if (setup.state->get(complete_key)) written_ = setup.state;
+    }
 
     void accept(std::size_t, Frame rows) override {
+        if (written_ != nullptr) rows = without_idle_deletions(std::move(rows));
         rows = with_written_keys(std::move(rows));
         const std::vector<std::string_view> encoded =
             encode_values(sink_.format, input().schema, values_of(rows), arena());
         const columns::Column& keys = *rows.columns[meta::key];
         const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
-        const bool is_table = input().is_table;
+        const bool may_delete = input().is_table || input().has_deletions;
         const Time furthest = context_.now + furthest_written.to_microseconds();
-        std::vector<Record> records;
+        std::map<std::size_t, std::vector<Record>> records;  // By topic.
         std::vector<columns::RowError> errors;
-        records.reserve(rows.row_count);
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+            const std::size_t topic = sink_.topic.empty() ? topic_of(rows, row, &errors) : node_.topic;
+            if (topic == none) continue;
             Record record{bytes_in(keys, row),
                           {},
                           headers_.of(rows.columns[meta::headers]->texts[row], arena())};
-            if (!is_table || numbers_in(rows, meta::deleted)[row] == 0) record.value = encoded[row];
+            if (!may_delete || numbers_in(rows, meta::deleted)[row] == 0) record.value = encoded[row];
             record.timestamp = std::clamp<Time>(times[row], 0, furthest) / 1000;
-            record.partition = context_.partition_for(node_.topic, record.key);
+            record.partition = context_.partition_for(topic, record.key);
             const std::size_t size =
                 record.key.size() + record.value.size() + record.headers.size();
-            if (size <= context_.options.max_record_bytes) {
-                records.push_back(record);
+            if (size <= context_.limit_of(topic)) {
+                records[topic].push_back(record);
             } else {
                 errors.push_back({row, "",
                                   fmt::format("the result has {} bytes, but a record may have {}",
-                                              size, context_.options.max_record_bytes)});
+                                              size, context_.limit_of(topic))});
             }
         }
-        counts_.rows += records.size();
-        context_.write(node_.topic, records);
+        counts_.rows += rows.row_count - errors.size();
+        for (const auto& [topic, written] : records) context_.write(topic, written);
         without_failed(std::move(rows), errors);
     }
 
 private:
+    Frame without_idle_deletions(Frame rows) {
+        const auto slots = written_->slots(entry_keys(*rows.columns[meta::key], arena()));
+        const columns::ColumnPtr deleted = rows.columns[meta::deleted];
+        return filtered(std::move(rows), [&](std::uint32_t row) {
+            const bool existed = slots[row]->exists();
+            if (deleted->integers[row] != 0) {
+                written_->erase(slots[row]);
+            } else if (!existed) {
+                written_->put(slots[row], "");
+            }
+            return existed || slots[row]->exists();
+        });
+    }
+
+    std::size_t topic_of(const Frame& rows, std::uint32_t row,
+                         std::vector<columns::RowError>* errors) const {
+        const columns::Column& names = *rows.columns[meta::destination];
+        const auto found = topics_.find(names.texts[row]);
+        if (found != topics_.end()) return found->second;
+        errors->push_back(
+            {row, "",
+             !names.is_valid(row)
+                 ? "its topic is null"
+                 : fmt::format("its topic, {}, is not one that the step may write to; list it in "
+                               "topics=, or create it and restart",
+                               columns::excerpt_of(names.texts[row]))});
+        return none;
+    }
+
     Frame with_written_keys(Frame rows) {
         const columns::ColumnPtr keys = rows.columns[meta::key];
         if (sink_.key_serializer) {
@@ -71,6 +118,8 @@ private:
 
     const Sink& sink_;
     const ResultHeaders headers_;
+    std::map<std::string_view, std::size_t> topics_;
+    State* written_ = nullptr;
 };
 
 }  // namespace

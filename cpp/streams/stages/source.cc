@@ -49,6 +49,7 @@ public:
         std::vector<columns::RowError> errors;
         Frame rows = with_read_keys(translated(rows_of(partition, records)));
         rows = decode(std::move(rows), &errors);
+        if (time_) rows.columns[meta::processing_time] = times_now(rows.row_count);
         if (time_) rows.columns[meta::timestamp] = extract_times(rows, partition, &errors);
         if (node_.compares_times) check_times(rows, &errors);
         std::ranges::stable_sort(errors, {}, &columns::RowError::row);
@@ -68,16 +69,21 @@ public:
     void reached_end(std::int32_t partition, Time at, bool has_open_transaction) override {
         times_.at(partition).reached_end(at, has_open_transaction);
     }
-    void finish(std::int32_t partition) override { times_.at(partition).finish(); }
+    void finish(std::int32_t partition) override {
+        times_.at(partition).finish(context_.options.closes_windows);
+    }
 
     Progress advance(std::span<const Progress>) override {
         if (has_no_partition()) return progress_without_partition();
         // Only a global table has several partitions. It has finished when the last one has.
         Progress slowest{end_of_time};
+        bool is_finished = true;
         for (const auto& [partition, time] : times_) {
             const Progress progress = time.progress(context_.now);
             if (progress.time <= slowest.time) slowest = progress;
+            is_finished = is_finished && progress.is_finished;
         }
+        slowest.is_finished = is_finished;
         return slowest;
     }
 
@@ -163,6 +169,8 @@ private:
                     bytes_in(*outcome.values.columns[part], result);
             rows.columns[targets[part]] = share(bytes_column(std::move(all)));
         }
+        if (!context_.error)
+            count(Drop::ignored, foreign.size() - outcome.sources.size() - outcome.errors.size());
         std::vector<bool> is_kept(rows.row_count, true);
         for (const std::uint32_t row : foreign) is_kept[row] = false;
         for (const std::uint32_t index : outcome.sources) is_kept[foreign[index]] = true;

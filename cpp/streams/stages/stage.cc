@@ -1,49 +1,15 @@
 #include "streams/stages/stage.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 
-#include "columns/headers.h"
 #include "record/partitioner.h"
 
 namespace pabal::streams {
 namespace {
 
 constexpr std::string_view time_key = "c";
-constexpr std::size_t longest_error_header = 8 << 10;
-
-// Returns the headers of the record, followed by those of Kafka Streams' dead letters (KIP-1034).
-std::string dead_letter_headers(std::string_view original, const Failure& failure) {
-    const bool has_record = !failure.topic.empty();
-    const std::pair<std::string_view, std::string> added[] = {
-        {"__streams.errors.exception",
-         failure.exception.empty() ? "ValueError" : failure.exception},
-        {"__streams.errors.message", text(failure)},
-        {"__streams.errors.stacktrace", failure.trace},
-        {"__streams.errors.topic", failure.topic},
-        {"__streams.errors.partition", has_record ? std::to_string(failure.partition) : ""},
-        {"__streams.errors.offset", has_record ? std::to_string(failure.offset) : ""},
-    };
-    std::vector<columns::Header> headers;
-    for (const auto& [name, value] : added)
-        headers.push_back({name, std::string_view(value).substr(0, longest_error_header)});
-    return columns::changed_headers(original, {}, headers);
-}
 
 }  // namespace
-
-std::string text(const Failure& failure) {
-    std::string all = failure.step + " failed";
-    if (!failure.topic.empty()) {
-        all += fmt::format(" for {}-{} at offset {}", failure.topic, failure.partition,
-                           failure.offset);
-    }
-    const bool names_field = failure.message.starts_with("field ");
-    if (!failure.field.empty() && !names_field) all += ", field " + failure.field;
-    if (!failure.exception.empty()) all += ": " + failure.exception;
-    return all + ": " + failure.message;
-}
 
 std::string_view prefixed(std::string_view prefix, std::string_view key, columns::Arena* arena) {
     char* const begin = arena->allocate(prefix.size() + key.size());
@@ -70,8 +36,24 @@ std::int32_t TaskContext::partition_for(std::size_t topic, std::string_view key)
     return record::partition_for_key(as_bytes(key), count).value();
 }
 
+std::size_t TaskContext::limit_of(std::size_t topic) const {
+    const auto smaller = options.smaller_limits.find(topic);
+    return smaller == options.smaller_limits.end() ? options.max_record_bytes : smaller->second;
+}
+
 Stage::Stage(const Setup& setup)
-    : context_(*setup.context), node_(*setup.node), schema_(with_meta(node_.shape.schema)) {}
+    : context_(*setup.context),
+      node_(*setup.node),
+      own_state_(setup.state),
+      schema_(with_meta(node_.shape.schema)) {}
+
+Timers* Stage::add_timers(char space) {
+    return &all_timers_.emplace_back(own_state_, arena(), space);
+}
+
+Collections* Stage::collections() {
+    return collections_ ? &*collections_ : &collections_.emplace(own_state_);
+}
 
 columns::Computation Stage::computation(const columns::Expression& expression) const {
     return *columns::Computation::of(expression, with_meta(input().schema), "");
@@ -113,6 +95,8 @@ Frame Stage::only_needed(Frame rows) const {
 void Stage::yield(Frame rows) {
     if (rows.row_count == 0) return;
     rows = only_needed(std::move(rows));
+    if (node_.needed[meta::processing_time] && !rows.columns[meta::processing_time])
+        rows.columns[meta::processing_time] = times_now(rows.row_count);
     for (std::size_t index = 0; index < schema_.size(); ++index) {
         if (!node_.needed[index] || rows.columns[index]) continue;
         rows.columns[index] = share(columns::nulls(schema_[index].type, rows.row_count));
@@ -121,7 +105,20 @@ void Stage::yield(Frame rows) {
     output_.push_back(std::move(rows));
 }
 
-Frame Stage::take_output() {
+columns::ColumnPtr Stage::times_now(std::size_t count) const {
+    return share(column_of(columns::Kind::timestamp, std::vector<Time>(count, context_.now)));
+}
+
+Frame Stage::deletions(std::vector<std::string_view> keys, std::vector<Time> times) const {
+    std::vector<std::int64_t> deleted(keys.size(), 1);
+    Frame rows = new_rows(column_of(columns::Kind::bytes, std::move(keys)), std::move(times), {});
+    rows.columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
+    return rows;
+}
+
+Frame Stage::finish_pass() {
+    for (Timers& timers : all_timers_) timers.store();
+    if (collections_ && collections_->clean(most_rows_per_pass)) context_.has_more = true;
     std::vector<Frame> frames = std::exchange(output_, {});
     if (frames.empty()) return {};
     return frames.size() == 1 ? std::move(frames.front()) : columns::concatenate(frames);
@@ -129,51 +126,6 @@ Frame Stage::take_output() {
 
 void Stage::stop(std::string reason) {
     if (!context_.error) context_.error = std::move(reason);
-}
-
-Frame Stage::without_failed(Frame rows, const std::vector<columns::RowError>& errors,
-                            std::size_t side) {
-    return without_failed(std::move(rows), errors,
-                          node_.step.inputs.empty() ? node_.shape.schema : input(side).schema);
-}
-
-Frame Stage::without_failed(Frame rows, const std::vector<columns::RowError>& errors,
-                            const columns::Schema& schema) {
-    if (errors.empty()) return rows;
-    // A row that an aggregate takes back was reported when it came.
-    const bool has_old_rows = !node_.step.inputs.empty() && aggregates_table(plan(), node_);
-    std::vector<bool> has_failed(rows.row_count);
-    for (const columns::RowError& error : errors) {
-        const bool is_old = has_old_rows && numbers_in(rows, meta::deleted)[error.row] != 0;
-        if (!has_failed[error.row] && !is_old) fail(rows, {error}, schema);
-        has_failed[error.row] = true;
-    }
-    return filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; });
-}
-
-void Stage::fail(const Frame& rows, const FunctionError& error, const columns::Schema& schema) {
-    if (context_.error) return;
-    ++counts_.failed;
-    Failure failure{node_.step.label, "",         -1, -1, error.field, error.message,
-                    error.exception,  error.trace};
-    if (const columns::Column& topics = *rows.columns[meta::topic]; topics.is_valid(error.row)) {
-        failure.topic = topics.texts[error.row];
-        failure.partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[error.row]);
-        failure.offset = numbers_in(rows, meta::offset)[error.row];
-    }
-    if (plan().on_failure && !plan().on_failure(failure)) return stop(text(failure));
-    if (plan().dead_letters == none) return;
-
-    Record letter = record_of(rows, error.row, schema);
-    std::string headers = dead_letter_headers(letter.headers, failure);
-    if (letter.key.size() + letter.value.size() + headers.size() >
-        context_.options.max_record_bytes) {
-        letter.key = letter.value = {};  // The headers still say where the record is.
-        headers = dead_letter_headers("", failure);
-    }
-    letter.headers = headers;
-    letter.partition = context_.partition_for(plan().dead_letters, letter.key);
-    context_.write(plan().dead_letters, {&letter, 1});
 }
 
 Function::Outcome Stage::call(Function& function, const Frame& rows,
@@ -243,37 +195,6 @@ Frame Stage::with_old_values(Frame rows) {
     return without_failed(std::move(rows), errors);
 }
 
-void Stage::reject_late(const Frame& rows, std::uint32_t row, std::size_t side) {
-    ++counts_.late;
-    if (node_.late_topic == none) return;
-    Record late = record_of(rows, row, input(side).schema);
-    late.partition = context_.partition_for(node_.late_topic, late.key);
-    context_.write(node_.late_topic, {&late, 1});
-}
-
-// Returns the source record of a row while the task still has it, or else the row as JSON. Its
-// timestamp is the current time, so that retention does not delete it at once.
-Record Stage::record_of(const Frame& rows, std::uint32_t row, const columns::Schema& schema) {
-    const std::int64_t offset = numbers_in(rows, meta::offset)[row];
-    const auto source = std::ranges::lower_bound(context_.records, offset, {}, &Record::offset);
-    const bool has_source =
-        source != context_.records.end() && source->offset == offset &&
-        numbers_in(rows, meta::partition)[row] == context_.source.partition &&
-        rows.columns[meta::topic]->texts[row] == plan().topics[context_.source.topic].name;
-    Record record;
-    if (has_source) {
-        record = *source;
-    } else {
-        Frame values = take(values_of(rows), {&row, 1});
-        values.columns.resize(schema.size());
-        record.key = bytes_in(*rows.columns[meta::key], row);
-        record.value = encode_values(columns::Format::json, schema, values, arena()).front();
-        if (const auto& headers = rows.columns[meta::headers]) record.headers = headers->texts[row];
-    }
-    record.timestamp = context_.now / 1000;
-    return record;
-}
-
 Progress Stage::delayed(Progress input, std::int64_t delay) const {
     const Time next = due();
     // Results that are still to come are complete only when the time goes on.
@@ -282,6 +203,7 @@ Progress Stage::delayed(Progress input, std::int64_t delay) const {
         context_.has_more = true;
         input = input.held_at(shifted(next, -1));
     }
+    input.last = shifted(input.last, -delay);
     input.time = shifted(input.time, -delay);
     if (input.reach != end_of_time) input.reach = input.time;
     return input;
@@ -293,7 +215,8 @@ bool InputStage::has_no_partition() const {
 
 Progress InputStage::progress_without_partition() const {
     const bool is_finished = context_.options.stops_at_end;
-    return {is_finished ? end_of_time : no_time, end_of_time, true, !is_finished, context_.now};
+    const bool closes = is_finished && context_.options.closes_windows;
+    return {closes ? end_of_time : no_time, end_of_time, true, !closes, context_.now, is_finished};
 }
 
 TimedStage::TimedStage(const Setup& setup) : Stage(setup), state_(*setup.state) {

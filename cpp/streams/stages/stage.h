@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <span>
@@ -12,18 +13,17 @@
 
 #include "columns/arena.h"
 #include "streams/cells.h"
+#include "streams/collection.h"
 #include "streams/planning.h"
 #include "streams/progress.h"
 #include "streams/rows.h"
 #include "streams/state.h"
 #include "streams/task.h"
+#include "streams/timers.h"
 
 namespace pabal::streams {
 
 using columns::Frame;
-
-// The most rows that a stage takes from its state in one pass.
-inline constexpr std::size_t rows_per_pass = 8192;
 
 // Returns `prefix` + `key`.
 std::string_view prefixed(std::string_view prefix, std::string_view key, columns::Arena* arena);
@@ -45,12 +45,15 @@ struct TaskContext {
     TaskInput source;  // Of `records`.
     std::span<const Record> records;
 
+    std::size_t rows_per_pass = most_rows_per_pass;
     bool has_written = false;  // Since the last commit.
     std::optional<std::string> error;
 
     void write(std::size_t topic, std::span<const Record> written);
     // Returns the partition of a topic for a record with this key, which may be null.
     std::int32_t partition_for(std::size_t topic, std::string_view key) const;
+    // Returns the size of the largest record that a topic takes.
+    std::size_t limit_of(std::size_t topic) const;
 };
 
 class Stage {
@@ -77,13 +80,18 @@ public:
     virtual bool is_waiting() const { return false; }
 
     // Returns the rows of this pass, with exactly the columns that later steps need.
-    Frame take_output();
+    Frame finish_pass();
     const TaskStatus::Step& counts() const { return counts_; }
+    DropCounts* dropped() { return &counts_.dropped; }
 
 protected:
     const Plan& plan() const { return *context_.layout.plan; }
     const Shape& input(std::size_t side = 0) const { return input_shape(plan(), node_, side); }
     columns::Arena* arena() { return &context_.arena; }
+    std::size_t rows_per_pass() const { return context_.rows_per_pass; }
+    // These keep their data in the stage's state, and are tended at the end of each pass.
+    Timers* add_timers(char space = 't');
+    Collections* collections();
     template <class Kind>
     const Kind& action() const {
         return std::get<Kind>(node_.step.action);
@@ -97,6 +105,10 @@ protected:
     Frame only_needed(Frame rows) const;
     // A needed column that the rows lack is filled with nulls.
     void yield(Frame rows);
+    // Returns a column with the wall time.
+    columns::ColumnPtr times_now(std::size_t count) const;
+    // Returns rows that delete these keys.
+    Frame deletions(std::vector<std::string_view> keys, std::vector<Time> times) const;
     // Reports the rows of `errors` as failed, and returns the others. `rows` have the shape of
     // the input `side`; further columns at their end are carried along.
     Frame without_failed(Frame rows, const std::vector<columns::RowError>& errors,
@@ -116,8 +128,15 @@ protected:
     // return the columns to read from stored rows, and decode that value.
     std::vector<bool> needed_or_old() const;
     Frame with_old_values(Frame rows);
-    // Counts a late row, and writes it to the step's topic for late rows if there is one.
-    void reject_late(const Frame& rows, std::uint32_t row, std::size_t side = 0);
+    // Counts and reports some rows of the input `side`. Those that are left out go to the step's
+    // topic for late rows, or else to the dead letters.
+    void drop(Drop reason, const Frame& rows, std::span<const std::uint32_t> dropped,
+              std::size_t side = 0);
+    // Only counts rows.
+    void count(Drop reason, std::size_t rows) { counts_.dropped.at(index_of(reason)) += rows; }
+    // Counts and reports a failure. Returns false if that has stopped the task.
+    bool report(const Failure& failure);
+    void write_dead_letter(Record record, const Failure& failure);
     void stop(std::string reason);
     // Returns the progress of results that come `delay` after their own time.
     Progress delayed(Progress input, std::int64_t delay) const;
@@ -128,7 +147,12 @@ protected:
 
 private:
     Record record_of(const Frame& rows, std::uint32_t row, const columns::Schema& schema);
+    Failure failure_of(const Frame& rows, std::uint32_t row) const;
+    Failure failure_of(Drop reason, const Frame& rows, std::uint32_t row) const;
 
+    State* const own_state_;
+    std::deque<Timers> all_timers_;
+    std::optional<Collections> collections_;
     std::vector<Frame> output_;
     const columns::Schema schema_;
 };
@@ -143,6 +167,7 @@ public:
     virtual void fell_behind(std::int32_t partition) = 0;
     virtual void read(std::int32_t partition, std::span<const Record> records) = 0;
     virtual void reached_end(std::int32_t partition, Time at, bool has_open_transaction) = 0;
+    void lost(std::int32_t partition, std::int64_t first, std::int64_t end);
     virtual void finish(std::int32_t /*partition*/) {}
     virtual std::string checkpoint(std::int32_t /*partition*/) const { return ""; }
     virtual void resume(std::int32_t /*partition*/, std::string_view /*checkpoint*/) {}
@@ -166,10 +191,16 @@ protected:
     void move_time_to(Time time);
     // Called with each final result, so that a restart does not accept rows that belong to it.
     void store_time();
+    // Drops the rows that are more than `delay` behind the time, or behind their partition.
+    Frame without_late(Frame rows, std::int64_t delay, std::size_t side = 0);
+    // Reports those rows as partly late instead.
+    void report_partly_late(const Frame& rows, std::int64_t delay, std::size_t side = 0);
 
     State& state_;
 
 private:
+    bool is_behind(const Frame& rows, std::uint32_t row, std::int64_t delay) const;
+
     Time time_ = no_time;
 };
 
@@ -181,11 +212,14 @@ std::unique_ptr<Stage> make_join_streams(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_join_table(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_join_tables(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_order(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_over_window(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_process(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_repartition(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_retract(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_running(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_sessions(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_sink(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_sliding(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_source(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_stateless(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_unique_rows(const Stage::Setup& setup);

@@ -27,6 +27,10 @@ Frame rearranged(const Frame& rows, const std::vector<std::size_t>& indexes) {
     return result;
 }
 
+bool may_delete(const Shape& shape) {
+    return shape.is_table || shape.has_deletions;
+}
+
 // The columns of a deletion are null, which must not keep it from arriving.
 void ignore_errors_of_deletions(const Frame& rows, std::vector<columns::RowError>* errors) {
     std::erase_if(*errors, [&](const columns::RowError& error) {
@@ -53,7 +57,7 @@ public:
         std::vector<columns::RowError> errors;
         for (const auto& one : computations_)
             rows.columns.push_back(one.evaluate(rows, arena(), &errors));
-        if (input().is_table) ignore_errors_of_deletions(rows, &errors);
+        if (may_delete(input())) ignore_errors_of_deletions(rows, &errors);
         yield(rearranged(without_failed(std::move(rows), errors), sources_));
     }
 
@@ -69,7 +73,7 @@ public:
     void accept(std::size_t, Frame rows) override {
         std::vector<columns::RowError> errors;
         rows.columns.push_back(condition_.evaluate(rows, arena(), &errors));
-        if (input().is_table) ignore_errors_of_deletions(rows, &errors);
+        if (may_delete(input())) ignore_errors_of_deletions(rows, &errors);
         rows = without_failed(std::move(rows), errors);
         const columns::ColumnPtr condition = rows.columns.back();
         const auto is_met = [&](std::uint32_t row) {
@@ -79,7 +83,10 @@ public:
             mark_deleted(&rows, [&](std::uint32_t row) { return !is_met(row); });
             return yield(std::move(rows));
         }
-        yield(filtered(only_needed(std::move(rows)), is_met));
+        const columns::ColumnPtr deleted = input().has_deletions ? rows.columns[meta::deleted] : nullptr;
+        yield(filtered(only_needed(std::move(rows)), [&](std::uint32_t row) {
+            return is_met(row) || (deleted && deleted->integers[row] != 0);
+        }));
     }
 
 private:
@@ -100,7 +107,10 @@ public:
                 items.push_back(item);
             }
         }
+        const columns::ColumnPtr before = rows.columns[meta::item];
         Frame result = take(only_needed(std::move(rows)), sources);
+        if (node_.needed[meta::item])
+            result.columns[meta::item] = numbered_items(before.get(), sources, arena());
         result.columns[column_] = share(take(lists->children.front(), items));
         yield(std::move(result));
     }
@@ -135,8 +145,9 @@ public:
     void accept(std::size_t, Frame rows) override {
         const WithKey& with_key = action<WithKey>();
         std::vector<columns::RowError> errors;
-        const columns::ColumnPtr keys = maker_.keys(rows, with_key.is_for_join, arena(), &errors);
+        const columns::ColumnPtr keys = maker_.keys(rows, with_key.use, arena(), &errors);
         if (with_key.rejects_nulls) maker_.reject_nulls(*keys, &errors);
+        if (input().has_deletions) ignore_errors_of_deletions(rows, &errors);
         rows.columns[meta::key] = keys;
         yield(without_failed(std::move(rows), errors));
     }
@@ -150,7 +161,7 @@ public:
     using Stage::Stage;
 
     void accept(std::size_t, Frame rows) override {
-        if (!input().is_table) return yield(std::move(rows));
+        if (!may_delete(input())) return yield(std::move(rows));
         const columns::ColumnPtr deleted = rows.columns[meta::deleted];
         yield(filtered(only_needed(std::move(rows)),
                        [&](std::uint32_t row) { return deleted->integers[row] == 0; }));
@@ -164,13 +175,18 @@ public:
     void accept(std::size_t, Frame rows) override {
         Function& function = *action<Call>().function;
         const bool has_values = action<Call>().schema.has_value();
-        if (input().is_table)
+        if (may_delete(input()))
             return yield(call_for_updates(function, std::move(rows), input().schema, has_values));
         const Function::Outcome outcome = call(function, rows, input().schema);
         const bool keeps_all = outcome.sources.size() == rows.row_count &&
                                std::ranges::adjacent_find(outcome.sources) == outcome.sources.end();
         rows = only_needed(has_values ? with_values(std::move(rows), {}) : std::move(rows));
-        if (!keeps_all) rows = take(rows, outcome.sources);
+        if (!keeps_all) {
+            const columns::ColumnPtr before = rows.columns[meta::item];
+            rows = take(rows, outcome.sources);
+            if (node_.needed[meta::item])
+                rows.columns[meta::item] = numbered_items(before.get(), outcome.sources, arena());
+        }
         yield(has_values ? with_values(std::move(rows), outcome.values.columns) : std::move(rows));
     }
 };

@@ -40,8 +40,14 @@ TableStage::TableStage(const Setup& setup)
     : Stage(setup),
       state_(*setup.state),
       history_(action<Table>().history),
-      layout_(layout(std::vector<bool>(node_.shape.schema.size(), true))),
-      timers_(setup.state) {}
+      layout_(layout()),
+      timers_(*add_timers()) {
+    if (const auto& ttl = action<Table>().ttl) {
+        expiry_.emplace(&state_, add_timers('e'), *ttl);
+    } else {
+        forget_expiry(&state_);
+    }
+}
 
 const std::string& TableStage::newest_key(std::string_view key) {
     key_ = "r";
@@ -60,32 +66,41 @@ void TableStage::accept(std::size_t, Frame rows) {
                                                 return leaves_columns_out(rows, row);
                                             }).empty();
     RowReader reader(&layout_);
-    for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-        const std::optional<Version> version = apply(rows, values, row);
-        if (!version || !node_.is_eager) continue;
+    std::vector<std::int64_t> deleted;
+    const auto pass_on = [&](std::uint32_t row, const Version& version) {
+        if (!node_.is_eager) return;
         applied.push_back(row);
-        times.push_back(version->time);
-        if (rereads) reader.read_row(arena()->copy(version->cells));
+        times.push_back(version.time);
+        deleted.push_back(!version.exists);
+        if (rereads) reader.read_row(arena()->copy(version.cells));
+    };
+    const std::vector<Slot*> slots = state_.slots(entry_keys(*rows.columns[meta::key], arena()));
+    for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+        const bool has_expired = expiry_ && version_in(slots[row]->value()).exists &&
+                                 expiry_->expiry_of(*slots[row]) <= numbers_in(rows, meta::seen)[row];
+        if (has_expired) pass_on(row, {expire(slots[row])});
+        if (const auto version = apply(rows, values, row, slots[row])) pass_on(row, *version);
     }
+    drop(Drop::outdated, rows, std::exchange(outdated_, {}));
     if (applied.empty()) return;
     rows = take(only_needed(std::move(rows)), applied);
     rows.columns[meta::timestamp] = share(column_of(columns::Kind::timestamp, std::move(times)));
+    rows.columns[meta::deleted] = share(column_of(columns::Kind::boolean, std::move(deleted)));
     yield(rereads ? with_values(std::move(rows), std::move(reader).finish().columns)
                   : std::move(rows));
 }
 
 std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Frame& values,
-                                                     std::uint32_t row) {
-    const std::string_view key = rows.columns[meta::key]->texts[row];
+                                                     std::uint32_t row, Slot* slot) {
     const bool is_of_table = input().is_table;
-    const bool exists = !is_of_table || numbers_in(rows, meta::deleted)[row] == 0;
+    const bool exists =
+        !(is_of_table || input().has_deletions) || numbers_in(rows, meta::deleted)[row] == 0;
     const std::int64_t change = is_of_table ? numbers_in(rows, meta::change)[row] : no_change;
-    State::Slot* slot = state_.slot(newest_key(key));
-    const Version before = slot->second.exists ? version_in(slot->second.value) : Version();
+    const Version before = slot->exists() ? version_in(slot->value()) : Version();
     Time time = numbers_in(rows, meta::timestamp)[row];
-    // A database's changes are in order, whatever its clock says.
-    if (change != no_change) time = std::max(time, before.time);
-    const bool is_first = (change == snapshot_change && !slot->second.exists) ||
+    // The updates are in order, whatever the clocks of their writers say.
+    if (history_ && !node_.orders_by_time) time = std::max(time, before.time);
+    const bool is_first = (change == snapshot_change && !slot->exists()) ||
                           (before.is_first && time == before.time);
 
     value_.clear();
@@ -99,21 +114,41 @@ std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Fr
     latest_ = std::max(latest_, time);
 
     if (history_ && time < before.time) {
-        keep_version(key, value_, before.time);
-        ++counts_.late;
+        keep_version(slot->key().substr(1), value_, before.time);
+        outdated_.push_back(row);
         return std::nullopt;
     }
-    if (slot->second.exists && time > before.time) keep_version(key, slot->second.value, time);
-    // A deletion stays for a while, so that an older update cannot bring the key back.
-    if (!exists && history_) timers_.set(time, slot->first);
-    if (exists || history_) {
+    if (expiry_ && exists && !before.exists) expiry_->watch(*slot, time);
+    replace(slot, before);
+    if (!exists && !before.exists) return std::nullopt;
+    return version_in(value_);
+}
+
+void TableStage::replace(Slot* slot, const Version& before) {
+    const Version version = version_in(value_);
+    if (slot->exists() && version.time > before.time)
+        keep_version(slot->key().substr(1), slot->value(), version.time);
+    if (version.exists) {
+        state_.put(slot, value_);
+    } else if (history_ && (node_.orders_by_time || node_.is_joined)) {
+        // A deletion stays for a while, so that no older update or look-up finds the key alive.
+        timers_.set(version.time, slot->key());
         state_.put(slot, value_);
     } else {
         state_.erase(slot);
     }
-    if (!exists && !before.exists) return std::nullopt;
-    if (!node_.is_eager && !std::exchange(slot->second.is_marked, true)) changed_.push_back(slot);
-    return version_in(value_);
+    if ((version.exists || before.exists) && !node_.is_eager && !slot->mark(true))
+        changed_.push_back(slot);
+}
+
+Time TableStage::expire(Slot* slot) {
+    const Time time = expiry_->expiry_of(*slot);
+    latest_ = std::max(latest_, time);
+    value_.clear();
+    put_signed(time, &value_);
+    put_signed(deleted_version, &value_);
+    replace(slot, version_in(slot->value()));
+    return time;
 }
 
 bool TableStage::write_merged(const Frame& rows, std::uint32_t row, const Version& before) {
@@ -138,32 +173,44 @@ bool TableStage::write_merged(const Frame& rows, std::uint32_t row, const Versio
     return true;
 }
 
-void TableStage::keep_version(std::string_view key, std::string_view version, Time replaced_at) {
+void TableStage::keep_version(std::string_view key, std::string_view version, Time until) {
     if (!node_.is_joined || !history_) return;
     const Version kept = version_in(version);
     const std::string entry = version_key(key, kept.is_first ? no_time : kept.time);
     state_.put(entry, version);
-    timers_.set(replaced_at, entry);
+    timers_.set(until, entry);
 }
 
 Progress TableStage::advance(std::span<const Progress> inputs) {
+    if (expiry_) remove_expired_keys(inputs.front());
     if (context_.is_flushing) yield_changes();
-    if (history_) remove_expired();
+    if (history_) remove_old_versions();
     own_progress_ = inputs.front();
     return deferral_.behind(own_progress_, !changed_.empty());
 }
 
-void TableStage::remove_expired() {
+void TableStage::remove_expired_keys(const Progress& input) {
+    std::vector<std::string_view> keys;
+    std::vector<Time> times;
+    for (Slot* slot : expiry_->take_expired(input, rows_per_pass())) {
+        if (!version_in(slot->value()).exists) continue;
+        keys.push_back(slot->key().substr(1));
+        times.push_back(expire(slot));
+    }
+    if (expiry_->has_more()) context_.has_more = true;
+    if (node_.is_eager) yield(deletions(std::move(keys), std::move(times)));
+}
+
+void TableStage::remove_old_versions() {
     Time time = node_.is_joined ? end_of_time : latest_;
     for (const auto& [join, reached] : joins_) time = std::min(time, reached);
-    const Time horizon = shifted(time, -history_->to_microseconds() - 1);
-    for (const std::string& key : timers_.take_due(horizon, rows_per_pass)) {
-        State::Slot* slot = state_.slot(key);
-        const Version version = version_in(slot->second.value);
-        if (key.starts_with('v') || (!version.exists && version.time <= horizon))
+    const Time oldest = shifted(time, -history_->to_microseconds() - 1);
+    for (Slot* slot : state_.slots(timers_.take_due(oldest, most_rows_per_pass))) {
+        const Version version = version_in(slot->value());
+        if (slot->key().starts_with('v') || (!version.exists && version.time <= oldest))
             state_.erase(slot);
     }
-    if (timers_.is_due(horizon)) context_.has_more = true;
+    if (timers_.is_due(oldest)) context_.has_more = true;
 }
 
 void TableStage::yield_changes() {
@@ -173,11 +220,10 @@ void TableStage::yield_changes() {
     std::vector<std::string_view> keys;
     std::vector<Time> times;
     std::vector<std::int64_t> deleted;
-    for (State::Slot* slot : std::exchange(changed_, {})) {
-        slot->second.is_marked = false;
-        const Version version =
-            slot->second.exists ? version_in(slot->second.value) : Version{latest_};
-        keys.push_back(std::string_view(slot->first).substr(1));
+    for (Slot* slot : std::exchange(changed_, {})) {
+        slot->mark(false);
+        const Version version = slot->exists() ? version_in(slot->value()) : Version{latest_};
+        keys.push_back(slot->key().substr(1));
         times.push_back(version.time);
         deleted.push_back(!version.exists);
         reader.read_row(version.cells);
@@ -193,30 +239,27 @@ TableStage::Version TableStage::newest(std::string_view key) {
     return value ? version_in(*value) : Version();
 }
 
-std::vector<TableStage::Version> TableStage::as_of(const columns::Column& keys, const Frame& rows,
-                                                   columns::Arena* arena) {
-    const auto [slots, key_of_row] = state_.group(entry_keys(keys, arena));
-    std::vector<Version> newest_versions;
-    for (const State::Slot* slot : slots) {
-        newest_versions.push_back(slot->second.exists ? version_in(slot->second.value) : Version());
-    }
-    std::vector<Version> versions(keys.size);
-    for (std::size_t row = 0; row < keys.size; ++row) {
-        if (!keys.is_valid(row)) continue;
-        versions[row] =
-            as_of(keys.texts[row], newest_versions[key_of_row[row]],
-                  numbers_in(rows, meta::timestamp)[row], numbers_in(rows, meta::seen)[row], arena);
-    }
+std::vector<TableStage::Version> TableStage::newest(const columns::Column& keys) {
+    std::vector<Version> versions;
+    versions.reserve(keys.size);
+    for (const Slot* slot : state_.find(entry_keys(keys, arena())))
+        versions.push_back(slot != nullptr && slot->exists() ? version_in(slot->value()) : Version());
     return versions;
 }
 
-TableStage::Version TableStage::as_of(std::string_view key, Version version, Time time, Time seen,
+TableStage::Version TableStage::as_of(std::string_view key, Version newest, Time time,
                                       columns::Arena* arena) {
-    if (!history_) return version;
-    // Older versions may or may not be gone, and the result must not depend on that.
-    time = std::max(time, seen - history_->to_microseconds());
-    if (version.time <= time || version.is_first) return version;
-    version = {};
+    newest.is_first = newest.is_first || !history_;
+    const Version version =
+        newest.time <= time || newest.is_first ? newest : replaced_at(key, time, arena);
+    // The key has expired even if the table's own time has not come so far.
+    const std::optional<Duration>& ttl = node_.shape.ttl;
+    return ttl && version.exists && version.time + ttl->to_microseconds() <= time ? Version() : version;
+}
+
+TableStage::Version TableStage::replaced_at(std::string_view key, Time time,
+                                            columns::Arena* arena) {
+    Version version;
     state_.scan(versions_prefix(key), version_key(key, time),
                 [&](std::string_view, std::string_view value) {
                     version = version_in(arena->copy(value));

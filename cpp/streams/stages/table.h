@@ -8,8 +8,8 @@
 #include <string>
 
 #include "streams/cells.h"
+#include "streams/stages/expiry.h"
 #include "streams/stages/stage.h"
-#include "streams/timers.h"
 
 namespace pabal::streams {
 
@@ -32,39 +32,49 @@ public:
     RowLayout layout(const std::vector<bool>& wanted) const {
         return {node_.shape.schema, wanted, earlier_cells()};
     }
+    RowLayout layout() const { return layout(std::vector<bool>(node_.shape.schema.size(), true)); }
     // The cells of these results are valid until the table's next pass.
     Version newest(std::string_view key);
-    // Returns for each row of a stream the version of its key at its time.
-    std::vector<Version> as_of(const columns::Column& keys, const Frame& rows,
-                               columns::Arena* arena);
+    std::vector<Version> newest(const columns::Column& keys);
+    // Returns the version of a key at a time, given its newest.
+    Version as_of(std::string_view key, Version newest, Time time, columns::Arena* arena);
+    // Returns the earliest time for which a row with this "@seen" is sure to find its version.
+    Time horizon(Time seen) const { return history_ ? seen - history_->to_microseconds() : no_time; }
     // Returns the progress of the stored rows, which is ahead of that of the yielded updates.
     const Progress& own_progress() const { return own_progress_; }
     // Tells the table that a join has no further rows whose "@seen" is below `time`.
-    void join_reached(const Stage* join, Time time) { joins_[join] = time; }
+    void join_reached(const void* join, Time time) { joins_[join] = time; }
 
     TableRows get_committed(std::string_view key, columns::Arena* arena);
     TableRows scan_committed(std::string_view from, std::size_t limit, columns::Arena* arena);
 
 private:
     const std::string& newest_key(std::string_view key);
-    // Stores an update, unless it is late or fails. Returns the version if that changes the table.
-    std::optional<Version> apply(const Frame& rows, const Frame& values, std::uint32_t row);
+    // Stores an update, unless it is outdated or fails. Returns the version if that changes the
+    // table.
+    std::optional<Version> apply(const Frame& rows, const Frame& values, std::uint32_t row,
+                                 Slot* slot);
+    // Makes `value_` the newest version of a key.
+    void replace(Slot* slot, const Version& before);
+    // Deletes a key whose time to live is over, and returns when that was.
+    Time expire(Slot* slot);
     // Appends the cells of a row, with those of `before` for the columns that it leaves out.
     bool write_merged(const Frame& rows, std::uint32_t row, const Version& before);
-    Version as_of(std::string_view key, Version newest, Time time, Time seen,
-                  columns::Arena* arena);
-    void keep_version(std::string_view key, std::string_view version, Time replaced_at);
-    void remove_expired();
+    Version replaced_at(std::string_view key, Time time, columns::Arena* arena);
+    void keep_version(std::string_view key, std::string_view version, Time until);
+    void remove_old_versions();
+    void remove_expired_keys(const Progress& input);
     void yield_changes();
 
     State& state_;
     const std::optional<Duration> history_;
     const RowLayout layout_;
-    Timers timers_;
-    std::map<const Stage*, Time> joins_;  // Only the smallest time is used.
+    Timers& timers_;
+    std::optional<Expiry> expiry_;
+    columns::Rows outdated_;  // Of the current batch.
+    std::map<const void*, Time> joins_;  // Only the smallest time is used.
     Time latest_ = no_time;
-    std::vector<State::Slot*>
-        changed_;  // Since the last flush, unless updates are passed on at once.
+    std::vector<Slot*> changed_;  // Since the last flush, unless updates are passed on at once.
     Progress own_progress_;
     Deferral deferral_;
     std::string key_;

@@ -4,7 +4,6 @@
 
 #include "streams/keys.h"
 #include "streams/stages/stage.h"
-#include "streams/timers.h"
 
 namespace pabal::streams {
 namespace {
@@ -15,29 +14,32 @@ public:
         : TimedStage(setup),
           maker_(*KeyMaker::of(action<Unique>().key, input())),
           within_(action<Unique>().within.to_microseconds()),
-          timers_(setup.state) {}
+          timers_(*add_timers()) {}
 
     void accept(std::size_t, Frame rows) override {
         std::vector<columns::RowError> errors;
-        rows.columns.push_back(maker_.keys(rows, false, arena(), &errors));
+        rows.columns.push_back(maker_.keys(rows, KeyUse::group, arena(), &errors));
         maker_.reject_nulls(*rows.columns.back(), &errors);
         rows = without_failed(std::move(rows), errors);
+        const std::vector<Slot*> slots = state_.slots(entry_keys(*rows.columns.back(), arena()));
         const columns::Rows firsts = rows_where(rows.row_count, [&](std::uint32_t row) {
-            return is_first(rows.columns.back()->texts[row], numbers_in(rows, meta::timestamp)[row],
+            return is_first(slots[row], numbers_in(rows, meta::timestamp)[row],
                             numbers_in(rows, meta::seen)[row]);
         });
+        count(Drop::duplicate, rows.row_count - firsts.size());
         yield(take(only_needed(std::move(rows)), firsts));
     }
 
     Progress advance(std::span<const Progress> inputs) override {
         // The end of a run forgets nothing, so that the next run still knows the keys.
         move_time_to(inputs.front().time);
-        for (const std::string& key : timers_.take_due(time(), rows_per_pass)) {
-            State::Slot* slot = state_.slot("r" + key);
-            if (!slot->second.exists) continue;
+        std::vector<std::string_view> due = timers_.take_due(time(), most_rows_per_pass);
+        for (std::string_view& key : due) key = prefixed("r", key, arena());
+        for (Slot* slot : state_.group(due).slots) {
+            if (!slot->exists()) continue;
             // A changed program may keep keys for longer.
             if (const Time expiry = expiry_of(*slot); expiry > time()) {
-                timers_.set(expiry, key);
+                timers_.set(expiry, slot->key().substr(1));
             } else {
                 state_.erase(slot);
             }
@@ -47,15 +49,13 @@ public:
     }
 
 private:
-    Time expiry_of(const State::Slot& slot) const {
-        return PartReader(slot.second.value).get_signed() + within_;
+    Time expiry_of(const Slot& slot) const {
+        return PartReader(slot.value()).get_signed() + within_;
     }
 
-    bool is_first(std::string_view key, Time at, Time seen) {
-        key_ = "r";
-        State::Slot* slot = state_.slot(key_ += key);
-        if (slot->second.exists && expiry_of(*slot) > seen) return false;
-        if (!slot->second.exists) timers_.set(at + within_, key);
+    bool is_first(Slot* slot, Time at, Time seen) {
+        if (slot->exists() && expiry_of(*slot) > seen) return false;
+        if (!slot->exists()) timers_.set(at + within_, slot->key().substr(1));
         std::string value;
         put_signed(at, &value);
         state_.put(slot, value);
@@ -64,8 +64,7 @@ private:
 
     const KeyMaker maker_;
     const std::int64_t within_;
-    Timers timers_;
-    std::string key_;
+    Timers& timers_;
 };
 
 }  // namespace

@@ -23,6 +23,7 @@ from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.streams.changes import require_compatible
+from pabal.streams.drops import DROP_COLUMNS, Drops
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.live.remote import Remote
@@ -45,12 +46,15 @@ def add_options(parser: CommandParser) -> None:
     run.add_argument(
         "--until", choices=["end"], help="read what is there, close all windows and end"
     )
+    run.add_argument(
+        "--keep-windows-open", action="store_true", help="with --until: leave them for the next run"
+    )
     _add(parser, "plan", "print the steps, and what a start would create and keep", _plan)
     remove = _add(parser, "reset", "remove positions, internal topics and local state", _reset)
     remove.add_argument("--dry-run", action="store_true", help="only print what would be removed")
 
     either = f"{_PROGRAM}, or the program's id"
-    _add(parser, "describe", "print instances, tasks, lag and time", _describe, either)
+    _add(parser, "describe", "print instances, tasks, lag, dropped rows and time", _describe, either)
     for action, text in (("pause", "stop reading sources"), ("resume", "read sources again")):
         command = _add(parser, action, f"have the running instances {text}", _act, either)
         command.add_argument(
@@ -140,7 +144,7 @@ def _run(options: Namespace) -> int:
     logging.getLogger("pabal").setLevel(logging.INFO)
     servers, settings = _connection(options, program)
     with user_errors():
-        program.run(servers, until=options.until, **settings)
+        program.run(servers, until=options.until, close_windows=not options.keep_windows_open, **settings)
     return 0
 
 
@@ -214,6 +218,7 @@ def _describe(options: Namespace) -> int:
     )
     tasks = [(*row, report["url"]) for report in reports for row in task_rows(report)]
     _print_rows((*TASK_COLUMNS, "instance"), tasks)
+    _print_rows(DROP_COLUMNS, Drops(reports)._rows())
     times = times_of(reports)
     _print_rows(PARTITION_COLUMNS, times._partition_rows())
     _print_rows(WINDOW_COLUMNS, times._window_rows())

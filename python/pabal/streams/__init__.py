@@ -18,6 +18,7 @@ if not hasattr(_core, "Plan"):
     raise ImportError("make demo installs pabal without Streams: run make build to add them")
 
 from pabal.streams.changes import IncompatibleProgramError, StateChange
+from pabal.streams.drops import Drops
 from pabal.streams.expressions.expr import Expr
 from pabal.streams.expressions.functions import (
     coalesce,
@@ -50,10 +51,11 @@ from pabal.streams.settings import StreamsSettings
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
 from pabal.streams.times import OpenWindow, PartitionTime, Times
-from pabal.streams.windows import Window, hopping, session, tumbling
+from pabal.streams.windows import Window, hopping, session, sliding, tumbling
 
 __all__ = [
     "Context",
+    "Drops",
     "Expr",
     "FailedRecordError",
     "Failure",
@@ -89,6 +91,7 @@ __all__ = [
     "min_horizontal",
     "record",
     "session",
+    "sliding",
     "struct",
     "tumbling",
     "when",

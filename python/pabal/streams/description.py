@@ -41,6 +41,7 @@ def _added_title(node: _core.PlanNode, topic: str) -> str:
     titles = {
         "with_key": f"with_key({key})",
         "order": "order by time",
+        "to_stream": "without deletions",
         "retract": "old and new rows",
         "subscribe": "subscribe by foreign key",
         "answer": "answer subscriptions",
@@ -57,7 +58,7 @@ def summary(plan: _core.Plan) -> list[str]:
     if repartitions:
         lines.append(LATENCY)
     if plan.dead_letters is not None:
-        lines.append(f"Records that fail go to {topics[plan.dead_letters].name}.")
+        lines.append(f"Records that fail or are late go to {topics[plan.dead_letters].name}.")
     return lines
 
 

@@ -5,21 +5,23 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
 from pabal.arguments import mapping_of, text, topic_name
 from pabal.duration import Duration
-from pabal.rows.column_types import Type
+from pabal.rows.column_types import Type, hidden
 from pabal.rows.row_types import row_type, typed
 from pabal.serializers import Serializer
-from pabal.streams.expressions.expr import Expr, IntoExpr, column, column_or_literal
+from pabal.streams.destinations import listed_topics
+from pabal.streams.expressions.expr import Expr, IntoExpr, call, column, column_or_literal, literal
 from pabal.streams.expressions.outputs import named_expressions
 from pabal.streams.functions import stateless
 from pabal.streams.grouped import Grouped, as_table
-from pabal.streams.node import Exprs, Node, key_of, labelled
+from pabal.streams.node import Columns, Exprs, Node, key_of, labelled
 from pabal.streams.offline import preview
+from pabal.streams.over import with_other_rows
 from pabal.streams.sources import OPAQUE_KEY
-from pabal.streams.windows import microseconds
+from pabal.streams.windows import optional_microseconds
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -104,10 +106,17 @@ class Flow(Generic[T]):
         self._node.select("group_by", key)  # Reports a wrong column now, not at the next step.
         return Grouped(self._node, key)
 
-    def table(self, name: str, *, history: Duration | None = HISTORY) -> Table[T]:
+    def table(
+        self,
+        name: str,
+        *,
+        history: Duration | Literal["inherit"] | None = "inherit",
+        ttl: Duration | None = None,
+    ) -> Table[T]:
         """Keep the newest row of each key in a table, which can be joined and queried by its name.
 
-        ``history`` is as in `Streams.table`.
+        ``history`` and ``ttl`` are as in `Streams.table`. By default the history is that of the
+        table that the rows come from, or else a day.
 
         Examples
         --------
@@ -118,12 +127,35 @@ class Flow(Generic[T]):
         >>> text.apply(words=["tea", "jam"])["last"]
         [{'size': 3, 'value': 'jam'}]
         """
-        return as_table(stored(self._node, text(name, "name"), history))
+        if history == "inherit":
+            kept = self._node.step.shape.history
+            history = None if kept is None else timedelta(microseconds=kept)
+        return as_table(stored(self._node, text(name, "name"), history, ttl))
+
+    def with_headers(self, headers: Mapping[str, IntoExpr]) -> Self:
+        """Set headers of the records that `to` writes, to texts or bytes. A null removes one.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams, TestDriver, col
+        >>> text = Streams("text")
+        >>> text.stream("words", str).with_headers({"word": col("value"), "by": "me"}).to("out")
+        >>> test = TestDriver(text)
+        >>> test.send("words", "tea")
+        >>> test.read_records("out")[0].headers
+        {'word': 'tea', 'by': 'me'}
+        """
+        changed = column(hidden("headers"))
+        for name, value in mapping_of(headers, "values by the names of headers").items():
+            given = value if isinstance(value, Expr) else literal(value)
+            changed = call("with_header", changed, text(name, "the name of a header"), given)
+        return type(self)(_with_hidden(self._node, labelled("with_headers", headers), "headers", changed))
 
     def to(
         self,
-        topic: str,
+        topic: str | Expr,
         *,
+        topics: Iterable[str] | None = None,
         serializer: Serializer | None = None,
         key_serializer: Serializer | None = None,
     ) -> None:
@@ -134,8 +166,12 @@ class Flow(Generic[T]):
 
         Parameters
         ----------
-        topic : str
-            Several branches of a program may write to the same one.
+        topic : str or expression
+            Several branches of a program may write to the same one. An expression chooses one for
+            each row of a stream.
+        topics : list of str, optional
+            Those that an expression may choose; another fails its row. By default they are its
+            constants, or else the topics that exist when the program starts.
         serializer : callable, optional
             Turns a row into bytes instead, e.g. a `pabal.schemas.AvroSerializer`.
         key_serializer : callable, optional
@@ -150,12 +186,38 @@ class Flow(Generic[T]):
         >>> text.apply(words=["a"])["copy"]
         [b'\\x00a']
         """
-        node, topic = self._node, topic_name(topic)
+        node = self._node
+        if isinstance(topic, Expr):
+            label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
+            node = _with_hidden(node, label, "destination", topic.cast(str))
+            if serializer is not None or key_serializer is not None:
+                # A serializer is told its topic, which names the subject of its schema.
+                return self._to_each(topic, names, serializer, key_serializer)
+        elif topics is None:
+            label, name, names = f"to({topic})", topic_name(topic), []
+        else:
+            raise TypeError("topics= is for a topic that an expression chooses")
         if serializer is not None:
-            node = node.call(stateless.serializer_call(serializer, node.rows, topic))
+            node = node.call(stateless.serializer_call(serializer, node.rows, name), serializes=True)
         key = node.step.shape.key or OPAQUE_KEY
-        call = key_serializer and stateless.key_serializer_call(key_serializer, key, topic)
-        node.then("sink", f"to({topic})", call=call, topic=topic, format=node.format).keep()
+        writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
+        node.then("sink", label, call=writes, topic=name, topics=names, format=node.format).keep()
+        return None
+
+    def _to_each(
+        self,
+        choice: Expr,
+        names: list[str],
+        serializer: Serializer | None,
+        key_serializer: Serializer | None,
+    ) -> None:
+        if not names:
+            raise TypeError("with a serializer, to() needs topics= for an expression")
+        chosen = choice.cast(str)
+        for name in names:
+            self.filter(chosen == name).to(name, serializer=serializer, key_serializer=key_serializer)
+        # The others fail there.
+        self.filter(~chosen.is_in(names).fill_null(False)).to(choice, topics=names)
 
     def head(self, n: int = 5, *, servers: Servers | None = None) -> preview.Preview:
         """Compute the first rows of this step now. Nothing is written or committed.
@@ -180,11 +242,29 @@ class Flow(Generic[T]):
         return preview.head(self._node, n, servers)
 
     def _select(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
-        return self._node.select("select", named_expressions(*exprs, **named))
+        node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))
+        return _in_format_of(self._node, node.select("select", columns))
 
     def _with_columns(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
-        columns = named_expressions(*exprs, **named)
-        return self._node.select("with_columns", columns, keeps_others=True)
+        node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))
+        if node is self._node:
+            return node.select("with_columns", columns, keeps_others=True)
+        label = labelled("with_columns", (name for name, _ in columns))
+        return _own_columns(self._node, node, label, columns)
+
+    def _unnest(self, names: Iterable[str]) -> Node:
+        nested = list(names)
+        self._require_columns("unnest", nested)
+        columns: list[Expr] = []
+        for name, kind in self.schema.items():
+            if name not in nested:
+                columns.append(column(name))
+            elif kind.kind == "structure":
+                columns += (column(name).struct.field(field.name) for field in kind.fields)
+            else:
+                raise ValueError(f"unnest needs a structure, but {name!r} is {kind}")
+        label = labelled("unnest", nested)
+        return self._node.then("select", label, columns=named_expressions(columns), keeps_others=False)
 
     def _drop(self, columns: Iterable[str | Iterable[str]]) -> Node:
         names = [name for one in columns for name in ([one] if isinstance(one, str) else one)]
@@ -224,10 +304,29 @@ def condition_of(given: object, verb: str) -> Expr:
 
 def filtered(node: Node, condition: Expr, label: str | None = None) -> Node:
     """Add a step that keeps the rows which meet ``condition``."""
-    return node.then("filter", label or labelled("filter", [repr(condition)]), condition=condition)
+    label = label or labelled("filter", [repr(condition)])
+    wider, [(_, condition)] = with_other_rows(node, [("", condition)])
+    kept = wider.then("filter", label, condition=condition)
+    return kept if wider is node else replace(node, step=_own_columns(node, kept, label, ()).step)
 
 
-def stored(node: Node, name: str, history: Duration | None) -> Node:
+def stored(node: Node, name: str, history: Duration | None, ttl: Duration | None) -> Node:
     """Add a step that keeps the newest row of each key."""
-    kept = None if history is None else microseconds(history, "history")
-    return node.then("table", f"table({name})", name=name, history=kept).keep()
+    kept, lives = optional_microseconds(history, "history"), optional_microseconds(ttl, "ttl")
+    return node.then("table", f"table({name})", name=name, history=kept, ttl=lives).keep()
+
+
+def _with_hidden(node: Node, label: str, name: str, value: Expr) -> Node:
+    """Add a step that sets a part of the record, and leaves the rows as they are."""
+    columns = [(hidden(name), value)]
+    return replace(node, step=node.then("select", label, columns=columns, keeps_others=True).step)
+
+
+def _own_columns(node: Node, wider: Node, label: str, added: Columns) -> Node:
+    """Add a step that leaves the columns of ``node`` and ``added``, of those of `with_other_rows`."""
+    columns = list(({name: column(name) for name in node.names} | dict(added)).items())
+    return _in_format_of(node, wider.then("select", label, columns=columns, keeps_others=False))
+
+
+def _in_format_of(earlier: Node, node: Node) -> Node:
+    return replace(node, format=earlier.format) if node.names == ["value"] else node

@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
 from pabal.duration import Duration
-from pabal.streams.expressions.expr import IntoExpr, column
+from pabal.streams.expressions.expr import Expr, IntoExpr, column
 from pabal.streams.expressions.outputs import named_expressions, split_aggregates
 from pabal.streams.functions.keyed import fold_call, process_call
 from pabal.streams.node import Columns, Exprs, Node, Row, labelled, late_topic
-from pabal.streams.windows import Window, microseconds
+from pabal.streams.windows import Window, microseconds, optional_microseconds
 
 if TYPE_CHECKING:
     from pabal.streams.stream import Stream
@@ -42,11 +42,14 @@ class _Groups(Generic[T]):
     def __repr__(self) -> str:
         return f"<pabal.streams.{type(self).__name__} {self._node.step.shape.name}: {self._label}>"
 
-    def _aggregate(self, verb: str, **options: Any) -> Node:
+    def _aggregate(self, verb: str, ttl: Duration | None, **options: Any) -> Node:
+        options["ttl"] = optional_microseconds(ttl, "ttl")
         label = f"{self._label}.{verb}"
         return self._node.then("aggregate", label, key=self._key, **self._window, **options)
 
-    def _agg(self, aggs: tuple[Exprs, ...], named: dict[str, IntoExpr]) -> Node:
+    def _agg(
+        self, aggs: tuple[Exprs, ...], named: dict[str, IntoExpr], ttl: Duration | None = None
+    ) -> Node:
         # `name=col("name").first()` is a column like any other.
         name = named.pop("name") if isinstance(named.get("name"), str) else None
         columns = named_expressions(*aggs, **named)
@@ -54,17 +57,22 @@ class _Groups(Generic[T]):
             raise TypeError('agg() needs an aggregate, such as total=col("amount").sum()')
         aggregations, results = split_aggregates(columns)
         verb = labelled("agg", (name for name, _ in columns))
-        node = self._aggregate(verb, name=name, aggregations=aggregations)
+        node = self._aggregate(verb, ttl, name=name, aggregations=aggregations)
         if results is None:
             return node
         groups = [(name, column(name)) for name in node.names[: -len(aggregations) or None]]
         return node.select("select", groups + results)
 
     def _fold(
-        self, initial: object, function: Callable[..., Any], returns: object, name: str | None
+        self,
+        initial: object,
+        function: Callable[..., Any],
+        returns: object,
+        name: str | None,
+        ttl: Duration | None = None,
     ) -> Node:
         call = fold_call(initial, function, self._node.rows, returns=returns)
-        return self._aggregate(call.label, name=name, call=call, aggregations=())
+        return self._aggregate(call.label, ttl, name=name, call=call, aggregations=())
 
 
 class Grouped(_Groups[T]):
@@ -79,12 +87,16 @@ class Grouped(_Groups[T]):
 
     def __init__(self, node: Node, key: Columns) -> None:
         label = labelled("group_by", (name for name, _ in key))
-        super().__init__(node, key, label, {"window": None})
+        super().__init__(node, key, label, {"window": None, "emits_updates": False})
 
-    def agg(self, *aggs: Exprs, **named: IntoExpr) -> Table[Row]:
+    def agg(
+        self, *aggs: Exprs, ttl: Duration | Expr | None = None, **named: IntoExpr
+    ) -> Table[Row]:
         """Aggregate all rows of each key. The table has the key's columns, then the results.
 
         A text as ``name=`` names the state, which otherwise gets its name from source and key.
+        With a duration as ``ttl=``, a key is deleted when it has had no row for that long in event
+        time, and starts anew with its next row.
 
         Examples
         --------
@@ -95,7 +107,9 @@ class Grouped(_Groups[T]):
         >>> text.apply(words=["tea", "tea"])["counts"]
         [{'word': 'tea', 'count': 2}]
         """
-        return as_table(self._agg(aggs, named))
+        if isinstance(ttl, Expr):  # A column like any other.
+            return as_table(self._agg(aggs, {**named, "ttl": ttl}))
+        return as_table(self._agg(aggs, named, ttl))
 
     def fold(
         self,
@@ -104,11 +118,13 @@ class Grouped(_Groups[T]):
         *,
         returns: object = None,
         name: str | None = None,
+        ttl: Duration | None = None,
     ) -> Table[Row]:
         """Aggregate with a function that takes the result so far and a row, in order of time.
 
         The table has the key's columns, then the fields of the result, or ``value`` for a number or
-        text. ``returns`` is the type of the result if the function has no annotation.
+        text. ``returns`` is the type of the result if the function has no annotation. ``ttl``
+        is as in `agg`.
 
         Examples
         --------
@@ -121,7 +137,7 @@ class Grouped(_Groups[T]):
         >>> text.apply(words=["tea", "jam"])["lines"]
         [{'size': 3, 'value': 'tea!jam!'}]
         """
-        return as_table(self._fold(initial, function, returns, name))
+        return as_table(self._fold(initial, function, returns, name, ttl))
 
     def process(
         self, processor: type[Any], *, returns: object = None, name: str | None = None
@@ -170,11 +186,11 @@ class Grouped(_Groups[T]):
         Parameters
         ----------
         window : Window
-            See `tumbling`, `hopping` and `session`.
+            See `tumbling`, `hopping`, `sliding` and `session`.
         grace : timedelta or float
             How long a window stays open after its end, for rows that come out of order.
         late : str, optional
-            The topic for rows whose window has closed. Otherwise they are only counted.
+            The topic for rows whose window has closed. Otherwise they go to the dead letters.
         emit : {"final", "updates"}
             One result when a window closes, or one for each commit in which it has changed.
 
@@ -187,14 +203,13 @@ class Grouped(_Groups[T]):
         self._require_stream("window")
         if not isinstance(window, Window):
             raise TypeError(
-                f"window() takes tumbling(...), hopping(...) or session(...), not {window!r}"
+                "window() takes tumbling(...), hopping(...), sliding(...) or session(...), "
+                f"not {window!r}"
             )
         if emit not in ("final", "updates"):
             raise ValueError(f"emit must be 'final' or 'updates', not {emit!r}")
         options = {
-            "window": window.kind,
-            "size": microseconds(window.size, "size"),
-            "step": microseconds(window.every, "every"),
+            **window.options(),
             "grace": microseconds(grace, "grace"),
             "late_topic": late_topic(late),
             "emits_updates": emit == "updates",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from typing import Literal, get_args
 
@@ -12,6 +13,7 @@ from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.windows import microseconds
 
 How = Literal["inner", "left", "full"]
+Within = Duration | tuple[Duration, Duration]
 
 
 @dataclass(frozen=True)
@@ -30,14 +32,19 @@ class Join:
         text(self.suffix, "suffix")
 
     def of_streams(
-        self, left_on: Exprs, right_on: Exprs, within: Duration, grace: Duration, late: str | None
+        self, left_on: Exprs, right_on: Exprs, within: Within, grace: Duration, late: str | None
     ) -> Node:
         """Add the join of two streams."""
+        bounds = within if isinstance(within, tuple) else (within, within)
+        if len(bounds) != 2:
+            raise ValueError(f"within must be one duration, or (before, after), not {within!r}")
+        before, after = (None if one == math.inf else microseconds(one, "within") for one in bounds)
         return self._step(
             "join_streams",
             left_key=_key(left_on),
             right_key=_key(right_on),
-            within=microseconds(within, "within"),
+            before=before,
+            after=after,
             grace=microseconds(grace, "grace"),
             late_topic=late_topic(late),
         )

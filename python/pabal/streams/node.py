@@ -36,6 +36,7 @@ class Program(Protocol):
     id: str
     dead_letters: str | None
     on_error: OnError | None
+    on_drop: OnError | None
     servers: Servers | None
     _steps: Steps
     _source_types: dict[str, RowType]
@@ -46,6 +47,7 @@ class Program(Protocol):
         steps: Mapping[Step, list[int]],
         on_failure: Callable[[_core.Failure], bool],
         sample_of: Callable[[Step], Any] | None = None,
+        list_topics: Callable[[], Iterable[str]] = ...,
     ) -> _core.Plan: ...
     def _stream(self, node: Node) -> Any: ...
     def _table(self, node: Node) -> Any: ...
@@ -97,9 +99,9 @@ class Node:
         label = labelled(verb, (name for name, _ in columns))
         return self.then("select", label, columns=columns, keeps_others=keeps_others)
 
-    def call(self, call: Call) -> Node:
-        """Add a step that calls a function."""
-        return self.then("call", call.label, call=call, rows=call.result)
+    def call(self, call: Call, *, serializes: bool = False) -> Node:
+        """Add a step that calls a function, perhaps the one that makes the values of a sink."""
+        return self.then("call", call.label, call=call, rows=call.result, serializes=serializes)
 
     def keep(self) -> Node:
         """Keep the step in the program, even if no other step reads it."""

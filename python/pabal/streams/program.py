@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
@@ -15,6 +15,7 @@ from pabal.rows import topic_types
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer
 from pabal.streams import description, drawing
+from pabal.streams.destinations import with_existing_topics
 from pabal.streams.expressions.expr import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError
 from pabal.streams.flow import HISTORY, stored
@@ -33,7 +34,7 @@ from pabal.streams.sources import Key, Reading
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
-from pabal.streams.windows import microseconds
+from pabal.streams.windows import optional_microseconds
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -67,6 +68,8 @@ class Streams:
     on_error : {"skip", "stop"} or callable, optional
         By default such a record is logged, counted and skipped. A callable gets the `Failure`, and
         stops the program by returning False.
+    on_drop : {"skip", "stop"} or callable, optional
+        The same for rows that are late, outdated or lost. One `Failure` may stand for several.
     servers : str or Cluster, optional
         The default of `start`, `run` and `Flow.head`, and where sources without a type get theirs.
     **settings
@@ -88,15 +91,18 @@ class Streams:
         *,
         dead_letters: str | None = None,
         on_error: OnError | None = None,
+        on_drop: OnError | None = None,
         servers: Servers | None = None,
         **settings: Unpack[StreamsSettings],
     ) -> None:
-        if not callable(on_error) and on_error not in (None, "skip", "stop"):
-            raise ValueError(f"on_error must be 'skip', 'stop' or a function, not {on_error!r}")
+        for name, policy in (("on_error", on_error), ("on_drop", on_drop)):
+            if not callable(policy) and policy not in (None, "skip", "stop"):
+                raise ValueError(f"{name} must be 'skip', 'stop' or a function, not {policy!r}")
         checked_settings(settings)
         self.id = checked_name(id, "id")
         self.dead_letters = None if dead_letters is None else topic_name(dead_letters)
         self.on_error: OnError | None = on_error
+        self.on_drop: OnError | None = on_drop
         self.servers = servers
         self.settings: StreamsSettings = settings
         self._steps = Steps()
@@ -109,7 +115,7 @@ class Streams:
         kind: type[T] | None = None,
         *,
         time: Expr | str | None = None,
-        idle: Duration = 1,
+        idle: Duration | None = None,
         deserializer: Deserializer | None = None,
         repartition: bool = False,
         key: Key | None = None,
@@ -129,10 +135,11 @@ class Streams:
             declares, which needs the program's ``servers``.
         time : str or expression, optional
             When the event happened: a datetime, or milliseconds since 1970. By default the
-            record's timestamp.
-        idle : timedelta or float
-            A partition that was read to its end and is silent for this long no longer keeps
-            windows open. Raise it for a source that delivers in bursts.
+            record's timestamp. ``record.processing_time`` is the time at which it is read.
+        idle : timedelta or float, optional
+            When a partition has been silent for this long, its time follows the clock, so that
+            windows close without a further record. Rows that are delayed for longer are late. By
+            default windows wait for each partition that has ever had a record.
         deserializer : callable, optional
             Turns the bytes of a value into a ``kind``, e.g. a `pabal.schemas.AvroDeserializer`.
         repartition : bool
@@ -166,9 +173,10 @@ class Streams:
         *,
         everywhere: bool = False,
         history: Duration | None = HISTORY,
+        ttl: Duration | None = None,
         name: str | None = None,
         time: Expr | str | None = None,
-        idle: Duration = 1,
+        idle: Duration | None = None,
         deserializer: Deserializer | None = None,
         repartition: bool = False,
         key: Key | None = None,
@@ -183,7 +191,9 @@ class Streams:
             Each instance keeps the whole table, so that a join needs no repartitioning.
         history : timedelta, float or None
             How long a replaced row is kept, for joins with rows of its time. With None, timestamps
-            do not matter: the last record wins, and a join sees the newest row.
+            do not matter, and a join sees the newest row.
+        ttl : timedelta or float, optional
+            A key is deleted when it has had no update for this long, in event time.
         name : str, optional
             For queries; by default that of the topic.
         topic, kind, time, idle, deserializer, repartition, key, key_deserializer, registry
@@ -197,7 +207,7 @@ class Streams:
         table = {"is_table": True, "is_global": flag(everywhere, "everywhere")}
         reading = Reading(topic_name(topic), kind, key, deserializer, key_deserializer, registry)
         source = self._source(reading, time, idle, repartition, **table)
-        return Table(stored(source, topic if name is None else name, history))
+        return Table(stored(source, topic if name is None else name, history, ttl))
 
     def start(
         self,
@@ -216,20 +226,20 @@ class Streams:
         True
         """
         servers = self._starting(servers, settings)
-        with Clients(servers, self._started_with) as clients:
-            plan = self._live_plan(clients)
-        return running.start(plan, servers, **self._started_with)
+        return running.start(self._live_plan, FailureHandler(self), servers, self._started_with)
 
     def run(
         self,
         servers: Servers | None = None,
         *,
         until: Literal["end"] | None = None,
+        close_windows: bool = True,
         **settings: Unpack[StreamsSettings],
     ) -> None:
         """Run the program until SIGTERM or Ctrl-C.
 
-        With ``until="end"`` it reads what the topics hold, closes all windows and returns.
+        With ``until="end"`` it reads what the topics hold, closes all windows and returns. If
+        another run will follow, ``close_windows=False`` leaves open those that are not over yet.
 
         Examples
         --------
@@ -240,10 +250,12 @@ class Streams:
         >>> shop.run(cluster, until="end")
         30
         """
-        servers = self._starting(servers, settings)
-        with Clients(servers, self._started_with) as clients:
-            plan = self._live_plan(clients)
-        running.run(plan, servers, until=until, **self._started_with)
+        if until not in ("end", None):
+            raise ValueError(f"until must be 'end' or None, not {until!r}")
+        if not flag(close_windows, "close_windows") and until is None:
+            raise ValueError("close_windows=False is for until='end'; other runs never close them")
+        servers, end = self._starting(servers, settings), running.End(bool(until), close_windows)
+        running.run(self._live_plan, FailureHandler(self), servers, self._started_with, end)
 
     def changes(
         self, servers: Servers | None = None, **settings: Unpack[StreamsSettings]
@@ -326,7 +338,7 @@ class Streams:
 
     def plan(self) -> _core.Plan:
         """Return the program as the engine runs it. Raises a ValueError if it cannot run."""
-        return self._plan(self._steps.ordered(), FailureHandler(self.id, self.on_error))
+        return self._plan(self._steps.ordered(), FailureHandler(self))
 
     def describe(self) -> str:
         """Return the plan as text: its parts, their steps, repartition topics and state.
@@ -357,25 +369,28 @@ class Streams:
         steps: Mapping[Step, list[int]],
         on_failure: Callable[[_core.Failure], bool],
         sample_of: Callable[[Step], Sample] | None = None,
+        list_topics: Callable[[], Iterable[str]] = tuple,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
                 f"the program {self.id} has no result; end a stream with to(topic) or table(name)"
             )
         listed = [*steps] if sample_of is None else with_joined_keys(steps, sample_of)
+        listed = with_existing_topics(listed, self.id, list_topics)
         dead_letters = self.dead_letters or ""
         return _core.make_plan(self.id, listed, [*steps.values()], dead_letters, on_failure)
 
-    def _live_plan(self, clients: Clients) -> _core.Plan:
-        """Return the plan for the keys that a cluster's topics have."""
-        on_failure = FailureHandler(self.id, self.on_error)
-        return self._plan(self._steps.ordered(), on_failure, partial(sample_in, clients))
+    def _live_plan(self, clients: Clients, failures: FailureHandler | None = None) -> _core.Plan:
+        """Return the plan for the topics that a cluster has, and for their keys."""
+        steps, sample_of = self._steps.ordered(), partial(sample_in, clients)
+        handler = failures or FailureHandler(self)
+        return self._plan(steps, handler, sample_of, clients.admin.list_topics)
 
     def _source(
         self,
         reading: Reading,
         time: Expr | str | None,
-        idle: Duration,
+        idle: Duration | None,
         repartition: bool,
         *,
         is_table: bool = False,
@@ -388,7 +403,7 @@ class Streams:
             "schema": rows.schema,
             "format": rows.format,
             "time": None if time is None else column_or_literal(time),
-            "idle": microseconds(idle, "idle"),
+            "idle": optional_microseconds(idle, "idle"),
             "is_table": is_table,
             "is_global": is_global,
             "repartitions": flag(repartition, "repartition"),

@@ -159,7 +159,9 @@ class TableView:
         return None
 
     def _encoded(self, key: object) -> bytes | None:
-        if key is None or isinstance(key, bytes):
+        if key is None:
+            return _core.NULL_GROUP_KEY
+        if isinstance(key, bytes):
             return key
         values = key if isinstance(key, tuple) else (key,)
         schema = self._table.key or tuple(

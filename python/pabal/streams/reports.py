@@ -15,7 +15,7 @@ from pabal.streams.upstream import sources_by_node
 
 __all__ = ["StreamsError"]
 
-State = Literal["starting", "rebalancing", "running", "stopping", "stopped", "failed"]
+State = Literal["starting", "rebalancing", "running", "stalled", "stopping", "stopped", "failed"]
 TASK_COLUMNS = ("task", "role", "reads", "lag", "failed", "late")
 
 
@@ -44,6 +44,7 @@ class StepReport(TypedDict):
     rows: int
     failed: int
     late: int
+    dropped: dict[str, int]  # By reason, including those two.
     time: int | None
     due: int | None
 
@@ -82,6 +83,7 @@ class ThreadReport(TypedDict):
     memory_bytes: int
     busy_seconds: float
     last_abort: str
+    failed_commits: int
 
 
 class Owner(TypedDict):

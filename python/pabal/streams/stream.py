@@ -12,7 +12,7 @@ from pabal.streams.expressions.expr import Expr, IntoExpr, column
 from pabal.streams.expressions.functions import when
 from pabal.streams.flow import Flow, condition_of, filtered
 from pabal.streams.functions import stateless
-from pabal.streams.joins import How, Join
+from pabal.streams.joins import How, Join, Within
 from pabal.streams.node import Exprs, Node, Row, key_of, labelled
 from pabal.streams.table import Table
 from pabal.streams.windows import microseconds
@@ -80,6 +80,17 @@ class Stream(Flow[T]):
         ['word']
         """
         return Stream(self._rename(mapping))
+
+    def unnest(self, *columns: str) -> Stream[Row]:
+        """Replace structures with their fields.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams, struct
+        >>> Streams("text").stream("words", str).select(s=struct(word="value")).unnest("s").columns
+        ['word']
+        """
+        return Stream(self._unnest(columns))
 
     def typed(self, kind: type[U]) -> Stream[U]:
         """Declare the class of the rows, whose fields are checked against the columns.
@@ -300,7 +311,7 @@ class Stream(Flow[T]):
         left_on: Exprs = None,
         right_on: Exprs = None,
         how: How = "inner",
-        within: Duration | None = None,
+        within: Within | None = None,
         grace: Duration | None = None,
         late: str | None = None,
         wait: Duration | None = None,
@@ -318,8 +329,9 @@ class Stream(Flow[T]):
         how : {"inner", "left", "full"}
             ``"left"`` keeps the rows of this stream that have no match, ``"full"`` those of both
             streams. They come when no match can arrive any more.
-        within : timedelta or float
-            For a stream: how far apart in time two rows may be.
+        within : timedelta or float, or a pair of them
+            For a stream: how far apart in time two rows may be. A pair says how much earlier and
+            how much later the row of ``other`` may be. With ``math.inf``, rows are kept for ever.
         grace, late : optional
             For a stream: as in `Grouped.window`.
         wait : timedelta or float, optional
@@ -357,8 +369,8 @@ class Stream(Flow[T]):
             raise TypeError("wait= is for the join with a table; two streams take grace=")
         if within is None:
             raise TypeError(
-                "the join of two streams needs within=, the time that may lie between two rows; "
-                "to look up the newest row of each key, join a table"
+                "the join of two streams needs within=, the time that may lie between two rows, "
+                "or math.inf; to look up the newest row of each key, join a table"
             )
         if on is not None:
             left_on = right_on = on

@@ -49,6 +49,10 @@ class Table(Flow[T]):
         """Rename columns, like `Stream.rename`."""
         return Table(self._rename(mapping))
 
+    def unnest(self, *columns: str) -> Table[Row]:
+        """Replace structures with their fields, like `Stream.unnest`."""
+        return Table(self._unnest(columns))
+
     def typed(self, kind: type[U]) -> Table[U]:
         """Declare the class of the rows, like `Stream.typed`."""
         return Table(self._typed(kind))

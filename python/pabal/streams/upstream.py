@@ -38,8 +38,9 @@ def sources_named(plan: _core.Plan, step: str | None) -> set[str]:
         return {topic.name for topic in topics if topic.kind == "source"}
     named: dict[str, set[str]] = {}
     for node, sources in zip(nodes, sources_by_node(plan), strict=True):
-        if node.topic is not None and node.kind in ("source", "sink"):
-            named.setdefault(topics[node.topic].name, set()).update(sources)
+        for topic in (node.topic, *node.topics):
+            if topic is not None and node.kind in ("source", "sink"):
+                named.setdefault(topics[topic].name, set()).update(sources)
         if node.store is not None:
             named.setdefault(stores[node.store].name, set()).update(sources)
     if text(step, "step") not in named:

@@ -1,7 +1,8 @@
 #include <gtest/gtest.h>
 
 #include "application/commit_metadata.h"
-#include "application/saved_partition.h"
+#include "application/local_state.h"
+#include "application/pace.h"
 #include "application/state_directory.h"
 #include "application/transactional_ids.h"
 #include "sim/machine.h"
@@ -47,26 +48,42 @@ TEST_F(StateTest, partitions_with_similar_names_do_not_mix) {
     SavedPartition one(directory->store(), "sums", 1);
     SavedPartition other(directory->store(), "sums", 11);
     const std::vector<Mark> marks = {{TopicId(Uuid{{1}}), 17, WallTime{5}, "time"}};
-    io::StoreBatch batch;
-    for (SavedPartition* saved : {&one, &other}) {
-        saved->set(&batch, "", "empty");
-        saved->set(&batch, "gone", "1");
-        saved->set(&batch, "gone", {});
-        saved->set_marks(&batch, marks);
+    for (const SavedPartition& saved : {one, other}) {
+        LocalState local(saved, false);
+        local.state().put("kept", "1");
+        local.state().committed();
+        ASSERT_TRUE(local.save(marks).ok());
     }
-    ASSERT_TRUE(directory->store()->write(batch, io::Durability::logged).ok());
     std::vector<std::string> keys;
     one.scan("", "", [&](std::string_view key, std::string_view) {
         keys.emplace_back(key);
         return true;
     });
-    EXPECT_EQ(keys, std::vector<std::string>{""});
+    EXPECT_EQ(keys, std::vector<std::string>{"kept"});
 
     ASSERT_TRUE(one.wipe().ok());
     EXPECT_TRUE(one.marks()->empty());
-    EXPECT_EQ(one.get(""), std::nullopt);
+    EXPECT_EQ(LocalState(one, false).state().get("kept"), std::nullopt);
     EXPECT_EQ(*other.marks(), marks);
-    EXPECT_EQ(other.get(""), "empty");
+    EXPECT_EQ(LocalState(other, false).state().get("kept"), "1");
+}
+
+TEST(FairShare, only_the_largest_states_shrink) {
+    EXPECT_EQ(fair_share({100, 5000, 900}, 800), 300U);
+    EXPECT_EQ(fair_share({100, 200}, 800), SIZE_MAX);
+}
+
+TEST(Pace, stays_low_once_a_call_has_taken_long) {
+    Pace pace(4);
+    const auto hurry = [&] {
+        for (int call = 0; call < 9; ++call) pace.took(pace.row_count(), Duration::microseconds(9));
+    };
+    hurry();
+    EXPECT_GT(pace.row_count(), 8192U);
+    pace.took(8000, Duration::seconds(80));
+    EXPECT_EQ(pace.row_count(), 5U);
+    hurry();
+    EXPECT_EQ(pace.row_count(), 100U);
 }
 
 TEST(Mark, state_fits_only_a_changelog_that_continues_it) {

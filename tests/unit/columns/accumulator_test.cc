@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view aggregate_names[] = {
     "len",           "count", "sum", "mean", "min", "max",     "first", "last", "first_non_null",
-    "last_non_null", "std",   "var", "any",  "all", "n_unique"};
+    "last_non_null", "std",   "var", "any",  "all", "approx_n_unique"};
 
 // An accumulator with one group.
 class OneGroup {
@@ -79,7 +79,7 @@ std::string aggregates(std::initializer_list<std::string_view> functions, const 
 TEST(Accumulator, NullsAndEmptyGroupsBehaveAsInPolars) {
     const auto all = [](const Type& type, std::string_view rows) {
         return aggregates(
-            {"len", "count", "n_unique", "sum", "mean", "min", "max", "first", "last", "var"}, type,
+            {"len", "count", "approx_n_unique", "sum", "mean", "min", "max", "first", "last", "var"}, type,
             rows);
     };
     EXPECT_EQ(all(integer, "[]"), "0 0 0 0 null null null null null null");
@@ -89,8 +89,8 @@ TEST(Accumulator, NullsAndEmptyGroupsBehaveAsInPolars) {
     EXPECT_EQ(all(integer, "[null,4,-2,4]"), "4 3 3 6 2.0 -2 4 null 4 12.0");
     EXPECT_EQ(all(boolean, "[true,null,false]"), "3 2 3 1 0.5 false true true false 0.5");
     EXPECT_EQ(all(real, "[NaN,-1,-2,null]"), "4 3 4 NaN NaN -2.0 -1.0 NaN null NaN");
-    EXPECT_EQ(aggregates({"min", "max", "n_unique"}, real, "[NaN,NaN]"), "NaN NaN 1");
-    EXPECT_EQ(aggregates({"n_unique"}, real, "[0.0,-0.0]"), "1");
+    EXPECT_EQ(aggregates({"min", "max", "approx_n_unique"}, real, "[NaN,NaN]"), "NaN NaN 1");
+    EXPECT_EQ(aggregates({"approx_n_unique"}, real, "[0.0,-0.0]"), "1");
     EXPECT_EQ(aggregates({"sum", "mean", "std"}, real, "[1,-Infinity]"), "-Infinity -Infinity NaN");
     EXPECT_EQ(aggregates({"sum"}, real, "[Infinity,-Infinity]"), "NaN");
     EXPECT_EQ(aggregates({"any", "all"}, boolean, "[null]"), "false true");
@@ -103,7 +103,7 @@ TEST(Accumulator, TakesTimesAndTexts) {
     EXPECT_EQ(aggregates({"mean"}, timestamp, R"(["2026-01-01","2026-01-02"])"),
               R"("2026-01-01T12:00:00Z")");
     EXPECT_EQ(aggregates({"min", "max"}, string, R"(["z","é",null,""])"), R"("" "é")");
-    EXPECT_EQ(aggregates({"last", "n_unique"}, list_of(integer), "[[1],[],[1]]"), "[1] 2");
+    EXPECT_EQ(aggregates({"last", "approx_n_unique"}, list_of(integer), "[[1],[],[1]]"), "[1] 2");
 }
 
 TEST(Accumulator, SaysWhichTypesItTakes) {
@@ -248,7 +248,6 @@ TEST(Accumulator, TheStoredFormsDoNotChange) {
     EXPECT_EQ(saved("max", real, "[2]"), "80808080808080808001");
     EXPECT_EQ(saved("max", string, R"(["a","b"])"), "0162");
     EXPECT_EQ(saved("last", integer, "[1,2]"), "000002020104");
-    EXPECT_EQ(saved("n_unique", integer, "[2,1,2]"), "01310132");
     EXPECT_EQ(saved("first", integer, "[]"), "");
     EXPECT_EQ(saved("sum", decimal, R"([0.05,-1,"NaN"])"),
               "020000"
@@ -264,11 +263,8 @@ TEST(Accumulator, ContinuesDecimalsAndDatesThatWereStoredAsTexts) {
     };
     EXPECT_EQ(continued("max", decimal, R"(["1E+3"])", "[999.5]"), R"("1000")");
     EXPECT_EQ(continued("last", decimal, R"(["7.25"])", "[]"), R"("7.25")");
-    EXPECT_EQ(continued("n_unique", decimal, R"(["1E+3","9.50",null])", "[1000,9.5,2]"), "4");
     EXPECT_EQ(continued("max", date, R"(["2026-01-31"])", R"(["2025-12-31"])"), R"("2026-01-31")");
-    EXPECT_EQ(continued("n_unique", date, R"(["2026-01-31"])", R"(["2026-01-31"])"), "1");
     EXPECT_EQ(continued("min", time_of_day, R"(["09:30"])", R"(["10:00"])"), R"("09:30:00")");
-    EXPECT_EQ(continued("n_unique", time_of_day, R"(["09:30"])", R"(["09:30:00"])"), "1");
 }
 
 TEST(Accumulator, TakesDecimals) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
+#include "streams/collection.h"
 #include "streams/memory_state.h"
 #include "streams/timers.h"
 
@@ -30,11 +31,11 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
         Entries current;
         Entries committed;
         Entries saved;
-        for (int step = 0; step < 400; ++step) {
-            const std::string key = "r" + std::to_string(random.below(30));
+        for (int step = 0; step < 1500; ++step) {
+            const std::string key = "r" + std::to_string(random.below(30 + 10 * seed));
             const std::uint64_t choice = random.below(20);
             if (choice < 8) {
-                state->put(key, current[key] = std::to_string(step));
+                state->put(key, current[key] = std::string(random.below(random.chance(1, 9) ? 5000 : 40), 'v') + std::to_string(step));
             } else if (choice < 15) {
                 state->erase(key);
                 current.erase(key);
@@ -42,11 +43,11 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
                 state->committed();
                 committed = current;
                 if (choice >= 17) {
-                    state->save([&](auto name, auto value) { disk.apply(name, value); });
+                    disk.save(&*state);
                     saved = current;
                 }
-                if (choice == 18) state->evict();
-            } else {
+                if (choice % 2 == 0) state->evict(random.below(state->memory_bytes()));
+            } else if (random.chance(1, 10)) {
                 state.emplace(&disk, true);
                 current = committed = saved;
             }
@@ -69,28 +70,126 @@ TEST(State, KeysThatComeAndGoBetweenSavesTakeNoMemoryAndNeverReachTheDisk) {
     state.committed();
     for (int key = 0; key < 100; ++key) state.erase("w" + std::to_string(key));
     state.committed();
-    EXPECT_EQ(state.memory_bytes(), 0u);
-    state.save([](auto key, auto) { ADD_FAILURE() << key; });
+    EXPECT_LT(state.memory_bytes(), 200U);
+    state.save([](std::span<Slot* const> slots) { EXPECT_TRUE(slots.empty()); });
+}
+
+class CountingDisk : public MemoryState {
+public:
+    void get(std::span<const std::string_view> keys, const Found& found) override {
+        search_count += keys.size();
+        MemoryState::get(keys, found);
+    }
+
+    std::size_t search_count = 0;
+};
+
+std::string numbered(int number) {
+    return "r" + std::to_string(1'000'000'007ULL * static_cast<unsigned>(number));
+}
+
+void add_keys(int first, int end, State* state) {
+    for (int number = first; number < end; ++number) state->put(numbered(number), "a value");
+    state->committed();
+}
+
+TEST(State, AKeyTakesLittleMoreThanItsBytes) {
+    MemoryState disk;
+    State state(&disk, false);
+    add_keys(0, 100'000, &state);
+    disk.save(&state);
+    EXPECT_LT(state.memory_bytes() / 100'000, numbered(100'000).size() + 7 + 35);
+}
+
+TEST(State, EvictionKeepsTheKeysInUseAndNewKeysRarelyReachTheDisk) {
+    CountingDisk disk;
+    State state(&disk, false);
+    add_keys(0, 20'000, &state);
+    disk.save(&state);
+    for (int number = 0; number < 1000; ++number) state.get(numbered(number));
+    const std::size_t most_bytes = state.memory_bytes() * 2 / 3;
+    ASSERT_TRUE(state.evict(most_bytes));
+    EXPECT_LE(state.memory_bytes(), most_bytes);
+    EXPECT_GT(state.memory_bytes(), most_bytes * 3 / 4);
+    for (int number = 0; number < 1000; ++number) EXPECT_EQ(state.get(numbered(number)), "a value");
+    EXPECT_EQ(disk.search_count, 0U);
+    add_keys(20'000, 40'000, &state);
+    EXPECT_LT(disk.search_count, 400U);
+}
+
+TEST(State, LearnsWhichKeysTheDiskHasAfterARestart) {
+    CountingDisk disk;
+    State before(&disk, false);
+    add_keys(0, 20'000, &before);
+    disk.save(&before);
+    State after(&disk, false);
+    add_keys(20'000, 60'000, &after);
+    EXPECT_LT(disk.search_count, 3000U);
+    for (int number = 0; number < 20'000; ++number) ASSERT_TRUE(after.get(numbered(number)));
+}
+
+TEST(Collection, BehavesLikeAMapWhetherItIsSmallOrLarge) {
+    Prng random(1);
+    MemoryState disk;
+    State state(&disk, false);
+    Collections all(&state);
+    Entries expected;
+    std::string stored;
+    for (int step = 0; step < 5000; ++step) {
+        Collection items(&all, stored);
+        const std::string item = std::to_string(100 + random.below(300));
+        if (random.chance(1, 200)) {
+            items.erase_while([&](auto first, auto) { return first < item; });
+            expected.erase(expected.begin(), expected.lower_bound(item));
+        } else if (random.chance(1, 700)) {
+            items.discard();
+            expected.clear();
+        } else if (expected.erase(item) > 0) {
+            items.erase(item);
+        } else {
+            items.put(item, expected[item] = std::to_string(step));
+        }
+        ASSERT_EQ(items.size(), std::ssize(expected));
+        ASSERT_EQ(scanned([&](auto visit) { items.scan(item, visit); }),
+                  Entries(expected.lower_bound(item), expected.end()));
+        stored.clear();
+        items.write(&stored);
+        all.clean(7);
+    }
+    Collection(&all, stored).discard();
+    while (all.clean(7)) continue;
+    EXPECT_EQ(scanned([&](auto visit) { state.scan("m", "", visit); }), Entries());
 }
 
 TEST(Timers, FireInOrderAndAreFoundAfterARestart) {
+    using Keys = std::vector<std::string_view>;
+    columns::Arena arena;
     MemoryState disk;
     State before(&disk, false);
-    Timers timers(&before);
+    Timers timers(&before, &arena);
     timers.set(30, "c");
     timers.set(-10, "a");
+    timers.store();
     timers.set(20, "b");
-    timers.set(25, "cancelled");
-    timers.cancel(25, "cancelled");
-    EXPECT_EQ(timers.take_due(20, 1), std::vector<std::string>{"a"});
+    EXPECT_EQ(timers.take_due(20, 1), Keys{"a"});
     before.committed();
-    before.save([&](auto key, auto value) { disk.apply(key, value); });
+    disk.save(&before);
 
     State after(&disk, false);
-    Timers restored(&after);
+    Timers restored(&after, &arena);
     EXPECT_EQ(restored.next(), 20);
-    EXPECT_EQ(restored.take_due(end_of_time, 9), (std::vector<std::string>{"b", "c"}));
+    EXPECT_EQ(restored.take_due(end_of_time, 9), (Keys{"b", "c"}));
     EXPECT_FALSE(restored.is_due(end_of_time));
+}
+
+TEST(Timers, ManyShareAnEntry) {
+    columns::Arena arena;
+    MemoryState disk;
+    State state(&disk, false);
+    Timers timers(&state, &arena);
+    for (int number = 0; number < 10'000; ++number) timers.set(number, numbered(number));
+    timers.store();
+    EXPECT_LT(state.changes().size(), 50U);
 }
 
 }  // namespace

@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from typing import Any, get_origin
 
-from pabal.rows.column_types import Type, type_named
+from pabal.rows import row_types
+from pabal.rows.column_types import Field, Type, type_named
 
 # A class comes before its base class.
 SCALAR_TYPES: dict[type, Type] = {
@@ -38,6 +40,8 @@ def column_type(dtype: object) -> Type:
     cls = dtype if isinstance(dtype, type) else type(dtype)
     if cls.__module__.startswith("polars."):
         return _polars_type(cls.__name__, dtype)
+    if get_origin(dtype) is list or (cls is dtype and getattr(cls, "__annotations__", None)):
+        return row_types.column_type(dtype)
     if cls is not dtype or cls not in SCALAR_TYPES:
         raise TypeError(
             f"cannot cast to {dtype!r}: expected bool, int, Decimal, float, str, bytes, date, "
@@ -46,7 +50,11 @@ def column_type(dtype: object) -> Type:
     return SCALAR_TYPES[cls]
 
 
-def _polars_type(name: str, dtype: object) -> Type:
+def _polars_type(name: str, dtype: Any) -> Type:
+    if name == "List" and not isinstance(dtype, type):
+        return Type("list", (Field("item", column_type(dtype.inner)),))
+    if name == "Struct" and not isinstance(dtype, type):
+        return Type("structure", tuple(Field(f.name, column_type(f.dtype)) for f in dtype.fields))
     if getattr(dtype, "time_unit", "us") != "us":
         raise ValueError(f'cannot cast to {dtype!r}: the time unit must be "us"')
     if name == "Decimal" and not isinstance(dtype, type):

@@ -18,6 +18,7 @@ from uuid import UUID
 from pabal import _core
 from pabal.rows.column_types import Type
 from pabal.streams.expressions.dtypes import SCALAR_TYPES, column_type
+from pabal.streams.expressions.looking_back import LookingBack
 from pabal.streams.expressions.namespaces import (
     DateTimeFunctions,
     ListFunctions,
@@ -33,7 +34,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MICROSECOND = timedelta(microseconds=1)
 
 
-class Expr:
+class Expr(LookingBack):
     """A computation that gives a value for each row. Names and behavior are those of Polars.
 
     Start one with `col`, `lit`, `when` or `record`, and combine it with ``+ - * / // % **``,
@@ -67,6 +68,16 @@ class Expr:
 
     def _call(self, function: builtins.str, *arguments: IntoExpr, **options: Scalar) -> Expr:
         return call(function, self, *arguments, **options)
+
+    def _call_by(
+        self, function: builtins.str, by: IntoExpr | Iterable[IntoExpr], **options: Scalar
+    ) -> Expr:
+        """Apply a function to this and to other columns, which a `str` names."""
+        others = by if isinstance(by, Iterable) and not isinstance(by, builtins.str) else [by]
+        return call(function, self, *map(column_or_literal, others), **options)
+
+    def _with_arguments(self, arguments: Iterable[Expr]) -> Expr:
+        return Expr(self._function, arguments, value=self._value, type=self._type, name=self._name)
 
     def __repr__(self) -> builtins.str:
         return _core.expression_text(self)
@@ -264,68 +275,6 @@ class Expr:
     def pow(self, exponent: float | builtins.str | Expr) -> Expr:
         """Raise to a power, like ``**``. A `str` names a column."""
         return call("pow", self, column_or_literal(exponent))
-
-    def filter(self, condition: Expr) -> Expr:
-        """Let the aggregate that follows see only the rows that meet `condition`.
-
-        Examples
-        --------
-        >>> from pabal.streams import col
-        >>> refunds = col("amount").filter(col("amount") < 0).sum()
-        """
-        return call("filter", self, column_or_literal(condition))
-
-    def count(self) -> Expr:
-        """Aggregate to the number of values that are not null."""
-        return call("count", self)
-
-    def len(self) -> Expr:
-        """Aggregate to the number of rows."""
-        return call("len", self)
-
-    def sum(self) -> Expr:
-        """Aggregate to the sum."""
-        return call("sum", self)
-
-    def mean(self) -> Expr:
-        """Aggregate to the arithmetic mean."""
-        return call("mean", self)
-
-    def min(self) -> Expr:
-        """Aggregate to the smallest value."""
-        return call("min", self)
-
-    def max(self) -> Expr:
-        """Aggregate to the greatest value."""
-        return call("max", self)
-
-    def first(self) -> Expr:
-        """Aggregate to the value of the row with the earliest timestamp."""
-        return call("first", self)
-
-    def last(self) -> Expr:
-        """Aggregate to the value of the row with the latest timestamp."""
-        return call("last", self)
-
-    def std(self) -> Expr:
-        """Aggregate to the standard deviation of a sample."""
-        return call("std", self)
-
-    def var(self) -> Expr:
-        """Aggregate to the variance of a sample."""
-        return call("var", self)
-
-    def any(self) -> Expr:
-        """Aggregate to whether any value is true."""
-        return call("any", self)
-
-    def all(self) -> Expr:
-        """Aggregate to whether no value is false."""
-        return call("all", self)
-
-    def n_unique(self) -> Expr:
-        """Aggregate to the number of different values."""
-        return call("n_unique", self)
 
     @property
     def str(self) -> StringFunctions:

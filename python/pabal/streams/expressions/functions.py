@@ -257,6 +257,11 @@ class RecordFields:
         return column(hidden("timestamp")).alias("timestamp")
 
     @property
+    def processing_time(self) -> Expr:
+        """The time of the clock at which the record was read. A replay gives another one."""
+        return column(hidden("processing_time")).alias("processing_time")
+
+    @property
     def topic(self) -> Expr:
         """The topic that the record was read from."""
         return column(hidden("topic")).alias("topic")

@@ -9,20 +9,12 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Literal
 
 from pabal.streams.expressions.dtypes import column_type
+from pabal.streams.windows import interval
 
 if TYPE_CHECKING:
     from pabal.streams.expressions.expr import Expr, IntoExpr
 
 Ambiguous = Literal["raise", "earliest", "latest", "null"]
-
-_UNIT_MICROSECONDS = {
-    "us": 1,
-    "ms": 1000,
-    "s": 1_000_000,
-    "m": 60_000_000,
-    "h": 3_600_000_000,
-    "d": 86_400_000_000,
-}
 
 
 class _Namespace:
@@ -98,6 +90,27 @@ class StringFunctions(_Namespace):
     def extract_all(self, pattern: str) -> Expr:
         """Return the list of all matches."""
         return self._of._call("str.extract_all", pattern)
+
+    def count_matches(self, pattern: str, *, literal: bool = False) -> Expr:
+        """Return the number of matches. With `literal` the pattern is plain text."""
+        if literal:
+            pattern = re.sub(r"[\\.+*?()|\[\]{}^$]", r"\\\g<0>", pattern)
+        return self.extract_all(pattern).list.len()
+
+    def json_path_match(self, json_path: str) -> Expr:
+        """Return the value at a path such as ``$.items[0].price`` as text, or null if it is absent.
+
+        It takes a text with JSON, or a column of any JSON.
+        """
+        return self._of._call("str.json_path_match", json_path)
+
+    def json_decode(self, dtype: object = None) -> Expr:
+        """Parse JSON as a type that `Expr.cast` takes, or as a class with fields.
+
+        Without `dtype` the result is any JSON, into which ``struct.field`` and ``list.get`` reach.
+        """
+        parsed = self._of._call("str.json_decode")
+        return parsed if dtype is None else parsed.cast(dtype)
 
     def to_datetime(
         self,
@@ -295,11 +308,7 @@ class DateTimeFunctions(_Namespace):
             return self._of._call("dt.truncate", every)
         if re.fullmatch(r"[0-9]+(w|mo|q|y)", every):
             return self._of._call("dt.truncate", every)
-        if not re.fullmatch(r"([0-9]+(us|ms|s|m|h|d))+", every):
-            raise ValueError(f"invalid interval {every!r}: expected e.g. 15m, 1h30m, 1d, 1w or 1mo")
-        parts = re.findall(r"([0-9]+)([a-z]+)", every)
-        total = sum(int(count) * _UNIT_MICROSECONDS[unit] for count, unit in parts)
-        return self._of._call("dt.truncate", timedelta(microseconds=total))
+        return self._of._call("dt.truncate", interval(every))
 
     def epoch(self, time_unit: Literal["ns", "us", "ms", "s", "d"] = "us") -> Expr:
         """Return the time since 1970 as an integer, rounded down."""
@@ -385,5 +394,5 @@ class StructFunctions(_Namespace):
     """
 
     def field(self, name: str) -> Expr:
-        """Return a field, as a column of that name."""
+        """Return a field, as a column of that name. Of any JSON it is null if it is absent."""
         return self._of._call("struct.field", name).alias(name)

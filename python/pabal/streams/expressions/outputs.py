@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pabal.streams.expressions.expr import Expr, IntoExpr, call, column, column_or_literal
 
 _AGGREGATES = frozenset(
     {"all", "any", "count", "first", "last", "len", "max", "mean", "min", "n_unique"}
     | {"std", "sum", "var", "first_non_null", "last_non_null"}
+    | {"approx_n_unique", "median", "quantile"}
+)
+# Their argument is a structure of the value and the columns that order it.
+_BOXED = frozenset(
+    {"implode", "unique", "top_k", "bottom_k", "top_k_by", "bottom_k_by", "max_by", "min_by"}
 )
 
 
@@ -19,6 +24,11 @@ class Aggregation(NamedTuple):
     name: str
     function: str
     argument: Expr | None  # None for "len".
+    # See `AggregateOptions` in `cpp/columns/collector.h`.
+    k: int = 0
+    quantile: float = 0.5
+    interpolation: str = "linear"
+    reverse: Sequence[bool] = ()
 
 
 def output_name(expression: Expr) -> str:
@@ -76,23 +86,22 @@ def split_aggregates(
     is_composite = False
 
     def extracted(part: Expr, whole: Expr) -> Expr:
-        if part._function in _AGGREGATES:
+        if is_aggregate(part):
             hidden = repr(part)
-            aggregations[hidden] = _aggregation(hidden, part)
+            aggregations[hidden] = aggregation(hidden, part)
             return column(hidden)
         if part._function == "col":
             raise TypeError(
                 f"{whole!r} in agg reads {part!r} without aggregating it; add an aggregate such as "
-                ".sum() or .last()"
+                ".sum(), .last() or .implode()"
             )
-        arguments = [extracted(one, whole) for one in part._arguments]
-        return Expr(part._function, arguments, value=part._value, type=part._type, name=part._name)
+        return part._with_arguments(extracted(one, whole) for one in part._arguments)
 
     for name, written in columns:
         repr(written)  # Refuses a tree that is too deep for the recursion below.
-        expression = _without_filters(written)
-        if expression._function in _AGGREGATES:
-            aggregations[name] = _aggregation(name, expression)
+        expression = without_filters(written)
+        if is_aggregate(expression):
+            aggregations[name] = aggregation(name, expression)
             selected.append((name, column(name)))
         else:
             selected.append((name, extracted(expression, written)))
@@ -100,29 +109,55 @@ def split_aggregates(
     return list(aggregations.values()), selected if is_composite else None
 
 
-def _aggregation(name: str, aggregate: Expr) -> Aggregation:
+def is_aggregate(expression: Expr) -> bool:
+    """Return whether the outermost function of an expression aggregates."""
+    return expression._function in _AGGREGATES or expression._function in _BOXED
+
+
+def options_of(expression: Expr) -> dict[str, Any]:
+    """Return the keyword arguments of the outermost function of an expression."""
+    options = (one for one in expression._arguments if one._function == "option")
+    return {str(one._value): one._arguments[0]._value for one in options}
+
+
+def aggregation(name: str, aggregate: Expr) -> Aggregation:
+    """Return an aggregate of `without_filters` as the core takes it."""
     if any(map(_has_aggregate, aggregate._arguments)):
         raise TypeError(f"{aggregate!r} aggregates an aggregate; use a second group_by for that")
-    argument = None if aggregate._function == "len" else aggregate._arguments[0]
-    return Aggregation(name, aggregate._function, argument)
+    function, options = aggregate._function, options_of(aggregate)
+    if function not in _BOXED:
+        argument = None if function == "len" else aggregate._arguments[0]
+        return Aggregation(name, function, argument, **options)
+    value, *by = (one for one in aggregate._arguments if one._function != "option")
+    if function.endswith("_by"):  # As in Polars, they may repeat the filter of the value.
+        by = [_unfiltered(one, value) for one in by]
+    directions = options.pop("reverse", "n")
+    reverse = [letter == "y" for letter in directions] * (len(by) if len(directions) == 1 else 1)
+    if len(reverse) != len(by) or (function.endswith("_by") and not by):
+        raise ValueError(f"{function} needs a column to order by, and one reverse= for each or all")
+    value, condition = value._arguments if value._function == "filter" else (value, None)
+    fields = [Expr("field", [one], value=f"_{index}") for index, one in enumerate([value, *by])]
+    boxed = Expr("struct", fields)
+    argument = boxed if condition is None else call("when", condition, boxed)
+    return Aggregation(name, function, argument, reverse=reverse, **options)
+
+
+def _unfiltered(by: Expr, value: Expr) -> Expr:
+    both_filter = by._function == value._function == "filter"
+    is_same = both_filter and repr(by._arguments[1]) == repr(value._arguments[1])
+    return by._arguments[0] if is_same else by
 
 
 def _has_aggregate(expression: Expr) -> bool:
-    return expression._function in _AGGREGATES or any(map(_has_aggregate, expression._arguments))
+    return is_aggregate(expression) or any(map(_has_aggregate, expression._arguments))
 
 
-def _without_filters(expression: Expr) -> Expr:
+def without_filters(expression: Expr) -> Expr:
     """Rewrite ``a.filter(c).sum()`` and the like, so that the other rows are ignored as nulls."""
     function, arguments = expression._function, expression._arguments
-    if function not in _AGGREGATES:
-        return Expr(
-            function,
-            map(_without_filters, arguments),
-            value=expression._value,
-            type=expression._type,
-            name=expression._name,
-        )
-    if not arguments or arguments[0]._function != "filter":
+    if not is_aggregate(expression):
+        return expression._with_arguments(map(without_filters, arguments))
+    if not arguments or arguments[0]._function != "filter" or function in _BOXED:
         return expression
     value, condition = arguments[0]._arguments
     if function == "len":
@@ -132,9 +167,8 @@ def _without_filters(expression: Expr) -> Expr:
         boxed = Expr("struct", [Expr("field", [value], value="value")])
         return call(f"{function}_non_null", call("when", condition, boxed)).struct.field("value")
     kept = call("when", condition, value)
-    if function == "n_unique":
+    if function.endswith("n_unique"):
         # Null counts as a value only if a row that meets the condition has it.
-        return (
-            kept.n_unique() - kept.is_null().any() + call("when", condition, value.is_null()).any()
-        )
-    return call(function, kept)
+        has_null = call("when", condition, value.is_null()).any()
+        return call(function, kept) - kept.is_null().any() + has_null
+    return call(function, kept, *arguments[1:])

@@ -13,6 +13,7 @@ from pabal import _core
 from pabal.arguments import Connected
 from pabal.descriptions import TopicPartition
 from pabal.duration import Duration
+from pabal.streams.drops import Drops
 from pabal.streams.live.running import ENDED, STOP_SECONDS, Running
 from pabal.streams.queries import Row, TableView
 from pabal.streams.times import Times
@@ -86,6 +87,10 @@ class AsyncRunning(Connected):
     async def time(self) -> Times:
         """See `Running.time`."""
         return await asyncio.to_thread(self.blocking.time)
+
+    async def dropped(self) -> Drops:
+        """See `Running.dropped`."""
+        return await asyncio.to_thread(self.blocking.dropped)
 
     async def wait_until_caught_up(self, timeout: Duration | None = 60.0) -> None:
         """See `Running.wait_until_caught_up`."""

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from pabal import prometheus
 from pabal.prometheus import Sample
+from pabal.streams.drops import UNWANTED
 from pabal.streams.reports import Report, TaskReport, ThreadReport, lag_of
 
 
@@ -58,10 +59,13 @@ def _of_task(task: TaskReport) -> Iterator[Sample]:
         if lane["time"] is not None:
             labels = {**ids, "topic": lane["topic"], "partition": lane["partition"]}
             yield "pabal_streams_event_time_seconds", lane["time"] / 1e6, labels
-    dropped = sum(step["failed"] + step["late"] for step in task["steps"])
+    dropped = sum(step["dropped"][reason] for step in task["steps"] for reason in UNWANTED)
     yield "kafka_streams_task_dropped_records_total", dropped, ids
     for step in task["steps"]:
         labels = {**ids, "processor_node_id": step["node"], "step": step["label"]}
         yield "kafka_streams_processor_node_process_total", step["rows"], labels
         yield "pabal_streams_failed_records_total", step["failed"], labels
         yield "pabal_streams_late_records_total", step["late"], labels
+        for reason, count in step["dropped"].items():
+            if count:
+                yield "pabal_streams_dropped_records_total", count, {**labels, "reason": reason}

@@ -15,8 +15,6 @@ Offsets = dict[TopicPartition, int]
 # Returns what is still missing, or None.
 Check = Callable[[list[Report]], str | None]
 
-_HOLDING = ("order", "join_table", "answer")  # The steps that hold rows back.
-
 
 class Progress:
     """Compares the positions of a program with the ends of the topics that it reads.
@@ -31,7 +29,7 @@ class Progress:
         self._clients = clients
         self._plan = plan
         # The group's offsets do not show the rows that the steps of other instances hold back.
-        needs_all = any(node.kind in _HOLDING for node in plan.nodes)
+        needs_all = any(map(_holds_rows, plan.nodes))
         self._reports = partial(reports, needs_all)
         self._some_reports = partial(reports, False)
         topics = plan.topics
@@ -56,7 +54,6 @@ class Progress:
         deadline = monotonic() + timeout
         for check in self._checks():
             problem = None
-            problem = None
             for _ in attempts(deadline, 0.005, 0.01):
                 if not (problem := check(self._reports())):
                     break
@@ -73,11 +70,10 @@ class Progress:
                 ranges = self._ranges(self._topic_of_node[index])
                 ends = {at: end for at, (start, end) in ranges.items() if start < end}
                 yield partial(self._unread, ends)
-            elif node.kind == "answer":
-                yield partial(_unanswered, index)
-                yield partial(_uncommitted, _commit_counts(self._reports()))
-            elif node.kind in _HOLDING:
+            elif _holds_rows(node):
                 lanes = [lane for task in active_tasks(self._reports()) for lane in task["lanes"]]
+                if node.kind == "answer":
+                    yield partial(_unanswered, index)
                 yield partial(_held, index, max((lane["time"] or 0 for lane in lanes), default=0))
                 yield partial(_uncommitted, _commit_counts(self._reports()))
 
@@ -105,6 +101,10 @@ class Progress:
                 partition = TopicPartition(read["topic"], read["partition"])
                 reported[partition] = min(offset, reported.get(partition, offset))
         return self._clients.admin.list_group_offsets(self._plan.id) | reported
+
+
+def _holds_rows(node: _core.PlanNode) -> bool:
+    return node.kind in ("order", "join_table", "answer") or node.keeps_versions
 
 
 def _not_running(reports: list[Report]) -> str | None:

@@ -9,9 +9,10 @@ import math
 import os
 import socket
 import threading
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import _core, ending, errors
 from pabal.arguments import Connected
@@ -22,8 +23,11 @@ from pabal.display import html_table
 from pabal.duration import Duration, seconds
 from pabal.http.monitoring import monitoring_server
 from pabal.http.server import HttpServer
-from pabal.real_time import monotonic, time_until
+from pabal.real_time import attempts, monotonic, time_until
 from pabal.streams.changes import StateChange, require_compatible
+from pabal.streams.drops import Drops
+from pabal.streams.failures import FailureHandler
+from pabal.streams.live import topic_limits
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.metrics import metrics_text
 from pabal.streams.live.progress import Progress
@@ -33,17 +37,17 @@ from pabal.streams.live.routing import Router
 from pabal.streams.live.stalls import stall_of
 from pabal.streams.live.state_folders import candidate_folders
 from pabal.streams.live.topics import DELETE_RETENTION_MS, Preparation
+from pabal.streams.live.watch import Watch
 from pabal.streams.queries import TableView, find_table, tables_of
 from pabal.streams.reports import TASK_COLUMNS, Report, State, StreamsError, task_rows, with_sources
-from pabal.streams.settings import http_settings, metrics_address, server_address
+from pabal.streams.settings import checked_settings, http_settings, metrics_address, server_address
 from pabal.streams.times import Times, times_of
 from pabal.streams.upstream import sources_named
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
+    from typing_extensions import Self
 
     from pabal.streams.live.clients import Servers
-    from pabal.streams.settings import StreamsSettings
 
 __all__ = ["Running"]
 
@@ -52,8 +56,18 @@ _BRIEF_SECONDS = 2.0  # After Ctrl-C, and for what need not succeed.
 _SIGNAL_SECONDS = 0.05  # How long a native wait may delay Ctrl-C.
 _WATCH_SECONDS = 1.0
 ENDED = ("stopped", "failed")
+_WORKING = ("rebalancing", "running")
 
 _log = logging.getLogger("pabal.streams")
+
+Planner = Callable[[Clients, FailureHandler], _core.Plan]
+
+
+class End(NamedTuple):
+    """What an instance does at the end of its inputs."""
+
+    stops: bool = False
+    closes_windows: bool = True
 
 
 class Running(Connected):
@@ -87,8 +101,9 @@ class Running(Connected):
     {'cups': 2}
     """
 
-    def __init__(self, clients: Clients, plan: _core.Plan, *, stops_at_end: bool = False) -> None:
+    def __init__(self, clients: Clients, plan: _core.Plan, failures: FailureHandler, end: End) -> None:
         self.id = plan.id
+        self._failures = failures
         self._clients = clients
         self._plan = plan
         self._pid = os.getpid()
@@ -97,13 +112,13 @@ class Running(Connected):
         self._is_stopped = False
         with contextlib.ExitStack() as stack:
             stack.enter_context(clients)
-            self._start(stack, stops_at_end)
+            self._start(stack, end)
             self._resources = stack.pop_all()
         _instances[self._place] = self
         if (cluster := clients.local_cluster) is not None:
             cluster._services.append(lambda: self._stop(_BRIEF_SECONDS))
 
-    def _start(self, stack: contextlib.ExitStack, stops_at_end: bool) -> None:
+    def _start(self, stack: contextlib.ExitStack, end: End) -> None:
         clients = self._clients
         protection = http_settings(clients.settings)
         self._remote = Remote(protection)
@@ -123,13 +138,19 @@ class Running(Connected):
         security = stack.enter_context(
             contextlib.closing(ClientSecurity(clients.servers, clients.given))
         )
+        retentions = topic_limits.tombstone_retentions(clients, self._plan)
+        topic_limits.warn_of_missed_deletions(clients, self._plan, retentions)
         options = clients.settings | {
             "credentials": security.credentials,
             "delete_retention_ms": DELETE_RETENTION_MS,
-            "stops_at_end": stops_at_end,
+            "tombstone_retentions": retentions,
+            "record_limits": topic_limits.record_limits(clients, self._plan),
+            "stops_at_end": end.stops,
+            "closes_windows": end.closes_windows,
             "url": self._address,
         }
         self._core, self.state_dir = _open(clients, preparation.layout, options)
+        stack.callback(self._failures.sum_up, is_final=True)
         stack.callback(self._core.stop, _BRIEF_SECONDS)
         self._tables = tables_of(preparation.layout)
         self._router = Router(
@@ -170,10 +191,13 @@ class Running(Connected):
 
     @property
     def state(self) -> State:
-        """``"starting"``, ``"rebalancing"``, ``"running"``, ``"stopping"``, ``"stopped"`` or
-        ``"failed"``. While it is rebalancing, only the tasks that move or restore stand still.
+        """One of starting, rebalancing, running, stalled, stopping, stopped and failed.
+
+        While it is rebalancing, only the tasks that move or restore stand still. It is stalled
+        while it cannot commit, and the log says why.
         """
-        return self._core.wait_until_ended(0)
+        state = self._core.wait_until_ended(0)
+        return self._report()["state"] if state in _WORKING else state
 
     @property
     def paused(self) -> list[str]:
@@ -201,6 +225,10 @@ class Running(Connected):
     def time(self) -> Times:
         """Return the event time of each source partition, and what each open window waits for."""
         return times_of(self._reports(needs_all=True))
+
+    def dropped(self) -> Drops:
+        """Return how many rows each step has dropped in all instances, by their reasons."""
+        return Drops(self._reports(needs_all=True))
 
     def metrics(self) -> str:
         """Return the figures of this instance in Prometheus' text format."""
@@ -300,11 +328,15 @@ class Running(Connected):
         report = self._report()
         title = f"{self.id}: {report['state']}, {report['error'] or self._url or 'no port'}"
         tasks = html_table(title, TASK_COLUMNS, task_rows(report))
-        return tasks + times_of([report])._repr_html_()
+        drops = Drops([report])
+        return tasks + (drops._repr_html_() if drops else "") + times_of([report])._repr_html_()
 
     def _report(self) -> Report:
         more = {"cluster_id": self._clients.cluster_id, "url": self._address, "paused": self.paused}
-        return with_sources(self._core.report() | more, self._plan)
+        report = with_sources(self._core.report() | more, self._plan)
+        if report["state"] in _WORKING and self._stall(report):
+            report["state"] = "stalled"
+        return report
 
     def _reports(self, needs_all: bool) -> list[Report]:
         """The report of this instance, and then those of the others that can be reached."""
@@ -340,16 +372,13 @@ class Running(Connected):
 
     def _watch(self) -> None:
         """Log what a user who does not call `wait` would miss."""
-        was_stalled, was_newest = False, True
+        watch = Watch(self.id)
         while self._core.wait_until_ended(_WATCH_SECONDS) not in ENDED and not self._is_stopped:
             self._core.outages.warn()
+            self._failures.sum_up()
             report = self._report()
-            stall = self._stall(report)
-            if stall and not was_stalled:
-                _log.warning("%s: %s", self.id, stall)
-            if was_newest and not report["is_newest"]:
-                _log.warning("%s: another version has taken over; stop this instance", self.id)
-            was_stalled, was_newest = stall is not None, report["is_newest"]
+            watch.look_at(report, self._stall(report), monotonic())
+            watch.look_for_silence(times_of([report]), monotonic())
         if self.state == "failed":
             _log.error("%s has failed: %s", self.id, self._report()["error"])
 
@@ -368,24 +397,40 @@ class Running(Connected):
                     _instances.pop(self._place, None)
 
 
-def start(plan: _core.Plan, servers: Servers, **settings: Unpack[StreamsSettings]) -> Running:
-    """Carry out `Streams.start`."""
-    return _start(plan, servers, settings, stops_at_end=False)
+def start(
+    planner: Planner,
+    failures: FailureHandler,
+    servers: Servers,
+    settings: Mapping[str, Any],
+    end: End = End(),  # noqa: B008 - a tuple
+) -> Running:
+    """Carry out `Streams.start`. It waits for brokers that are away, as a running instance does."""
+    deadline = monotonic() + checked_settings(settings)["default_api_timeout_ms"] / 1000
+    outage = None
+    for _ in attempts(deadline, 0.1, 1.0):
+        try:
+            with Clients(servers, settings) as clients:
+                plan = planner(clients, failures)
+            return Running(Clients(servers, {"client_id": plan.id, **settings}), plan, failures, end)
+        except errors.BrokerNotAvailableError as error:
+            if outage is None:
+                _log.warning("%s; the start goes on trying for %.0f s", error, time_until(deadline))
+            outage = error
+    assert outage is not None
+    raise outage
 
 
 def run(
-    plan: _core.Plan,
+    planner: Planner,
+    failures: FailureHandler,
     servers: Servers,
-    *,
-    until: Literal["end"] | None = None,
-    **settings: Unpack[StreamsSettings],
+    settings: Mapping[str, Any],
+    end: End,
 ) -> None:
     """Carry out `Streams.run`."""
-    if until not in ("end", None):
-        raise ValueError(f"until must be 'end' or None, not {until!r}")
     with (
         ending.interrupted_by_sigterm(),
-        _start(plan, servers, settings, stops_at_end=until is not None) as running,
+        start(planner, failures, servers, settings, end) as running,
     ):
         place = f"at {running._url}" if running._url else "without a port,"
         _log.info("%s runs %s with its state in %s", running.id, place, running.state_dir)
@@ -394,15 +439,8 @@ def run(
         for change in running.changes:
             _log.info("state %s", change)
         # A run that was to reach the end must not look as if it had.
-        with contextlib.suppress(*([] if until else [KeyboardInterrupt])):
+        with contextlib.suppress(*([] if end.stops else [KeyboardInterrupt])):
             running.wait()
-
-
-def _start(
-    plan: _core.Plan, servers: Servers, settings: StreamsSettings, *, stops_at_end: bool
-) -> Running:
-    clients = Clients(servers, {"client_id": plan.id, **settings})
-    return Running(clients, plan, stops_at_end=stops_at_end)
 
 
 def _open(

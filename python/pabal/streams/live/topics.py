@@ -104,7 +104,7 @@ class Preparation:
                 self._prepare_internal(name, {**_INTERNAL_CONFIG, **_CONFIGS[topic.kind]})
             elif name in self.missing:
                 replicas = clients.settings["replication_factor"]
-                clients.create_topic(name, count, replicas, self._sink_config)
+                clients.create_topic(name, count, replicas, self._sink_config(name))
             if name in self.missing.keys() - clients.created_topics:
                 counts[name] = len(creation.describe(clients, name).partitions)
         self.layout = _core.lay_out(self._plan, counts)
@@ -118,8 +118,16 @@ class Preparation:
         else:
             self._clients.create_topic(name, self.missing[name], replicas, config)
 
+    def _sink_config(self, name: str) -> Mapping[str, object]:
+        """A topic that has only the updates of tables keeps the newest of each key for good."""
+        topics = self._plan.topics
+        writers = [n for n in self._plan.nodes if n.topic is not None and topics[n.topic].name == name]
+        if writers and all(node.shape.is_table for node in writers):
+            return _CONFIGS["changelog"]
+        return self._retention
+
     @cached_property
-    def _sink_config(self) -> Mapping[str, object]:
+    def _retention(self) -> Mapping[str, object]:
         """Results bear the event times of their sources, so they need as long a retention."""
         retentions = []
         for topic in self._plan.topics:

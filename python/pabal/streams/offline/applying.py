@@ -32,7 +32,7 @@ def apply(
 ) -> dict[str, Any]:
     """Carry out `Streams.apply`."""
     steps, now = program._steps.ordered(), int(since_1970() * 1000)
-    failures = Failures(program.id, program.on_error, program.dead_letters)
+    failures = Failures(program)
     program._plan(steps, failures)  # Its errors come before those of the inputs.
     sources = in_memory.sources_of(steps)
     for argument, columns in (("key", key), ("at", at)):
@@ -82,7 +82,7 @@ def _warn_of_late_rows(driver: _core.Driver) -> None:
     nodes = driver.layout().plan.nodes
     late: Counter[int] = Counter()
     for task in driver.report()["tasks"]:
-        late.update({step["node"]: step["late"] for step in task["steps"]})
+        late.update({step["node"]: _late_count(step["dropped"]) for step in task["steps"]})
     for index, count in late.items():
         if count and nodes[index].late_topic is None:
             warnings.warn(
@@ -91,6 +91,10 @@ def _warn_of_late_rows(driver: _core.Driver) -> None:
                 RuntimeWarning,
                 stacklevel=4,
             )
+
+
+def _late_count(dropped: Mapping[str, int]) -> int:
+    return dropped["late"] + dropped["outdated"]
 
 
 def _converted(frame: _core.Frame, format: Format, kind: str | None) -> Any:

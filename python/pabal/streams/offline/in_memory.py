@@ -12,6 +12,7 @@ from pabal import _core
 from pabal.arguments import timestamp
 from pabal.rows.column_types import Field, Format, Schema, Type
 from pabal.rows.row_types import RowType, column_type, untyped
+from pabal.streams.destinations import topics_of
 from pabal.streams.key_samples import Sample
 from pabal.streams.queries import Page, TableLayout, TableView, find_table, tables_of
 from pabal.streams.steps import Step
@@ -46,9 +47,9 @@ def outputs_of(steps: Mapping[Step, object]) -> dict[str, Output | None]:
     outputs: dict[str, Output | None] = {}
     for step in steps:
         if step.kind == "sink":
-            topic = step.options["topic"]
             output = Output(step.shape.schema, step.options["format"], step.shape.is_table)
-            outputs[topic] = output if outputs.get(topic, output) == output else None
+            for topic in topics_of(step):
+                outputs[topic] = output if outputs.get(topic, output) == output else None
         elif step.options.get("late_topic"):
             outputs[step.options["late_topic"]] = None
     return outputs

@@ -45,7 +45,7 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
         raise ValueError(
             "head() needs a cluster: pass servers= to it or to Streams(), or start the program"
         )
-    options = {"topic": _RESULT, "format": node.format}
+    options = {"topics": [], "topic": _RESULT, "format": node.format}
     steps = program._steps.ordered(Step("sink", "head()", (node.step,), options))
     sources = in_memory.sources_of(steps)
 
@@ -53,7 +53,7 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
         Clients(servers, program._started_with) as clients,
         clients.consumer() as consumer,
     ):
-        plan = program._plan(steps, FailureHandler(program.id, None), partial(sample_in, clients))
+        plan = program._plan(steps, FailureHandler(program, only_logs=True), partial(sample_in, clients))
         has_state = bool(plan.stores)
         counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
         driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)

@@ -14,6 +14,7 @@ from pabal.arguments import INT32, flag, whole
 from pabal.duration import Duration
 from pabal.real_time import since_1970
 from pabal.streams.changes import StateChange, continuation, require_compatible
+from pabal.streams.drops import Drops
 from pabal.streams.failures import Failures
 from pabal.streams.offline import in_memory
 from pabal.streams.offline.in_memory import EPOCH, MILLISECOND, Moment
@@ -216,6 +217,11 @@ class TestDriver:
         self._settle()
         return times_of([with_sources(self._driver.report(), self._version.plan)])
 
+    def dropped(self) -> Drops:
+        """Commit, and return how many rows each step has dropped, by their reasons."""
+        self._settle()
+        return Drops([with_sources(self._driver.report(), self._version.plan)])
+
     def crash(self) -> None:
         """Lose what was not committed, so that the last `send` is processed again."""
         self._driver.crash()
@@ -323,7 +329,10 @@ class TestClock:
         minutes: float | None = None,
         seconds: float | None = None,
     ) -> None:
-        """Let time pass without records, and return when everything that fell due is committed."""
+        """Let time pass without records, and return when everything that fell due is committed.
+
+        As in a cluster, this closes windows only if their source has ``idle=``.
+        """
         by = total("advance", duration, days=days, hours=hours, minutes=minutes, seconds=seconds)
         self._test._run(lambda: self._test._driver.advance(by // MILLISECOND))
 
@@ -340,7 +349,7 @@ class _Version:
         if not isinstance(program, Streams):
             raise TypeError(f"a test needs a pabal.Streams, not {type(program).__name__}")
         steps = program._steps.ordered()
-        self.failures = Failures(program.id, program.on_error, program.dead_letters)
+        self.failures = Failures(program)
         self._plan = partial(program._plan, steps, self.failures)
         self.plan = self.plan_for(records)
         self.outputs = in_memory.outputs_of(steps)

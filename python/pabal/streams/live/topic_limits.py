@@ -1,0 +1,88 @@
+"""The settings of the users' topics that an instance has to follow."""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Mapping
+from itertools import pairwise
+
+from pabal import _core
+from pabal.errors import TopicAuthorizationFailedError
+from pabal.real_time import since_1970
+from pabal.streams.live.clients import Clients
+
+_BATCH_OVERHEAD_BYTES = 128  # A batch's header, and the fields of one record.
+_SAMPLED_RECORDS = 1000
+_SAMPLE_SECONDS = 2.0
+# In a task's checkpoint: the wall time at which it last read a record. See stages/source.cc.
+_READ_AT = re.compile(r"[0-9a-f]{8}:-?\d+:(\d+);")
+
+_log = logging.getLogger("pabal.streams")
+
+
+def record_limits(clients: Clients, plan: _core.Plan) -> dict[int, int]:
+    """Return the largest record of each written topic that takes less than the program writes.
+
+    With compression, only the broker knows the size of a record.
+    """
+    if clients.settings["compression_type"] != "none":
+        return {}
+    written = {plan.dead_letters, *(node.late_topic for node in plan.nodes)}
+    written |= {t for node in plan.nodes if node.kind == "sink" for t in (node.topic, *node.topics)}
+    limits = {
+        index: max(int(size) - _BATCH_OVERHEAD_BYTES, 1)
+        for index, topic in enumerate(plan.topics)
+        if index in written and (size := _config(clients, topic.name).get("max.message.bytes"))
+    }
+    return {key: size for key, size in limits.items() if size < clients.settings["max_request_size"]}
+
+
+def tombstone_retentions(clients: Clients, plan: _core.Plan) -> dict[int, int]:
+    """Return for how many milliseconds the compacted topics of tables keep a deletion."""
+    tables = {i: _config(clients, one.name) for i, one in enumerate(plan.topics) if one.is_table}
+    return {
+        index: int(config["delete.retention.ms"])
+        for index, config in tables.items()
+        if "compact" in config.get("cleanup.policy", "")
+    }
+
+
+def warn_of_missed_deletions(
+    clients: Clients, plan: _core.Plan, retentions: Mapping[int, int]
+) -> None:
+    """Warn if compaction has cleaned records that a table had not read for longer than that."""
+    by_name = {plan.topics[index].name: retention for index, retention in retentions.items()}
+    if not by_name:
+        return
+    offsets = clients.admin.list_group_offsets(plan.id)
+    with clients.consumer(group_id=plan.id, isolation_level="read_uncommitted") as consumer:
+        for partition in (one for one in offsets if one.topic in by_name):
+            if (committed := consumer.committed(partition)) is None:
+                continue
+            read_at = _READ_AT.search(committed.metadata or "")
+            away_ms = since_1970() * 1000 - (int(read_at[1]) / 1000 if read_at else 0)
+            if away_ms < by_name[partition.topic]:
+                continue
+            if consumer.end_offsets(partition)[partition] <= committed.offset + 1:
+                continue
+            consumer.assign([partition])
+            consumer.seek(partition, committed.offset)
+            records = consumer.poll(_SAMPLE_SECONDS, max_records=_SAMPLED_RECORDS)
+            found = [committed.offset - 1, *(record.offset for record in records)]
+            if any(after - before > 1 for before, after in pairwise(found)):
+                _log.warning(
+                    "%s: %s-%d was not read for longer than its delete.retention.ms, and has gaps, "
+                    "so its table may keep deleted rows; `pabal streams reset` builds it anew",
+                    plan.id,
+                    *partition,
+                )
+
+
+def _config(clients: Clients, topic: str) -> dict[str, str]:
+    """Return the settings of a topic, or none if the user may not see them."""
+    try:
+        entries = clients.admin.describe_configs("topic", topic)
+    except TopicAuthorizationFailedError:
+        return {}
+    return {name: entry.value for name, entry in entries.items() if entry.value is not None}

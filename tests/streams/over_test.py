@@ -1,0 +1,150 @@
+"""Expressions that see other rows, and sliding windows, compared with Polars."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from random import Random
+
+import polars as pl
+import pytest
+
+from pabal.streams import Streams, TestDriver, col, hopping, record, sliding, tumbling
+from streams.random_rows import Row, assert_same, frame_of, results, rows_of
+
+SEEDS = range(3)
+ROLLING = ("sum", "mean", "min", "max", "std", "var", "median")
+
+
+def looking_back(col):
+    return {
+        "total": col("n").cum_sum(),
+        "peak": col("x").cum_max(),
+        "low": col("n").cum_min(),
+        "count": col("n").cum_count(),
+        "before": col("word").shift(),
+        "long_before": col("n").shift(40, fill_value=0),
+        "step": col("at").diff(2),
+        "filled": col("n").forward_fill(),
+        "climb": col("id").diff().cum_sum() + col("id").shift(2),
+        **{name: getattr(col("x"), f"rolling_{name}")(3) for name in ROLLING},
+        "wide": col("n").rolling_max(50, min_samples=2),
+    }
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("key", ["key", None])
+def test_the_rows_so_far(key, seed):
+    def columns(col):
+        return {name: one.over(key) if key else one for name, one in looking_back(col).items()}
+
+    rows = rows_of(seed)
+    found = results(lambda stream: stream.with_columns(**columns(col)), rows, seed)
+    assert_same(found, frame_of(rows).with_columns(**columns(pl.col)), "id")
+
+
+def in_period(col):
+    return {
+        "total": col("n").sum(),
+        "most": col("x").max(),
+        "words": col("word").n_unique(),
+        "median": col("n").median(),
+    }
+
+
+def shuffled(rows, seed):
+    """No row comes more than a minute after a later one."""
+    draw = Random(seed)
+    return sorted(rows, key=lambda row: row.at + timedelta(seconds=draw.randrange(60)))
+
+
+def rolled(rows):
+    frame = frame_of(rows).rolling("at", period="10m", group_by="key").agg(**in_period(pl.col))
+    return frame.unique(["key", "at"])
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_each_row_gets_its_period(seed):
+    rows = rows_of(seed)
+    columns = {
+        name: one.rolling("at", period="10m").over("key", grace=60)
+        for name, one in in_period(col).items()
+    }
+    found = results(lambda stream: stream.with_columns(**columns), shuffled(rows, seed), seed)
+    assert_same(found, frame_of(rows).join(rolled(rows), ["key", "at"], nulls_equal=True), "id")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_sliding_windows(seed):
+    rows = rows_of(seed)
+
+    def build(stream):
+        return stream.group_by("key").window(sliding("10m"), grace=60).agg(**in_period(col))
+
+    expected = rolled(rows).rename({"at": "window_end"})
+    expected = expected.with_columns(window_start=pl.col("window_end") - timedelta(minutes=10))
+    assert_same(results(build, shuffled(rows, seed), seed), expected, "key", "window_end")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_each_row_gets_its_tumbling_window(seed):
+    rows, window = rows_of(seed), {"window": tumbling("5m"), "grace": 60}
+    columns = {name: one.over("key", **window) for name, one in in_period(col).items()}
+    found = results(lambda stream: stream.with_columns(**columns), shuffled(rows, seed), seed)
+    start = pl.col("at").dt.truncate("5m")
+    expected = {name: one.over("key", start) for name, one in in_period(pl.col).items()}
+    assert_same(found, frame_of(rows).with_columns(**expected), "id")
+
+
+def test_the_top_of_a_window_comes_as_soon_as_that_closes():
+    program = Streams("hot")
+    counts = program.stream("in", str).group_by("value").window(hopping(20, 10))
+    counts = counts.agg(n=col("value").len())
+    counts.filter(col("n") == col("n").max().over("window_end")).select("value", "n").to("out")
+    test = TestDriver(program)
+    test.send("in", "a", "b", "b", "c", "c", at=0)
+    test.send("in", "a", at=10_000)
+    assert sorted(test.read("out"), key=str) == [{"value": "b", "n": 2}, {"value": "c", "n": 2}]
+
+
+def test_rows_keep_their_keys_format_and_class():
+    program = Streams("changes")
+    numbers = program.stream("in", int)
+    numbers.filter((col("value").diff() != 0).fill_null(True).over(record.key)).to("out")
+    test = TestDriver(program, partitions=3)
+    for key, value in zip("aabab", (1, 1, 1, 2, 1), strict=True):
+        test.send("in", value, key=key)
+    assert [(one.key, one.data) for one in test.read_records("out")] == [
+        ("a", b"1"),
+        ("b", b"1"),
+        ("a", b"2"),
+    ]
+
+
+def test_a_silent_key_leaves_the_state_and_a_late_row_is_counted():
+    program = Streams("slide")
+    window = program.stream("in", int).group_by(record.key).window(sliding(10))
+    window.agg(col("value").sum(), name="sums").to("out")
+    test = TestDriver(program)
+    for key, second in ("a", 1), ("b", 50), ("a", 2), ("b", 51):
+        test.send("in", second, key=key, at=second * 1000)
+    assert [row["value"] for row in test.read("out")] == [1, 50]
+    assert test.dropped().total("late") == 1
+    assert dict(test._read_changelog("slide-sums-changelog"))[b"ra"] is False
+
+
+@pytest.mark.parametrize(
+    ("build", "error", "message"),
+    [
+        (lambda: col("n").sum().over("key"), TypeError, "a stream has no end"),
+        (lambda: col("n").shift(-1), ValueError, "cannot look ahead"),
+        (lambda: col("n").rolling_sum_by("id", "1m"), ValueError, "goes by the event time"),
+        (lambda: col("n").sum().over("key", window=hopping(2, 1)), TypeError, "tumbling or"),
+        (lambda: col("word").cum_sum(), ValueError, "sum.. takes int"),
+        (lambda: col("n").cum_sum().over("kye"), ValueError, "no column 'kye'"),
+        (lambda: col("n").cum_sum().over("key", grace=5), ValueError, "grace= is for"),
+        (lambda: col("n").cum_sum().over("key", window=tumbling(5)), TypeError, "window="),
+    ],
+)
+def test_mistakes(build, error, message):
+    with pytest.raises(error, match=message):
+        Streams("wrong").stream("in", Row, time="at").select(build())
