@@ -37,7 +37,7 @@ from pabal.rows.value_types import (
     structure,
 )
 
-__all__ = ["value_type"]
+__all__ = ["unwrapped", "value_type"]
 
 _SCALARS: dict[object, Kind] = {
     bool: "boolean",
@@ -93,8 +93,8 @@ def value_type(annotation: object, outer: tuple[object, ...] = ()) -> ValueType:
     list[date]
     """
     metadata: list[object] = []
-    inner, is_optional = without_none(_unwrapped(annotation, metadata))
-    value = _required(_unwrapped(inner, metadata), outer)
+    inner, is_optional = without_none(unwrapped(annotation, metadata))
+    value = _required(unwrapped(inner, metadata), outer)
     if rules := metadata_rules(metadata):
         validator = Validator(annotation)
         value = replace(value, own_rules=value.own_rules | rules, validator=validator)
@@ -108,18 +108,19 @@ def _dump_valid(validator: Validator, dump: Callable[[Any], object] | None, valu
     return value if dump is None else dump(value)
 
 
-def _unwrapped(annotation: Any, metadata: list[object]) -> Any:
+def unwrapped(annotation: Any, metadata: list[object]) -> Any:
+    """Return the type inside `Annotated` and the like, whose arguments go to ``metadata``."""
     metadata += getattr(annotation, "__metadata__", ())
     origin = typing.get_origin(annotation)
     if (
         getattr(origin, "__name__", None) in _WRAPPERS
         or getattr(origin, "_name", None) in _WRAPPERS
     ):
-        return _unwrapped(typing.get_args(annotation)[0], metadata)
+        return unwrapped(typing.get_args(annotation)[0], metadata)
     if isinstance(annotation, typing.NewType):
-        return _unwrapped(annotation.__supertype__, metadata)
+        return unwrapped(annotation.__supertype__, metadata)
     if type(annotation).__name__ == "TypeAliasType":
-        return _unwrapped(annotation.__value__, metadata)
+        return unwrapped(annotation.__value__, metadata)
     return annotation
 
 
@@ -137,6 +138,11 @@ def _required(annotation: Any, outer: tuple[object, ...]) -> ValueType:
         load = _SEQUENCES[origin]
         dump = _sorted_set if load in (set, frozenset) else None
         return ValueType(name, "list", members=(item,), load=load, dump=dump)
+    if origin is typing.Literal and any(isinstance(each, enum.Enum) for each in arguments):
+        plain = [each.value if isinstance(each, enum.Enum) else each for each in arguments]
+        load_choice = partial(_choice, tuple(plain), arguments)
+        dump_choice = partial(_choice_value, tuple(plain))
+        return replace(_of_choices(name, plain), load=load_choice, dump=dump_choice)
     if origin is typing.Literal:
         check = partial(_one_of, arguments)
         return replace(_of_choices(name, arguments), load=check, dump=check)
@@ -267,6 +273,14 @@ def _one_of(choices: tuple[object, ...], value: object) -> object:
     return value
 
 
+def _choice(values: tuple[object, ...], choices: tuple[object, ...], value: object) -> object:
+    return choices[values.index(_one_of(values, value))]
+
+
+def _choice_value(values: tuple[object, ...], choice: object) -> object:
+    return _one_of(values, choice.value if isinstance(choice, enum.Enum) else choice)
+
+
 def _value_of(cls: Any, member: object) -> object:
     return cls(member).value
 
@@ -371,6 +385,8 @@ def _as_model(validator: Validator, found: ClassFields, rechecks: bool, value: o
 
 def _member(field: ClassField, outer: tuple[object, ...]) -> Member:
     value = value_type(resolve(field.annotation, field.owner), outer)
+    if is_pydantic(field.owner):
+        _refuse_plain_enums(field.annotation)
     default = field.make_default() if field.make_default else None
     varies = False
     if field.may_be_absent or (field.make_default and default is None):
@@ -385,6 +401,17 @@ def _member(field: ClassField, outer: tuple[object, ...]) -> Member:
         varies = data != value.to_json_data(field.make_default()) or _reads_clock(field, default)
         default_json = None if varies else to_json(data)
     return Member(field.column, field.attribute, value, field.make_default, default_json, varies)
+
+
+def _refuse_plain_enums(annotation: object) -> None:
+    """Pydantic compares a Literal's member with the JSON value, so no record would be valid."""
+    for each in typing.get_args(annotation) if typing.get_origin(annotation) else ():
+        if isinstance(each, enum.Enum) and each != each.value:
+            raise TypeError(
+                f"pydantic cannot read Literal[{each}] from JSON; "
+                f"derive {type(each).__name__} from str and Enum"
+            )
+        _refuse_plain_enums(each)
 
 
 def _reads_clock(field: ClassField, default: object) -> bool:

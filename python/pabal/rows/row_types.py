@@ -12,7 +12,9 @@ from pabal.rows.annotated_types import value_type
 from pabal.rows.checks import checking, record_reader, unchecked
 from pabal.rows.column_types import Field, Format, Schema, Type
 from pabal.rows.frames import arrow_table
+from pabal.rows.kinds import Kinds
 from pabal.rows.rules import Rule
+from pabal.rows.unions import kinds_of
 from pabal.rows.value_types import ValueType, codec, of_column, raise_first, structure
 
 __all__ = ["RowType", "column_type", "entering", "row_type", "typed", "untyped"]
@@ -48,6 +50,7 @@ class RowType:
     value: ValueType  # A structure. It may lack some of the columns; see `typed`.
     applied: frozenset[Rule] = frozenset()  # The rules that earlier steps have applied to the rows.
     is_unchecked: bool = False  # The rules of the class are applied when its objects are made.
+    kinds: Kinds | None = None  # Of a union of classes. `value` then only has columns and rules.
 
     @property
     def reader(self) -> Callable[[bytes], object] | None:
@@ -56,12 +59,15 @@ class RowType:
 
     def as_input(self) -> RowType:
         """Return the type that writes the records for a source, and leaves the rules to it."""
-        return self if self.reader is None else replace(self, value=unchecked(self.value))
+        if self.kinds is None:
+            return replace(self, value=_as_input(self.value, self.format))
+        values = tuple(_as_input(each, self.format) for each in self.kinds.values)
+        return replace(self, kinds=replace(self.kinds, values=values))
 
     @property
-    def codec(self) -> _core.RowCodec:
+    def codec(self) -> _core.RowCodec | Kinds:
         """The converter between frames and objects, which reports failures row by row."""
-        return codec(self.value, self.format == "plain")
+        return self.kinds or codec(self.value, self.format == "plain")
 
     def objects(self, frame: _core.Frame) -> list[Any]:
         """Return an object for each row.
@@ -84,7 +90,11 @@ class RowType:
             If a column or value does not fit its field.
         """
         if (table := arrow_table(rows)) is not None:
-            return _core.Frame.from_arrow(table, self.schema)
+            schema = self.schema
+            if self.kinds is not None:  # Each class has its own defaults for the missing columns.
+                names = getattr(table, "column_names", None) or getattr(table, "columns", ())
+                schema = tuple(each for each in schema if each.is_required or each.name in names)
+            return _core.Frame.from_arrow(table, schema)
         frame, failures = self.codec.frame(rows)
         raise_first(failures)
         return frame
@@ -101,6 +111,10 @@ class RowType:
         return _with_nones(values, self.objects(frame))
 
 
+def _as_input(value: ValueType, format: Format) -> ValueType:
+    return value if record_reader(value, format) is None else unchecked(value)
+
+
 def _with_nones(pattern: Iterable[object], others: Iterable[Any]) -> list[Any]:
     remaining = iter(others)
     return [None if each is None else next(remaining) for each in pattern]
@@ -109,14 +123,18 @@ def _with_nones(pattern: Iterable[object], others: Iterable[Any]) -> list[Any]:
 def row_type(annotation: object) -> RowType:
     """Return the row type for an annotation.
 
-    The fields of a class are columns, in the JSON format. Any other type, such as str or dict, is
-    the column "value" in the plain format.
+    The fields of a class are columns, in the JSON format, and so are those of all classes of a
+    union. Any other type, such as str or dict, is the column "value" in the plain format.
 
     Raises
     ------
     TypeError
         If the type, or that of a field, is not supported.
     """
+    if (kinds := kinds_of(annotation)) is not None:
+        rules = frozenset[Rule]().union(*(each.rules for each in kinds.values))
+        value = replace(untyped(kinds.schema).value, own_rules=rules)
+        return RowType(annotation, kinds.name, kinds.schema, "json", value, rules, kinds=kinds)
     value = value_type(annotation)
     if value.kind == "structure":
         value = replace(value, is_optional=False)
@@ -168,6 +186,11 @@ def entering(rows: RowType, applied: frozenset[Rule], where: str) -> RowType:
         If the rows have passed some of the class's validators, but not all of its rules.
     """
     rules = rows.value.rules
+    if rows.kinds is not None:
+        # Columns do not show whether a row has the fields that its own class requires.
+        alone = (replace(rows, name=x.name, value=x, kinds=None) for x in rows.kinds.values)
+        kinds = replace(rows.kinds, values=tuple(entering(x, applied, where).value for x in alone))
+        return replace(rows, kinds=kinds, applied=applied | rules, is_unchecked=True)
     repeated = sorted(rule.name for rule in rules & applied if rule.kind == "change")
     if repeated and any(rule.kind != "native" for rule in rules - applied):
         raise TypeError(

@@ -37,6 +37,8 @@ from pabal.streams.table import Table
 from pabal.streams.windows import optional_microseconds
 
 if TYPE_CHECKING:
+    from types import UnionType
+
     from typing_extensions import Unpack
 
     from pabal.registry_client import RegistryClient
@@ -112,7 +114,7 @@ class Streams:
     def stream(
         self,
         topic: str,
-        kind: type[T] | None = None,
+        kind: type[T] | UnionType | None = None,
         *,
         time: Expr | str | None = None,
         idle: Duration | None = None,
@@ -130,6 +132,8 @@ class Streams:
             It has to exist when the program starts.
         kind : type, optional
             A dataclass, TypedDict or pydantic model for values in JSON: its fields are the columns.
+            A union such as ``Click | Purchase`` has the columns of all its classes, which a field
+            with a ``Literal`` tells apart; see `Stream.of_type`.
             ``str``, ``bytes``, ``int``, ``float`` and ``dict`` give the single column ``value``.
             By default the columns and the key are those that the topic's source or its schema
             declares, which needs the program's ``servers``.
@@ -169,7 +173,7 @@ class Streams:
     def table(
         self,
         topic: str,
-        kind: type[T] | None = None,
+        kind: type[T] | UnionType | None = None,
         *,
         everywhere: bool = False,
         history: Duration | None = HISTORY,

@@ -100,6 +100,8 @@ class Reading:
                 )
             return _fields({name: types[name] for name in names}), True
         declared = row_type(key)
+        if declared.kinds is not None:
+            raise TypeError(f"key= takes one class, not the union {declared.name}")
         if declared.format == "json":
             return _fields({field.name: field.type for field in declared.schema}), True
         return _fields({"": declared.schema[0].type}), False

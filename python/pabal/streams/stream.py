@@ -14,6 +14,7 @@ from pabal.streams.flow import Flow, condition_of, filtered
 from pabal.streams.functions import stateless
 from pabal.streams.joins import How, Join, Within
 from pabal.streams.node import Exprs, Node, Row, key_of, labelled
+from pabal.streams.of_type import of_type
 from pabal.streams.table import Table
 from pabal.streams.windows import microseconds
 
@@ -110,6 +111,20 @@ class Stream(Flow[T]):
         Word(text='tea')
         """
         return Stream(self._typed(kind))
+
+    def of_type(self, kind: type[U]) -> Stream[U]:
+        """Keep the rows of one class of a union, or of several, with only their own columns.
+
+        Examples
+        --------
+        >>> from typing import Literal, TypedDict
+        >>> from pabal.streams import Streams
+        >>> Click = TypedDict("Click", {"type": Literal["click"], "url": str})
+        >>> Purchase = TypedDict("Purchase", {"type": Literal["purchase"], "amount": int})
+        >>> Streams("shop").stream("events", Click | Purchase).of_type(Click)
+        <pabal.streams.Stream events (type: str, url: str)>
+        """
+        return Stream(of_type(self._node, kind))
 
     def explode(self, column: str) -> Stream[Row]:
         """Make a row of each item of a list. An empty list gives no row.

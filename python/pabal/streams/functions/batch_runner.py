@@ -105,4 +105,6 @@ class BatchRunner:
                 "Pass returns= with a class that has the result's columns"
             )
         values = _core.Frame.from_arrow(table, self.result.schema)
-        return values if self.checked is None else self.result.frame(self.checked.objects(values))
+        if self.checked is None:
+            return values
+        return values.with_columns(self.result.frame(self.checked.objects(values)))

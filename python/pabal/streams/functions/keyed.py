@@ -15,6 +15,7 @@ from pabal.rows.class_fields import class_fields
 from pabal.rows.column_types import Schema
 from pabal.rows.row_types import RowType
 from pabal.rows.type_hints import shown
+from pabal.rows.unions import classes_of
 from pabal.rows.value_types import FieldError, Member, ValueType, raise_first
 from pabal.streams.functions.context import RECORD_COLUMNS, Context
 from pabal.streams.functions.keyed_runner import KeyedRunner, Slot
@@ -114,7 +115,7 @@ def _method(signature: Signature, *arguments: str) -> Callable[..., object]:
 
 
 def _result_of(label: str, methods: Iterable[Signature]) -> object:
-    """The one type of rows that the annotations of the methods name."""
+    """The one type of rows, or the union of classes, that the annotations of the methods name."""
     found: list[object] = []
     for returned in (method.returned() for method in methods):
         is_union = typing.get_origin(returned) in (typing.Union, types.UnionType)
@@ -122,6 +123,8 @@ def _result_of(label: str, methods: Iterable[Signature]) -> object:
             row = item_of(choice) or choice
             if row not in (UNKNOWN, types.NoneType, *found):
                 found.append(row)
+    if len(found) > 1 and all(map(classes_of, found)):
+        return typing.Union[tuple(found)]  # noqa: UP007 - not an annotation
     if len(found) > 1:
         raise TypeError(
             f"{label}: the results must be of one type, not {' and '.join(map(shown, found))}"

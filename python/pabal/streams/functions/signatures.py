@@ -6,11 +6,13 @@ import inspect
 import typing
 from collections import abc
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 from pabal.rows.class_fields import class_fields
 from pabal.rows.row_types import RowType, row_type, typed
 from pabal.rows.type_hints import name_of, resolve, shown, without_none
+from pabal.rows.unions import classes_of, kinds_of
 from pabal.streams.functions.context import Context
 
 __all__ = ["UNKNOWN", "Signature", "item_of"]
@@ -86,7 +88,15 @@ class Signature:
         """Return the type in which a parameter gets the rows of a stream."""
         annotation = self.parameter(index)
         wanted, _ = without_none(annotation)
-        if class_fields(wanted) is not None:
+        classes = classes_of(wanted)
+        if stream.kinds is not None and classes:
+            fitting = [x for x in stream.kinds.classes if not set(classes).isdisjoint(x.__mro__)]
+            if fitting:  # The others fail, unless a filter has removed them.
+                return replace(stream, kinds=stream.kinds.only(fitting))
+        if len(classes) > 1:
+            is_own = not set(classes).isdisjoint(getattr(stream.annotation, "__mro__", ()))
+            is_other = not is_own and _has_columns_of(stream, wanted)
+        elif class_fields(wanted) is not None:
             is_other = wanted not in getattr(stream.annotation, "__mro__", ())
         elif stream.format == "plain":
             is_other = wanted is stream.annotation and annotation is not wanted  # Also takes None.
@@ -124,6 +134,16 @@ class Signature:
             return row_type(annotation)
         except TypeError as error:
             raise TypeError(f"{self.label}: {error}") from None
+
+
+def _has_columns_of(stream: RowType, union: object) -> bool:
+    """Whether the rows can be those of a union. Otherwise it only says what a function accepts."""
+    try:
+        kinds = kinds_of(union)
+    except TypeError:
+        return False
+    names = {field.name for field in stream.schema}
+    return kinds is not None and all(field.name in names for field in kinds.schema)
 
 
 def item_of(annotation: object) -> Any:

@@ -6,7 +6,7 @@ function does not fit, so that a mistake shows on the line that made it.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -14,11 +14,12 @@ from pabal import _core
 from pabal.arguments import whole
 from pabal.duration import Duration, seconds
 from pabal.rows.column_types import Schema
+from pabal.rows.kinds import Errors, Kinds, with_types
 from pabal.rows.row_types import RowType, entering, row_type, untyped
 from pabal.rows.type_hints import shown, without_none
 from pabal.serializers import Deserializer, Serializer, json_serializer, serialized
 from pabal.streams.functions.batch_runner import BatchRunner, table_maker
-from pabal.streams.functions.calls import Call, Outcome, Runner
+from pabal.streams.functions.calls import Call, Outcome, Runner, failure
 from pabal.streams.functions.context import RECORD_COLUMNS
 from pabal.streams.functions.row_runners import (
     Collect,
@@ -32,6 +33,7 @@ from pabal.streams.functions.signatures import UNKNOWN, Signature, item_of
 
 __all__ = [
     "Call",
+    "conversion_call",
     "filter_call",
     "flat_map_call",
     "key_serializer_call",
@@ -133,15 +135,36 @@ def source_call(deserializer: Deserializer | None, result: RowType) -> Call | No
 
     A deserializer may return a dict for an object.
     """
+    rows = row_type(bytes)
     if deserializer is not None:
         label, read = Signature("deserializer", deserializer).label, deserializer
+    elif result.kinds is not None:
+        read_batch = partial(_read_kinds, result.kinds)
+        return Call(result.name, result, rows.schema, (), lambda: read_batch)
     elif (reader := result.reader) is not None:
         label, read = result.name, reader
     else:
         return None
-    rows = row_type(bytes)
     runner = RowRunner(label, read, Rows(rows, False), partial(one_result, result, False))
     return Call(label, result, rows.schema, (), lambda: runner)
+
+
+def _read_kinds(kinds: Kinds, records: _core.Frame) -> Outcome:
+    return _outcome(*kinds.read(records.column("value")))
+
+
+def conversion_call(label: str, columns: Schema, result: RowType) -> Call:
+    """Gives columns the types and defaults that they have in a class."""
+
+    def convert(frame: _core.Frame) -> Outcome:
+        errors: Errors = []
+        return _outcome(*with_types(result.schema, range(len(frame)), frame, errors), errors)
+
+    return Call(label, result, columns, (), lambda: convert)
+
+
+def _outcome(rows: Sequence[int], values: _core.Frame, errors: Errors) -> Outcome:
+    return Outcome(values, rows, [failure(row, error, field) for row, field, error in errors])
 
 
 def typed_call(rows: RowType) -> Call:
