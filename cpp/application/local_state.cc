@@ -10,8 +10,10 @@ LocalState::LocalState(SavedPartition saved, bool is_queryable)
 
 IoStatus LocalState::save(const std::vector<Mark>& marks) {
     IoStatus written;
-    state_.save(
-        [&](std::span<streams::Slot* const> slots) { written = saved_.write(slots, marks); });
+    state_.save([&](auto ranges, auto slots) {
+        written = saved_.remove(ranges);
+        if (written.ok()) written = saved_.write(slots, marks);
+    });
     return written;
 }
 

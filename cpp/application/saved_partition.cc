@@ -65,6 +65,12 @@ IoResult<std::vector<Mark>> SavedPartition::marks() const {
     return marks;
 }
 
+IoStatus SavedPartition::remove(std::span<const streams::KeyRange> ranges) {
+    io::StoreBatch batch;
+    for (const auto& [first, end] : ranges) batch.remove_range(key_of(first), key_of(end));
+    return batch.empty() ? IoStatus() : store_->write(batch, io::Durability::logged);
+}
+
 IoStatus SavedPartition::write(std::span<streams::Slot* const> slots,
                                const std::vector<Mark>& marks) {
     wire::Writer out;
@@ -77,9 +83,9 @@ IoStatus SavedPartition::write(std::span<streams::Slot* const> slots,
     const std::string marks_value(out.take_bytes().text());
     std::string key = prefix_;
     return store_->write_sorted(1 + slots.size(), [&](std::size_t index) -> io::Store::Change {
-        constexpr std::size_t ahead = 8;
+        constexpr std::size_t ahead = 12;
         if (index == 0) return {marks_key_, marks_value};
-        if (index + ahead < slots.size()) __builtin_prefetch(slots[index + ahead]);
+        if (index + ahead < slots.size()) slots[index + ahead]->prefetch();
         const streams::Slot& slot = *slots[index - 1];
         key.resize(prefix_.size());
         return {key += slot.key(), slot.exists() ? slot.value() : std::string_view()};

@@ -44,6 +44,8 @@ public:
     // Returns no marks if nothing is saved.
     IoResult<std::vector<Mark>> marks() const;
 
+    // This may come before the marks that cover it: the changelog removes the keys too.
+    IoStatus remove(std::span<const streams::KeyRange> ranges);
     // Writes the slots, which are sorted, together with the marks.
     IoStatus write(std::span<streams::Slot* const> slots, const std::vector<Mark>& marks);
     // Removes the state and its marks.

@@ -1,6 +1,7 @@
 #include "streams/evicted_keys.h"
 
 #include <utility>
+#include <vector>
 
 #include "streams/slot_table.h"
 
@@ -25,23 +26,20 @@ EvictedKeys::EvictedKeys(SavedState* saved) : saved_(*saved) {
     if (spaces_.any()) forget();
 }
 
-void EvictedKeys::add(std::string_view key, std::size_t expected) {
-    spaces_.set(static_cast<unsigned char>(key.front()));
-    filter_.add(SlotTable::hash(key), expected, most_bytes_);
-}
-
 void EvictedKeys::missed(std::size_t count) {
     if (!unread_ || (missed_count_ += count) < misses_per_reading) return;
-    std::size_t left = std::exchange(missed_count_, 0) * keys_per_miss;
+    const std::size_t count_to_read = std::exchange(missed_count_, 0) * keys_per_miss;
+    std::vector<std::uint64_t> hashes;
     const std::string from = *std::exchange(unread_, std::nullopt);
     saved_.scan("", from, [&](std::string_view key, std::string_view) {
-        if (left == 0) {
+        if (hashes.size() == count_to_read) {
             unread_ = key;
             return false;
         }
-        add(key, left--);
+        hashes.push_back(SlotTable::hash(key));
         return true;
     });
+    add(hashes, count_to_read);
 }
 
 void EvictedKeys::removed(std::size_t count) {

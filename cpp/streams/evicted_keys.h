@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -27,8 +28,11 @@ public:
     void prefetch(std::uint64_t hashed) const { filter_.prefetch(hashed); }
     std::size_t memory_bytes() const { return filter_.memory_bytes(); }
 
-    // `expected` is the number of keys that may follow.
-    void add(std::string_view key, std::size_t expected);
+    // Keys are added in two steps. `expected` is the number of those that may follow.
+    void add_space(char space) { spaces_.set(static_cast<unsigned char>(space)); }
+    void add(std::span<const std::uint64_t> hashes, std::size_t expected) {
+        filter_.add(hashes, expected, most_bytes_);
+    }
     // Reports keys that `may_have` admitted, but the disk lacked.
     void missed(std::size_t count);
     // Reports keys that were removed from the disk. The filter cannot forget them, so it is built

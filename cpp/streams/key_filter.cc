@@ -31,17 +31,24 @@ void KeyFilter::prefetch(std::uint64_t hashed) const {
     for (const auto& level : levels_) __builtin_prefetch(&level[word_of(hashed, level)]);
 }
 
-void KeyFilter::add(std::uint64_t hashed, std::size_t expected, std::size_t most_bytes) {
-    if (may_contain(hashed)) return;
-    if (++size_ > word_count_ * keys_per_word) {
-        const std::size_t wanted = std::max(2 * word_count_, expected / keys_per_word);
-        const std::size_t allowed = std::max(most_bytes / sizeof hashed, word_count_) - word_count_;
-        if (levels_.empty() || allowed >= word_count_) {
-            const std::size_t count = std::max(std::min(wanted, allowed), fewest_words);
-            word_count_ += levels_.emplace_back(count).size();
-        }
+void KeyFilter::add(std::span<const std::uint64_t> hashes, std::size_t expected,
+                    std::size_t most_bytes) {
+    constexpr std::size_t ahead = 16;
+    for (std::size_t index = 0; index < hashes.size(); ++index) {
+        if (index + ahead < hashes.size()) prefetch(hashes[index + ahead]);
+        const std::uint64_t hashed = hashes[index];
+        if (may_contain(hashed)) continue;
+        if (++size_ > word_count_ * keys_per_word) grow(expected, most_bytes);
+        levels_.back()[word_of(hashed, levels_.back())] |= bits_of(hashed);
     }
-    levels_.back()[word_of(hashed, levels_.back())] |= bits_of(hashed);
+}
+
+void KeyFilter::grow(std::size_t expected, std::size_t most_bytes) {
+    const std::size_t wanted = std::max(2 * word_count_, expected / keys_per_word);
+    const std::size_t allowed =
+        std::max(most_bytes / sizeof(std::uint64_t), word_count_) - word_count_;
+    if (allowed < word_count_) return;
+    word_count_ += levels_.emplace_back(std::max(std::min(wanted, allowed), fewest_words)).size();
 }
 
 }  // namespace pabal::streams

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 namespace pabal::streams {
@@ -14,12 +15,14 @@ public:
     void prefetch(std::uint64_t hashed) const;
     // If the filter is full, it grows to take `expected` more keys, as far as `most_bytes` allows.
     // Beyond that it admits more and more other keys.
-    void add(std::uint64_t hashed, std::size_t expected, std::size_t most_bytes);
+    void add(std::span<const std::uint64_t> hashes, std::size_t expected, std::size_t most_bytes);
 
     std::size_t size() const { return size_; }
     std::size_t memory_bytes() const { return word_count_ * sizeof(std::uint64_t); }
 
 private:
+    void grow(std::size_t expected, std::size_t most_bytes);
+
     // All bits of a key are in one word of the level that was the last when it was added.
     std::vector<std::vector<std::uint64_t>> levels_;
     std::size_t word_count_ = 0;

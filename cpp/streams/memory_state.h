@@ -26,7 +26,9 @@ public:
     }
 
     void save(State* state) {
-        state->save([this](std::span<Slot* const> slots) {
+        state->save([this](std::span<const KeyRange> ranges, std::span<Slot* const> slots) {
+            for (const auto& [first, end] : ranges)
+                entries_.erase(entries_.lower_bound(first), entries_.lower_bound(end));
             for (const Slot* slot : slots) {
                 if (slot->exists()) {
                     entries_[std::string(slot->key())] = slot->value();

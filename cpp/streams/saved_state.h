@@ -5,9 +5,15 @@
 #include <cstddef>
 #include <functional>
 #include <span>
+#include <string>
 #include <string_view>
 
 namespace pabal::streams {
+
+struct KeyRange {
+    std::string first;
+    std::string end;
+};
 
 class SavedState {
 public:

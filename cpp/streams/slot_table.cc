@@ -45,9 +45,7 @@ void SlotTable::prefetch_slot(std::uint64_t hashed) const {
     const std::uint32_t tag = tag_of(hashed);
     std::size_t at = home_of(tag);
     while (tags_[at] != 0 && tags_[at] != tag) at = after(at);
-    if (tags_[at] == 0) return;
-    __builtin_prefetch(slots_[at]);
-    __builtin_prefetch(slots_[at]->bytes() + 48);
+    if (tags_[at] != 0) slots_[at]->prefetch();
 }
 
 Slot* SlotTable::add(std::string_view key, std::uint64_t hashed, std::size_t value_bytes) {
@@ -113,8 +111,7 @@ void SlotTable::for_each(const std::function<void(Slot*)>& visit) const {
     for (const Chunk& chunk : log_) chunk.for_each(visit);
 }
 
-void SlotTable::sweep(std::size_t bytes, const std::function<bool(Slot*)>& stays,
-                      const std::function<void()>& follow) {
+void SlotTable::sweep(std::size_t bytes, const Stays& stays, const std::function<void()>& follow) {
     std::vector<Chunk> chunks;
     for (std::size_t taken = 0; taken < bytes && !log_.empty(); log_.pop_front())
         taken += chunks.emplace_back(std::move(log_.front())).bytes.size();
@@ -124,11 +121,12 @@ void SlotTable::sweep(std::size_t bytes, const std::function<bool(Slot*)>& stays
     for (const Chunk& chunk : chunks) {
         swept.clear();
         chunk.for_each([&](Slot* slot) {
-            const Slot* successor = stays(slot) ? moved(slot) : nullptr;
+            const std::uint64_t hashed = hash(slot->key());
+            const Slot* successor = stays(slot, hashed) ? moved(slot) : nullptr;
             clear_value(slot);
             slot->is_swept_ = true;
             set_pointer(slot->room(), successor);
-            swept.emplace_back(hash(slot->key()), slot);
+            swept.emplace_back(hashed, slot);
         });
         replace(swept);
     }
@@ -154,7 +152,7 @@ Slot* SlotTable::moved(Slot* slot) {
 }
 
 void SlotTable::replace(std::span<const std::pair<std::uint64_t, Slot*>> swept) {
-    constexpr std::size_t ahead = 8;
+    constexpr std::size_t ahead = 16;
     for (std::size_t index = 0; index < swept.size(); ++index) {
         if (index + ahead < swept.size()) prefetch_bucket(swept[index + ahead].first);
         const auto [hashed, slot] = swept[index];

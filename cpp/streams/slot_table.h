@@ -25,6 +25,12 @@ public:
         return is_outside_ ? *outside() : std::string_view(bytes() + key_bytes_, value_bytes_);
     }
 
+    // Starts to load the slot, and as much of its key and value as most have.
+    void prefetch() const {
+        __builtin_prefetch(this);
+        __builtin_prefetch(bytes() + 52);
+    }
+
     // A mark for the step that owns the state. Returns what it was before.
     bool mark(bool is_marked) {
         const bool was_marked = is_marked_;
@@ -91,8 +97,8 @@ public:
     // Frees the oldest chunks, of at least `bytes`. Their slots move if `stays` returns true for
     // them, and are dropped otherwise. Then `follow` has to pass every list of slots to
     // `update`.
-    void sweep(std::size_t bytes, const std::function<bool(Slot*)>& stays,
-               const std::function<void()>& follow);
+    using Stays = std::function<bool(Slot*, std::uint64_t hashed)>;
+    void sweep(std::size_t bytes, const Stays& stays, const std::function<void()>& follow);
     // Removes the slots that were dropped, and replaces those that have moved.
     static void update(std::vector<Slot*>* slots);
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -29,6 +30,7 @@ inline std::uint64_t digest_of(std::string_view key, std::size_t depth) {
     return (load_big_endian<std::uint64_t>(bytes.data()) & ~std::uint64_t{0xff}) | count;
 }
 
+// An item that is a pointer needs a method `prefetch`.
 template <class Item, class KeyOf>
 void sort_by_key(std::vector<Item>* items, KeyOf key_of) {
     using Entry = std::pair<std::uint64_t, Item>;
@@ -41,7 +43,13 @@ void sort_by_key(std::vector<Item>* items, KeyOf key_of) {
     while (!ties.empty()) {
         const auto [range, depth] = ties.back();
         ties.pop_back();
-        for (Entry& entry : range) entry.first = digest_of(key_of(entry.second), depth);
+        for (std::size_t index = 0; index < range.size(); ++index) {
+            if constexpr (std::is_pointer_v<Item>) {
+                constexpr std::size_t ahead = 16;
+                if (index + ahead < range.size()) range[index + ahead].second->prefetch();
+            }
+            range[index].first = digest_of(key_of(range[index].second), depth);
+        }
         const auto is_less = [](const Entry& a, const Entry& b) { return a.first < b.first; };
         if (!std::ranges::is_sorted(range, is_less)) std::ranges::sort(range, is_less);
         for (std::size_t first = 0, end = 0; first < range.size(); first = end) {

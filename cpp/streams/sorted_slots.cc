@@ -21,7 +21,7 @@ SortedSlots::Cursor::Cursor(Leaves::const_iterator leaf, Leaves::const_iterator 
 
 void SortedSlots::Cursor::next() {
     constexpr std::size_t ahead = 8;
-    if (index_ + ahead < leaf_->second.size()) __builtin_prefetch(leaf_->second[index_ + ahead]);
+    if (index_ + ahead < leaf_->second.size()) leaf_->second[index_ + ahead]->prefetch();
     *this = Cursor(leaf_, end_, index_ + 1);
 }
 

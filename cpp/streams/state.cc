@@ -241,7 +241,39 @@ void State::erase_found(std::string_view key) {
     begin_change(added);
 }
 
+void State::erase_for_good(KeyRange range, std::span<const std::string_view> keys) {
+    std::vector<std::uint64_t> hashes(keys.size() + 2 * keys_ahead);
+    std::ranges::transform(keys, hashes.begin(), SlotTable::hash);
+    const std::size_t count = erased_on_disk_.size();
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+        slots_.prefetch_bucket(hashes[index + 2 * keys_ahead]);
+        slots_.prefetch_slot(hashes[index + keys_ahead]);
+        if (Slot* found = slots_.find(keys[index], hashes[index])) {
+            erase(found);
+        } else {
+            erased_on_disk_.push_back(replaced_bytes_.copy(keys[index]));
+        }
+    }
+    if (erased_on_disk_.size() == count) return;
+    const auto before = std::ranges::find(erased_ranges_, range.first, &KeyRange::end);
+    if (before == erased_ranges_.end()) return erased_ranges_.push_back(std::move(range));
+    before->end = std::move(range.end);
+}
+
+void State::for_each_change(const std::function<void(const Record&)>& visit) const {
+    for (const std::string_view key : erased_on_disk_) visit({key});
+    for (const Slot* slot : changes_) {
+        if (slot->exists_) {
+            visit({slot->key(), slot->value()});
+        } else if (slot->is_committed_) {  // Otherwise the key has come and gone since.
+            visit({slot->key()});
+        }
+    }
+}
+
 void State::committed() {
+    evicted_.removed(erased_on_disk_.size());
+    erased_on_disk_.clear();
     for (Slot* slot : changes_) note_committed(slot);
     changes_.clear();
     replaced_.clear();
@@ -280,7 +312,7 @@ void State::restore(std::span<const Record> records) {
     drop_gone_slots();
 }
 
-void State::save(const std::function<void(std::span<Slot* const>)>& write) {
+void State::save(const Write& write) {
     ASSERT(changes_.empty(), "only committed state is saved");
     std::vector<Slot*> slots = std::exchange(unsaved_, {});
     std::size_t removed_count = 0;
@@ -292,7 +324,7 @@ void State::save(const std::function<void(std::span<Slot* const>)>& write) {
         return was_gone;
     });
     sort_by_key(&slots, [](const Slot* slot) { return slot->key(); });
-    write(slots);
+    write(std::exchange(erased_ranges_, {}), slots);
     evicted_.removed(removed_count);
     drop_gone_slots();
 }
@@ -322,7 +354,9 @@ void State::drop_gone_slots() {
 }
 
 void State::sweep(std::size_t bytes, bool evicts) {
-    const auto stays = [&](Slot* slot) {
+    std::vector<std::uint64_t> evicted;
+    const std::size_t expected = 2 * slots_.size();
+    const auto stays = [&](Slot* slot, std::uint64_t hashed) {
         if (is_gone(*slot)) {
             --gone_count_;
             return false;
@@ -330,13 +364,16 @@ void State::sweep(std::size_t bytes, bool evicts) {
         if (!evicts) return true;
         const bool is_needed = slot->is_used_ || slot->is_unsaved_;
         slot->is_used_ = false;
-        if (!is_needed) evicted_.add(slot->key(), 2 * slots_.size());
-        return is_needed;
+        if (is_needed) return true;
+        evicted_.add_space(slot->key().front());
+        evicted.push_back(hashed);
+        return false;
     };
     slots_.sweep(bytes, stays, [&] {
         SlotTable::update(&unsaved_);
         for (auto& [space, slots] : sorted_) slots.update();
     });
+    evicted_.add(evicted, expected);
 }
 
 std::size_t State::memory_bytes() const {

@@ -57,6 +57,9 @@ public:
     // found.
     void insert(std::string_view key, std::string_view value);
     void erase_found(std::string_view key);
+    // Erases a range, which has exactly these keys. They take no memory until the next save, but
+    // may be found until then, so the range must not be used again.
+    void erase_for_good(KeyRange range, std::span<const std::string_view> keys);
     // As in `SavedState`. `prefix` is not empty, and `visit` must not use the state.
     void scan(std::string_view prefix, std::string_view from, const SavedState::Visit& visit);
 
@@ -67,18 +70,18 @@ public:
 
     // Returns the slots that were changed since the last commit, in the order of the first change.
     const std::vector<Slot*>& changes() const { return changes_; }
-    // Returns false if the key has come and gone since the last commit.
-    static bool belongs_in_changelog(const Slot& slot) {
-        return slot.exists_ || slot.is_committed_;
-    }
+    // Visits the records for the changelog.
+    void for_each_change(const std::function<void(const Record&)>& visit) const;
     void committed();
 
     // The others are for the owner, and only allowed while there is no uncommitted change.
 
     // Applies records of the changelog.
     void restore(std::span<const Record> records);
-    // Passes on the slots that differ from the disk, in the order of their keys.
-    void save(const std::function<void(std::span<Slot* const>)>& write);
+    // Passes on the ranges to remove from the disk, and the slots that differ from it, in the order
+    // of their keys.
+    using Write = std::function<void(std::span<const KeyRange>, std::span<Slot* const>)>;
+    void save(const Write& write);
     // Forgets saved keys that were not used lately, until the state takes at most `most_bytes`.
     // Returns false if it needs a save to get there.
     bool evict(std::size_t most_bytes);
@@ -113,6 +116,8 @@ private:
     std::vector<Slot*> changes_;
     std::vector<Slot*> unsaved_;
     std::size_t gone_count_ = 0;
+    std::vector<KeyRange> erased_ranges_;           // Since the last save.
+    std::vector<std::string_view> erased_on_disk_;  // Since the last commit; in `replaced_bytes_`.
 
     // The committed values of changed keys. Only a query pays for hashing them.
     columns::Arena replaced_bytes_;

@@ -111,15 +111,14 @@ struct Task::Parts {
         const std::size_t topic = plan().stores[store].changelog;
         if (topic == none) return;
         std::vector<Record> records;
-        for (const Slot* slot : state.changes()) {
-            if (!State::belongs_in_changelog(*slot)) continue;
-            const std::string_view value = slot->exists() ? slot->value() : std::string_view();
-            records.push_back(
-                {slot->key(), value, {}, context.now / 1000, -1, context.id.partition});
-            if (records.size() < most_rows_per_pass) continue;
+        state.for_each_change([&](Record record) {
+            record.timestamp = context.now / 1000;
+            record.partition = context.id.partition;
+            records.push_back(record);
+            if (records.size() < most_rows_per_pass) return;
             context.write(topic, records);
             records.clear();
-        }
+        });
         context.write(topic, records);
     }
 

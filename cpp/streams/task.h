@@ -65,7 +65,7 @@ struct TableRows {
 };
 
 // The most rows that a step takes from its state in one pass, unless `Task::pace` says less.
-inline constexpr std::size_t most_rows_per_pass = 8192;
+inline constexpr std::size_t most_rows_per_pass = 32'768;
 
 class Task {
 public:

@@ -144,7 +144,7 @@ def test_the_order_of_a_set_does_not_change_the_text() -> None:
 
 def test_plain_aggregates_need_no_select() -> None:
     aggregations, select = split_aggregates(named_expressions(a.sum(), streams.len()))
-    assert repr([tuple(one) for one in aggregations]) == (
+    assert repr([one[:3] for one in aggregations]) == (
         """[('a', 'sum', col("a")), ('len', 'len', None)]"""
     )
     assert select is None

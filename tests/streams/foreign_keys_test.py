@@ -281,9 +281,10 @@ def test_a_row_that_is_taken_back_leaves_no_rounding_error(function: str) -> Non
 def test_a_row_without_a_group_is_reported_once() -> None:
     failures: list[Failure] = []
     shop = pabal.Streams("shop", on_error=failures.append)
-    shop.table("customers", Customer).group_by("country").agg(col("id").mean()).table("means")
+    by_code = shop.table("customers", Customer).group_by(col("country").cast(int))
+    by_code.agg(col("id").mean()).table("means")
     test = TestDriver(shop)
-    for country, means in (("DE", {"DE": {"id": 1}}), (None, {}), ("FR", {"FR": {"id": 1}})):
+    for country, means in (("49", {49: {"id": 1}}), ("DE", {}), ("33", {33: {"id": 1}})):
         test.send("customers", Customer(1, country), key=1)
         assert rows_of(test.table("means")) == means
-    assert [failure.field for failure in failures] == ["country"]
+    assert [failure.offset for failure in failures] == [1]

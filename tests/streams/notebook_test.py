@@ -107,7 +107,7 @@ def test_the_plan_as_text() -> None:
     assert str(shop).splitlines() == [
         "shop: 2 parts, 1 repartition topic, 1 store",
         "Each repartition adds one commit interval to the latency.",
-        "Records that fail go to dead.",
+        "Records that fail or are late go to dead.",
         "part 0",
         "   0  from(words)",
         "   1  with_key(word)",

@@ -92,11 +92,11 @@ class Reminder:
 
 
 shop = pabal.Streams("shop", dead_letters="shop-dead")
-orders = shop.stream("orders", Order)
+orders = shop.stream("orders", Order, idle=1)
 customers = shop.table("customers", Customer)
-clicks = shop.stream("clicks", Click, time="at")
-views = shop.stream("views", View)
-payments = shop.stream("payments", Payment)
+clicks = shop.stream("clicks", Click, time="at", idle=1)
+views = shop.stream("views", View, idle=1)
+payments = shop.stream("payments", Payment, idle=1)
 movements = shop.stream("movements", Movement)
 
 (

@@ -125,21 +125,21 @@ def test_a_record_of_1970_has_a_window_unless_it_is_late() -> None:
     assert [row["amount"] for row in test.read("late")] == [4]
 
 
-def test_a_null_key_is_a_dead_letter_of_groups_and_tables() -> None:
+def test_a_null_key_is_a_group_but_no_row_of_a_table() -> None:
     program = revenue()
     program.table("prices", int)
     test = TestDriver(program, partitions=2)
     test.send("sales", Sale(None), Sale("a"))
     test.send("prices", 7)
     test.finish()
-    assert sums(test) == [1]
+    assert sums(test) == [1, 1]
     assert len(test.table("prices").scan()) == 0
-    assert test.read("dead") == [b'{"shop":null,"amount":1}', b"7"]
+    assert test.read("dead") == [b"7"]
 
 
 @pytest.mark.parametrize("with_table", [False, True])
-@pytest.mark.parametrize(("how", "kept", "dead"), [("inner", 0, 1), ("left", 1, 0)])
-def test_a_null_key_matches_nothing(with_table: bool, how: Any, kept: int, dead: int) -> None:
+@pytest.mark.parametrize(("how", "kept"), [("inner", 0), ("left", 1)])
+def test_a_null_key_matches_nothing(with_table: bool, how: Any, kept: int) -> None:
     program = Streams("shop", dead_letters="dead")
     sales = program.stream("sales", Sale)
     if with_table:
@@ -152,7 +152,7 @@ def test_a_null_key_matches_nothing(with_table: bool, how: Any, kept: int, dead:
     test.send("sales", Sale(None))
     test.finish()
     assert test.read("out") == [{"shop": None, "amount": 1, "value": None}] * kept
-    assert len(test.read("dead")) == dead
+    assert test.read("dead") == []
 
 
 def test_a_row_waits_for_its_table() -> None:

@@ -342,7 +342,8 @@ Status choose_conversion(Term* term) {
 
 Status check_cast(Term* term) {
     const Type& type = term->written->type;
-    if (!is_ordered(type.kind) || type.form == Form::uuid)
+    const bool is_parsed = term->arguments[0].type.kind == Kind::json;
+    if ((!is_ordered(type.kind) && !is_parsed) || type.form == Form::uuid)
         return refusal(text(term->arguments[0].type) + " cannot be converted to " + name_of(type));
     PABAL_TRY(TimeZone::named(type.zone));
     const bool is_narrow = type.form != Form::usual && type.form != Form::local;

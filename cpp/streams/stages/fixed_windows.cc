@@ -82,9 +82,11 @@ public:
 
 private:
     struct Partial {
-        std::string_view key;
+        std::string_view entry;
         std::string_view value;
         const Bucket* bucket;
+
+        std::string_view key() const { return entry.substr(bucket_prefix_bytes); }
     };
 
     // Where a row goes. Mostly the next row goes there too.
@@ -168,12 +170,12 @@ private:
                                 rest = key;
                                 return false;
                             }
-                            partials.push_back({arena()->copy(key), arena()->copy(value), bucket});
+                            partials.push_back({arena()->copy(entry), arena()->copy(value), bucket});
                             return true;
                         });
         }
-        if (rest) std::erase_if(partials, [&](const Partial& one) { return one.key >= *rest; });
-        remove_finished(partials, end);
+        if (rest) std::erase_if(partials, [&](const Partial& one) { return one.key() >= *rest; });
+        remove_finished(partials, buckets, end, rest);
         if (buckets.size() > 1) std::ranges::stable_sort(partials, {}, &Partial::key);
         if (!aggregate_.emits_updates) yield_window(partials, end);
 
@@ -185,19 +187,22 @@ private:
         return partials.size();
     }
 
-    void remove_finished(const std::vector<Partial>& partials, Time end) {
-        const Bucket* bucket = nullptr;
-        bool is_finished = false;
-        std::string key;
-        for (const Partial& one : partials) {
-            if (std::exchange(bucket, one.bucket) != one.bucket) {
-                is_finished = last_end(*bucket) == end;
-                key = bucket->prefix();
+    // `partials` are sorted by bucket. `rest` is the first key that they lack.
+    void remove_finished(const std::vector<Partial>& partials, std::span<const Bucket* const> buckets,
+                         Time end, const std::optional<std::string>& rest) {
+        auto next = partials.begin();
+        std::vector<std::string_view> entries;
+        for (const Bucket* bucket : buckets) {
+            const bool is_finished = last_end(*bucket) == end;
+            entries.clear();
+            for (; next != partials.end() && next->bucket == bucket; ++next) {
+                if (is_finished) discard(next->value);
+                entries.push_back(next->entry);
             }
-            key.resize(bucket_prefix_bytes);
             if (!is_finished) continue;
-            discard(one.value);
-            state_.erase_found(key += one.key);
+            const std::string prefix = bucket->prefix();
+            const Bucket after{bucket->pane_end, bucket->first_end + 1};
+            state_.erase_for_good({prefix + next_key_, rest ? prefix + *rest : after.prefix()}, entries);
         }
     }
 
@@ -214,7 +219,7 @@ private:
         std::vector<std::string_view> keys;
         columns::Rows groups;
         for (const Partial& one : partials) {
-            if (keys.empty() || keys.back() != one.key) keys.push_back(one.key);
+            if (keys.empty() || keys.back() != one.key()) keys.push_back(one.key());
             groups.push_back(static_cast<std::uint32_t>(keys.size() - 1));
         }
         const std::size_t count = keys.size();
@@ -243,7 +248,7 @@ private:
             std::vector<Partial> partials;
             for (const Slot* slot : state_.find(entries)) {
                 if (slot == nullptr || !slot->exists()) continue;
-                partials.push_back({slot->key().substr(bucket_prefix_bytes), slot->value(), nullptr});
+                partials.push_back({slot->key(), slot->value(), nullptr});
             }
             yield_window(partials, end);
         }

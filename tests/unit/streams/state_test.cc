@@ -71,7 +71,7 @@ TEST(State, KeysThatComeAndGoBetweenSavesTakeNoMemoryAndNeverReachTheDisk) {
     for (int key = 0; key < 100; ++key) state.erase("w" + std::to_string(key));
     state.committed();
     EXPECT_LT(state.memory_bytes(), 200U);
-    state.save([](std::span<Slot* const> slots) { EXPECT_TRUE(slots.empty()); });
+    state.save([](auto, std::span<Slot* const> slots) { EXPECT_TRUE(slots.empty()); });
 }
 
 class CountingDisk : public MemoryState {
