@@ -8,7 +8,7 @@ import importlib
 from pathlib import Path
 
 from benchmarks import page
-from benchmarks.options import Options
+from benchmarks.options import JOBS, KEY_COUNTS, Options
 from benchmarks.servers import Kafka, makers
 
 # Modules with a function run(runs) that prints a table.
@@ -53,13 +53,34 @@ def parse_arguments() -> argparse.Namespace:
         metavar="N",
         help="offsets in offsets, partitions in large_image, or each row's input in streams",
     )
+    add = parser.add_argument_group("options of streams --cell keys").add_argument
+    add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")
+    add(
+        "--keys",
+        nargs="+",
+        type=int,
+        default=KEY_COUNTS,
+        metavar="N",
+        help="its numbers of keys (default %(default)s); up to 10000 they share --records",
+    )
+    add("--kafka-jobs", nargs="+", choices=JOBS, default=(), help="by default those of --jobs")
+    add("--kafka-keys", nargs="+", type=int, default=(), metavar="N", help="by default --keys")
+    add(
+        "--kafka-seconds",
+        type=float,
+        default=Options.kafka_seconds,
+        metavar="SECONDS",
+        help="time limit of a run of Kafka Streams, after its warm-up (default %(default)s)",
+    )
     arguments = parser.parse_args()
     for name in arguments.names:
         if name not in NAMES:
             parser.error(f"unknown benchmark {name}; expected one of {', '.join(NAMES)}")
-    for name in ("runs", "seconds", "soak_minutes", "records"):
+    for name in ("runs", "seconds", "soak_minutes", "records", "kafka_seconds"):
         if (value := getattr(arguments, name)) is not None and value <= 0:
             parser.error(f"--{name.replace('_', '-')} must be positive, got {value}")
+    if (least := min([*arguments.keys, *arguments.kafka_keys])) <= 0:
+        parser.error(f"--keys and --kafka-keys must be positive, got {least}")
     if arguments.resume and arguments.names != ["matrix"]:
         parser.error("--resume continues only matrix: run `python -m benchmarks matrix --resume`")
     if arguments.baseline and not arguments.baseline.is_file():
@@ -82,6 +103,11 @@ def main() -> None:
         cells=arguments.cell,
         baseline=arguments.baseline,
         kafka=measures_sections and not arguments.no_kafka and Kafka in makers(),
+        jobs=arguments.jobs,
+        keys=arguments.keys,
+        kafka_jobs=arguments.kafka_jobs,
+        kafka_keys=arguments.kafka_keys,
+        kafka_seconds=arguments.kafka_seconds,
     )
     for name in names:
         if name in TABLES:

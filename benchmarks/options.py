@@ -7,6 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+# The defaults of the row ``keys`` of ``streams``.
+JOBS = ("sum", "window", "session", "unique", "lookup", "join")
+KEY_COUNTS = (10_000, 100_000, 1_000_000, 10_000_000)
+
 
 @dataclass(frozen=True)
 class Options:
@@ -21,6 +25,11 @@ class Options:
     baseline: Path | None = None
     kafka: bool = True
     resumed: dict[str, Any] | None = None  # The saved results, with --resume.
+    jobs: Sequence[str] = JOBS
+    keys: Sequence[int] = KEY_COUNTS
+    kafka_jobs: Sequence[str] = ()
+    kafka_keys: Sequence[int] = ()
+    kafka_seconds: float = 120
 
     @property
     def brokers(self) -> list[str]:

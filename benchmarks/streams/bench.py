@@ -38,32 +38,38 @@ class Results:
     def __init__(self, consumer: pabal.Consumer, topic: str) -> None:
         self._consumer = consumer
         self._partitions = [(topic, index) for index in range(records.PARTITIONS)]
-        self._batches: list[pabal.ArrowBatch] = []
+        self._batches: list[pabal.ArrowBatch | polars.DataFrame] = []
         self.count = 0
+        self.keep: polars.Expr | None = None  # Other records are neither counted nor checked.
         consumer.assign(self._partitions)
 
     def wait_for(self, count: int) -> None:
         """Reads until there are at least this many records."""
         while self.count < count:
-            assert self._poll(TIMEOUT), f"{count - self.count} of {count} results are missing"
+            assert self.poll(TIMEOUT), f"{count - self.count} of {count} results are missing"
 
     def read_to_end(self) -> None:
         """Reads the records that the topic has now."""
         for partition, end in self._consumer.end_offsets(*self._partitions).items():
             while self._consumer.position(partition) < end:
-                self._poll(0.01)
+                self.poll(0.01)
 
     def check(self, wanted: polars.DataFrame) -> None:
         """Asserts that the topic has these results and no others."""
         self.read_to_end()
-        frames = (polars.DataFrame(batch).select("key", "value") for batch in self._batches)
-        records.check(polars.concat(frames), wanted)
+        records.check(polars.concat(map(_frame, self._batches)), wanted)
 
-    def _poll(self, timeout: float) -> int:
+    def poll(self, timeout: float) -> int:
+        """Reads one batch, and returns its number of records."""
         if batch := self._consumer.poll_arrow(timeout):
-            self._batches.append(batch)
-            self.count += len(batch)
+            kept = batch if self.keep is None else _frame(batch).filter(self.keep)
+            self._batches.append(kept)
+            self.count += len(kept)
         return len(batch)
+
+
+def _frame(batch: pabal.ArrowBatch | polars.DataFrame) -> polars.DataFrame:
+    return polars.DataFrame(batch).select("key", "value")
 
 
 class Bench:
@@ -71,7 +77,7 @@ class Bench:
 
     def __init__(self, stack: ExitStack, options: Options) -> None:
         self.runs = range(options.runs)
-        self._compares = options.kafka
+        self.options = options
         self._numbers = itertools.count()
         self.servers = f"127.0.0.1:{stack.enter_context(closing(Pabal(BROKER))).port}"
         self.admin = stack.enter_context(pabal.Admin(self.servers))
@@ -81,7 +87,7 @@ class Bench:
 
     def others(self, *systems: str) -> list[str]:
         """Returns those of the systems that pabal is compared with."""
-        return [system for system in systems if self._compares and is_available(system)]
+        return [system for system in systems if self.options.kafka and is_available(system)]
 
     def create_topic(self, name: str) -> str:
         """Creates a topic, and returns its name."""

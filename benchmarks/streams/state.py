@@ -6,6 +6,8 @@ import shutil
 import time
 from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
 
 import polars
 
@@ -32,6 +34,8 @@ def state(bench: Bench, count: int) -> Iterator[Figure]:
     yield Figure(f"{keys}: restart after SIGKILL, s", many["restart"], most=1)
     what = f"{keys}: restore on a new disk, records per second"
     yield Figure(what, many["restore"], "reading the changelog", many["read"], least=0.5)
+    # A restore writes only what does not fit into memory, so this says which case was measured.
+    yield Figure(f"{keys}: MB on disk at the end of that restore", many["written"])
 
 
 def _measure(bench: Bench, count: int, *, restarts: bool) -> Iterator[tuple[str, float]]:
@@ -39,9 +43,10 @@ def _measure(bench: Bench, count: int, *, restarts: bool) -> Iterator[tuple[str,
     bench.send(source, visits)
     wanted = [records.expected("count", visits)]
     with bench.task("count", source, memory=MEMORY_BYTES) as (task, results):
+        folder = Path(str(task.settings["state_dir"]))
 
-        def seconds_to_count_on() -> float:
-            """Starts a process, and waits until it has counted some of the keys once more."""
+        def count_on() -> tuple[float, float]:
+            """Returns the seconds until a new process has counted on, and its MB on disk then."""
             bench.send(source, visits.head(PROBE_COUNT))
             total = polars.lit(len(wanted) + 1, polars.Int64)
             wanted.append(visits.head(PROBE_COUNT).select("key", count=total))
@@ -50,8 +55,9 @@ def _measure(bench: Bench, count: int, *, restarts: bool) -> Iterator[tuple[str,
                 application.start(task)
                 results.wait_for(sum(map(len, wanted)))
                 elapsed = time.perf_counter() - began
+                megabytes = _megabytes_in(folder)
                 application.stop()
-            return elapsed
+            return elapsed, megabytes
 
         with Application(PABAL, bench.servers) as application:
             idle = peak_megabytes(application.pid)
@@ -60,13 +66,22 @@ def _measure(bench: Bench, count: int, *, restarts: bool) -> Iterator[tuple[str,
             peak = peak_megabytes(application.pid)
         yield from (("peak", peak), ("growth", peak - idle))
         if restarts:
-            yield "restart", seconds_to_count_on()
+            yield "restart", count_on()[0]
             length, seconds = _read_changelog(bench, task.id)
             yield "read", length / seconds
-            shutil.rmtree(str(task.settings["state_dir"]))
-            yield "restore", length / seconds_to_count_on()
+            shutil.rmtree(folder)
+            seconds, megabytes = count_on()
+            yield from (("restore", length / seconds), ("written", megabytes))
         results.check(polars.concat(wanted))
     bench.admin.delete_topic(source)
+
+
+def _megabytes_in(folder: Path) -> float:
+    size = 0
+    for path in folder.rglob("*"):
+        with suppress(FileNotFoundError):  # A compaction has deleted it.
+            size += path.stat().st_size
+    return size / 1e6
 
 
 def _read_changelog(bench: Bench, id: str) -> tuple[int, float]:

@@ -32,6 +32,7 @@ class Task:
     id: str
     source: str
     settings: Mapping[str, object]
+    within_ms: int = 0  # The bound of a join of two streams.
 
 
 class Application:
@@ -57,6 +58,10 @@ class Application:
     def cpu_seconds(self) -> float:
         """CPU time since `start`, without that of Java's compiler."""
         return self._cpu() - self._cpu_at_start
+
+    def is_alive(self) -> bool:
+        """Returns whether the process still runs."""
+        return self._process.poll() is None
 
     def stop(self) -> None:
         """Stops the task. Quix Streams and Bytewax cannot run another one."""

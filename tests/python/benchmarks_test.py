@@ -77,6 +77,11 @@ def test_two_shards_are_compared_with_one(tmp_path: Path) -> None:
     assert "(figures/neighbour.svg)" in page
 
 
+def test_the_stream_jobs_with_many_keys_write_the_expected_results() -> None:
+    options = ("--no-kafka", "--runs", "1", "--keys", "100", "--records", "300")
+    run_benchmarks("streams", "--cell", "keys", *options)
+
+
 def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)

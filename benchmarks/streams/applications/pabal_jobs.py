@@ -8,12 +8,21 @@ from typing import TypedDict, get_type_hints
 from invoices import Order, invoice
 
 import pabal
-from pabal.streams import col, record, tumbling
+from pabal.streams import col, record, session, tumbling
 
 
 class Customer(TypedDict):
     name: str
     country: str
+
+
+class Payment(TypedDict):
+    id: int
+    amount: int
+
+
+class Price(TypedDict):
+    price: int
 
 
 PricedOrder = TypedDict("PricedOrder", {**get_type_hints(Order), "amount": Decimal})
@@ -41,9 +50,33 @@ def program(job: str, id: str, source: str) -> pabal.Streams:
     return shop
 
 
+def program_with_keys(job: str, id: str, source: str, within_ms: int) -> pabal.Streams:
+    shop = pabal.Streams(id, on_error="stop")
+    payments, total = shop.stream(source, Payment), col("amount").sum().alias("total")
+    by_key = payments.group_by(record.key)
+    match job:
+        case "keys sum":
+            by_key.agg(total).select("total").to(id)
+        case "keys window":
+            by_key.window(tumbling(hours=1)).agg(total).select("total").to(id)
+        case "keys session":
+            by_key.window(session(hours=1)).agg(total).select("total").to(id)
+        case "keys unique":
+            payments.unique(within=86_400).to(id)
+        case "keys lookup":
+            payments.join(shop.table(f"{source}-lookup", Price)).select("id", "price").to(id)
+        case "keys join":
+            prices = shop.stream(f"{source}-join", Price)
+            payments.join(prices, within=within_ms / 1000).select("id", "price").to(id)
+    return shop
+
+
 print("ready", flush=True)
 for line in sys.stdin:
     task = json.loads(line)
-    with program(task["job"], task["id"], task["source"]).start(sys.argv[1], **task["settings"]):
+    names = task["job"], task["id"], task["source"]
+    has_keys = task["job"].startswith("keys ")
+    shop = program_with_keys(*names, task["within_ms"]) if has_keys else program(*names)
+    with shop.start(sys.argv[1], **task["settings"]):
         sys.stdin.readline()
     print("ready", flush=True)
