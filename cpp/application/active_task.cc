@@ -142,7 +142,8 @@ bool ActiveTask::read(std::size_t index) {
 // The reader goes on at the log start if the records at its position were deleted.
 void ActiveTask::report_lost(std::size_t index) {
     Input& input = inputs_[index];
-    const std::int64_t start = std::min(input.partition->position, input.partition->log_start_offset);
+    const std::int64_t start =
+        std::min(input.partition->position, input.partition->log_start_offset);
     if (start <= input.position || input.partition->is_replaced) return;
     task_.lost(index, std::exchange(input.position, start), start, around_.clock->wall_now());
     input.has_moved = true;

@@ -232,7 +232,8 @@ IoStatus Restorer::open_global(Follower* follower, const Offsets& ends) {
         if (place == 0) marks = own;
         fits = fits && own == marks && marks.size() == inputs.size();
     }
-    const std::vector<streams::TaskInput> sources = streams::inputs_of(context_.layout, follower->id);
+    const std::vector<streams::TaskInput> sources =
+        streams::inputs_of(context_.layout, follower->id);
     for (std::size_t index = 0; index < inputs.size() && fits; ++index) {
         const auto& retentions = context_.settings.source_tombstone_retention;
         const auto own = retentions.find(sources[index].topic);

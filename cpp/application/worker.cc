@@ -276,14 +276,16 @@ io::Task<Status> Worker::commit_if_due() {
     const auto any_task = [&](auto is_so) {
         return std::ranges::any_of(tasks_, [&](const auto& entry) { return is_so(*entry.second); });
     };
-    const bool is_urgent = is_short_of_memory || any_task(std::mem_fn(&ActiveTask::is_commit_urgent));
+    const bool is_urgent =
+        is_short_of_memory || any_task(std::mem_fn(&ActiveTask::is_commit_urgent));
     if (now < next_commit_ && !is_urgent) co_return Status();
     const bool must_save =
         now >= next_save_ && any_task([](const ActiveTask& task) { return !task.is_saved(); });
     if (!must_save && !is_short_of_memory &&
         !any_task([](const ActiveTask& task) { return task.needs_commit(); })) {
         // With nothing left to commit, earlier failures hold nothing up.
-        if (progress_.is_running && !any_task(std::not_fn(&ActiveTask::is_at_end))) failure_count_ = 0;
+        if (progress_.is_running && !any_task(std::not_fn(&ActiveTask::is_at_end)))
+            failure_count_ = 0;
         co_return Status();
     }
     Status status = co_await commit();
@@ -359,7 +361,9 @@ Status Worker::save() {
     const Instant began = clock_.now();
     for (const auto& [id, task] : tasks_) PABAL_TRY(task->save());
     const Duration took = clock_.now() - began;
-    next_save_ = clock_.now() + std::max(save_interval, Duration::microseconds(work_per_save * took.to_microseconds()));
+    next_save_ =
+        clock_.now() +
+        std::max(save_interval, Duration::microseconds(work_per_save * took.to_microseconds()));
     return {};
 }
 

@@ -74,7 +74,8 @@ private:
 
     void add_to_registers(std::uint64_t hashed) {
         std::uint8_t& rank = registers_[hashed >> (64 - index_bits)];
-        rank = std::max(rank, static_cast<std::uint8_t>(1 + std::countl_zero(hashed << index_bits)));
+        rank =
+            std::max(rank, static_cast<std::uint8_t>(1 + std::countl_zero(hashed << index_bits)));
     }
 
     std::vector<std::uint64_t> hashes_;

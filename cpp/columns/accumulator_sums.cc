@@ -42,9 +42,7 @@ public:
         if (reader.is_complete()) states_[group] = wrapping_add(states_[group], count);
     }
 
-    void save(std::uint32_t group, std::string* out) override {
-        put_signed(states_[group], out);
-    }
+    void save(std::uint32_t group, std::string* out) override { put_signed(states_[group], out); }
 
     Column finish(Arena*, std::vector<RowError>*) override {
         Column column = column_of(type_.kind, states_);

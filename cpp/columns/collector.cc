@@ -1,5 +1,5 @@
-// The collectors that put values into an order. An item is the sort keys, the value as `write_value`
-// writes it, and the size of that in four bytes.
+// The collectors that put values into an order. An item is the sort keys, the value as
+// `write_value` writes it, and the size of that in four bytes.
 #include "columns/collector.h"
 
 #include <algorithm>
@@ -179,10 +179,11 @@ public:
         });
         const double share = rank - ranks[0];
         if (is_time()) {
-            const auto distance = static_cast<double>(__int128_t{both.integers[1]} - both.integers[0]);
-            append_integer(
-                static_cast<std::int64_t>(both.integers[0] + static_cast<__int128_t>(distance * share)),
-                results);
+            const auto distance =
+                static_cast<double>(__int128_t{both.integers[1]} - both.integers[0]);
+            append_integer(static_cast<std::int64_t>(both.integers[0] +
+                                                     static_cast<__int128_t>(distance * share)),
+                           results);
         } else {
             const double lower = real_in(both, 0);
             const double upper = real_in(both, 1);
@@ -249,7 +250,8 @@ Result<std::unique_ptr<Collector>> extremes(std::string_view function, const Typ
         .has_places = has_columns && changes != Changes::replaced,
         .reverse = options.reverse};
     if (is_list)
-        return std::unique_ptr<Collector>(std::make_unique<ValueList>(ordering, value, options.count));
+        return std::unique_ptr<Collector>(
+            std::make_unique<ValueList>(ordering, value, options.count));
     return std::unique_ptr<Collector>(std::make_unique<FirstValue>(ordering, value));
 }
 

@@ -41,8 +41,9 @@ public:
         std::function<void(const Visit& visit)> scan;
     };
 
-    // Returns null for a function that an `Accumulator` computes with these changes. The argument of
-    // one that gives a list or ends in "_by" is a structure of the value and the ordering columns.
+    // Returns null for a function that an `Accumulator` computes with these changes. The argument
+    // of one that gives a list or ends in "_by" is a structure of the value and the ordering
+    // columns.
     static Result<std::unique_ptr<Collector>> of(std::string_view function, const Type& argument,
                                                  const AggregateOptions& options, Changes changes);
     virtual ~Collector() = default;

@@ -11,11 +11,14 @@
 namespace pabal::columns {
 namespace {
 
-constexpr std::string_view aggregate_names[] = {
-    "all",    "any",    "approx_n_unique", "bottom_k", "bottom_k_by", "count",
-    "first",  "implode", "last",           "len",      "max",         "max_by",
-    "mean",   "median", "min",             "min_by",   "n_unique",    "quantile",
-    "std",    "sum",    "top_k",           "top_k_by", "unique",      "var"};
+constexpr std::string_view aggregate_names[] = {"all",      "any",         "approx_n_unique",
+                                                "bottom_k", "bottom_k_by", "count",
+                                                "first",    "implode",     "last",
+                                                "len",      "max",         "max_by",
+                                                "mean",     "median",      "min",
+                                                "min_by",   "n_unique",    "quantile",
+                                                "std",      "sum",         "top_k",
+                                                "top_k_by", "unique",      "var"};
 
 ColumnPtr literal_kernel(Call& call) {
     const Expression::Value& value = call.term().written->value;
@@ -135,8 +138,12 @@ Status resolve_operation(Term* term) {
         term->kernel = operation->kernel;
         return operation->check != nullptr ? operation->check(term) : Status();
     }
-    return refusal(expected.empty() ? "there is no such function"
-                                    : "expected " + enumeration(expected, " or "));
+    if (!expected.empty()) return refusal("expected " + enumeration(expected, " or "));
+    for (const char* prefix : {"cum_", "rolling", "shift", "forward_fill", "over"}) {
+        if (term->written->function.starts_with(prefix))
+            return refusal("it sees other rows of a stream; compute it with with_columns first");
+    }
+    return refusal("there is no such function");
 }
 
 bool is_deeper_than(const Expression& expression, std::size_t depth) {

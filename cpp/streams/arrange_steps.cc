@@ -7,6 +7,7 @@
 
 #include "streams/keys.h"
 #include "streams/planning.h"
+#include "streams/window_shape.h"
 
 namespace pabal::streams {
 namespace {
@@ -26,7 +27,8 @@ struct Placement {
     std::string gathered_by;  // Another key than "@key" whose rows are all in one task.
     // A table may yield the deletion of a key that it has never had.
     bool has_idle_deletions = false;
-    bool has_own_times = false;  // They come from a source with `Source::time`.
+    bool has_own_times = false;    // They come from a source with `Source::time`.
+    bool is_from_windows = false;  // They come when time passes, not when a record is read.
 };
 
 std::string topic_name(std::string name) {
@@ -66,7 +68,7 @@ public:
             if (!is_used_[index]) continue;
             Step step = program_.steps[index];
             for (std::size_t& input : step.inputs) input = node_of[input];
-            step.name = shapes[index].name;
+            if (!is_one_of<Over>(step)) step.name = shapes[index].name;
             const bool keeps_versions = is_one_of<JoinTables, JoinForeign>(step) &&
                                         feeds_join_[index] && shapes[index].history;
             PABAL_TRY(prepare_inputs(&step, feeds_join_[index], keeps_versions));
@@ -118,10 +120,8 @@ private:
                 aggregate->window.kind == Window::Kind::session) {
                 return put_in_order(step);
             }
-        } else if (const auto* over = std::get_if<Over>(&action)) {
-            PABAL_TRY_ASSIGN(inputs[0], gathered_once(*step, over->aggregate.key, inputs[0]));
-            const Window::Kind kind = over->aggregate.window.kind;
-            if (kind == Window::Kind::none || kind == Window::Kind::rows) return put_in_order(step);
+        } else if (is_one_of<Over>(*step)) {
+            return prepare_over(step);
         } else if (const auto* process = std::get_if<Process>(&action)) {
             PABAL_TRY_ASSIGN(inputs[0], by_key(*step, group_key(process->key), inputs[0]));
             return put_in_order(step);
@@ -136,6 +136,29 @@ private:
         } else if (is_one_of<JoinForeign>(*step)) {
             return prepare_foreign_join(step, feeds_join, keeps_versions);
         }
+        return {};
+    }
+
+    // The names depend on no other `Over`, so that a later version of the program can add one.
+    Status prepare_over(Step* step) {
+        const Aggregate& over = std::get<Over>(step->action).aggregate;
+        std::size_t& input = step->inputs[0];
+        const bool is_named = !step->name.empty();
+        const std::string stem =
+            is_named ? step->name : plan_.nodes[input].shape.name + "-over" + names_in(over.key);
+        Step helper = *step;
+        if (places_[input].gathered_by != text_of(over.key)) {
+            helper.name = unused_name(stem);
+            PABAL_TRY_ASSIGN(input, gathered(helper, over.key, input, ""));
+            places_[input].gathered_by = text_of(over.key);
+        }
+        if (places_[input].is_mixed && !goes_by_time(over.window)) {
+            helper.name = unused_name(stem + "-order");
+            const Order order{places_[input].is_from_windows};
+            PABAL_TRY_ASSIGN(input, add_before(helper, order, input, ""));
+        }
+        PABAL_TRY_ASSIGN(const std::string frame, check_window(over));
+        if (!is_named) step->name = unused_name(stem + (frame.empty() ? "-so-far" : frame));
         return {};
     }
 
@@ -236,14 +259,6 @@ private:
         return add_before(user, Receive(), send, suffix);
     }
 
-    // Does the same, unless the rows are together already.
-    Result<std::size_t> gathered_once(const Step& user, const Key& key, std::size_t input) {
-        if (places_[input].gathered_by == text_of(key)) return input;
-        PABAL_TRY_ASSIGN(input, gathered(user, key, input, ""));
-        places_[input].gathered_by = text_of(key);
-        return input;
-    }
-
     Result<std::size_t> stored(const Step& user, std::size_t input, const char* suffix,
                                bool keeps_history = true) {
         if (is_one_of<Table>(plan_.nodes[input].step)) return input;
@@ -285,10 +300,12 @@ private:
             node.orders_by_time = table->history && comes_in_any_order(node.step.inputs[0]);
         }
         const bool tracks_keys = is_one_of<Sink>(node.step) && place.has_idle_deletions;
-        if (tracks_keys) node.step.name = unused_name(node.step.name + "-in-" + plan_.topics[node.topic].name);
+        if (tracks_keys)
+            node.step.name = unused_name(node.step.name + "-in-" + plan_.topics[node.topic].name);
         const bool has_state =
             tracks_keys || keeps_versions ||
-            is_one_of<Aggregate, Over, Unique, Process, Table, JoinStreams, Order, Retract>(node.step) ||
+            is_one_of<Aggregate, Over, Unique, Process, Table, JoinStreams, Order, Retract>(
+                node.step) ||
             is_one_of<Subscribe, Answer, JoinForeign>(node.step) ||
             (is_one_of<JoinTable>(node.step) && !places_[node.step.inputs[1]].is_global);
         if (has_state) PABAL_TRY(add_store(&node, place.is_global));
@@ -309,7 +326,10 @@ private:
     // The name has to fit into that of a topic.
     std::string unused_name(std::string name) const {
         name.resize(std::min<std::size_t>(name.size(), 160));
-        while (std::ranges::count(plan_.stores, name, &Plan::Store::name) > 0) name += '_';
+        const auto has_name = [&](const Plan::Node& node) {
+            return node.step.name == name && (node.store != none || is_one_of<Send>(node.step));
+        };
+        while (std::ranges::any_of(plan_.nodes, has_name)) name += '_';
         return name;
     }
 
@@ -373,8 +393,15 @@ private:
         if (is_one_of<Receive>(step)) {
             const Key& key = std::get<Send>(plan_.nodes[step.inputs[0]].step.action).key;
             const auto by = is_record_key(key) ? Placement::By::hash : Placement::By::nothing;
-            return {by, {node.topic}, true, false, place.key_column, "", place.has_idle_deletions,
-                    place.has_own_times};
+            return {by,
+                    {node.topic},
+                    true,
+                    false,
+                    place.key_column,
+                    "",
+                    place.has_idle_deletions,
+                    place.has_own_times,
+                    place.is_from_windows};
         }
         for (const std::size_t input : std::span(step.inputs).subspan(1)) {
             const Placement& other = places_[input];
@@ -397,6 +424,12 @@ private:
         }
         if (is_one_of<Subscribe, Answer>(step)) place.by = Placement::By::nothing;
         if (is_one_of<Order>(step)) place.is_mixed = false;
+        if (const Aggregate* one = aggregate_of(step); one && goes_by_time(one->window)) {
+            place.is_from_windows = !one->emits_updates;
+            place.is_mixed = place.is_mixed && !is_one_of<Over>(step);
+        } else if (is_one_of<Aggregate, Merge, JoinStreams, Process, Table>(step)) {
+            place.is_from_windows = false;
+        }
         if (!is_one_of<Order, Over>(step)) place.gathered_by.clear();
         const auto* call = std::get_if<Call>(&step.action);
         if (is_one_of<Filter, JoinTables>(step) || (call && !call->serializes)) {

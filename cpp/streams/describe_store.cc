@@ -49,12 +49,14 @@ std::string window_text(const Window& window) {
     if (window.kind == Window::Kind::none) return "";
     if (window.kind == Window::Kind::session) return fmt::format(" in sessions of {} ms", size);
     if (window.kind == Window::Kind::sliding) return fmt::format(" in the last {} ms", size);
-    if (window.kind == Window::Kind::rows) return fmt::format(" in the last {} rows", window.row_count);
+    if (window.kind == Window::Kind::rows)
+        return fmt::format(" in the last {} rows", window.row_count);
     std::string all =
         window.months > 0
             ? fmt::format(" in windows of {} months every {}", window.months, window.step_months)
             : fmt::format(" in windows of {} ms every {} ms", size, window.step.to_milliseconds());
-    if (window.offset != Duration()) all += fmt::format(" from {} ms", window.offset.to_milliseconds());
+    if (window.offset != Duration())
+        all += fmt::format(" from {} ms", window.offset.to_milliseconds());
     return window.zone.empty() ? all : all + " in " + window.zone;
 }
 
@@ -75,8 +77,8 @@ std::string options_text(const Aggregation& aggregation) {
 
 std::string definition_of(const Aggregation& aggregation, const columns::Type& result) {
     return fmt::format("{}({}): {}{}", aggregation.function,
-                       aggregation.argument ? text(*aggregation.argument) : "",
-                       stored_text(result), options_text(aggregation));
+                       aggregation.argument ? text(*aggregation.argument) : "", stored_text(result),
+                       options_text(aggregation));
 }
 
 void describe_store(const Plan& plan, Plan::Store* store) {
@@ -107,7 +109,7 @@ void describe_store(const Plan& plan, Plan::Store* store) {
         }
         if (is_one_of<Over>(node.step)) {
             store->definition = "for each row, " + store->definition;
-            add_fields(input.schema);
+            if (goes_by_time(aggregate->window)) add_fields(input.schema);
         }
     } else if (is_one_of<Sink>(node.step)) {
         store->definition = "the keys that were written" + read_key_text(input);

@@ -114,7 +114,9 @@ struct Driver::World {
             restore(store, id, &one.states.back());
         }
         given.is_first_start = std::ranges::all_of(inputs_of(layout, id), [&](TaskInput input) {
-            return topic(input.topic).partitions[static_cast<std::size_t>(input.partition)].position == 0;
+            return topic(input.topic)
+                       .partitions[static_cast<std::size_t>(input.partition)]
+                       .position == 0;
         });
         given.write = [&one](std::size_t to, std::span<const Record> records) {
             for (const Record& record : records) {
@@ -141,8 +143,10 @@ struct Driver::World {
         const MemoryTopic& changelog = topic(plan().stores[store].changelog);
         const auto& offsets = changelog.partitions[static_cast<std::size_t>(id.partition)].records;
         std::vector<Record> records;
-        for (const std::size_t index : std::span(offsets).subspan(state(store, id).changelog_offset))
-            records.push_back({*changelog.records[index].key, viewed(changelog.records[index].value)});
+        for (const std::size_t index :
+             std::span(offsets).subspan(state(store, id).changelog_offset))
+            records.push_back(
+                {*changelog.records[index].key, viewed(changelog.records[index].value)});
         restored->restore(records);
     }
 

@@ -74,8 +74,7 @@ void KeyMaker::reject_nulls(const columns::Column& keys,
     }
 }
 
-columns::ColumnPtr KeyMaker::keys(const columns::Frame& rows, KeyUse use,
-                                  columns::Arena* arena,
+columns::ColumnPtr KeyMaker::keys(const columns::Frame& rows, KeyUse use, columns::Arena* arena,
                                   std::vector<columns::RowError>* errors) const {
     if (computations_.empty()) return rows.columns[meta::key];
     columns::Frame parts{rows.row_count, {}};

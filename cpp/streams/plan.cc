@@ -55,13 +55,15 @@ void mark_calls_at_commit(Plan* plan) {
         if (is_one_of<Receive>(node.step)) continue;
         const auto* aggregate = std::get_if<Aggregate>(&node.step.action);
         const auto* sink = std::get_if<Sink>(&node.step.action);
-        const std::size_t read_count = is_one_of<JoinTable>(node.step) ? 1 : node.step.inputs.size();
+        const std::size_t read_count =
+            is_one_of<JoinTable>(node.step) ? 1 : node.step.inputs.size();
         for (const std::size_t input : std::span(node.step.inputs).first(read_count))
             is_deferred[index] = is_deferred[index] || is_deferred[input];
         const bool calls = is_one_of<Call, Process>(node.step) || (sink && sink->key_serializer) ||
                            (aggregate && aggregate->fold);
         if (calls && is_deferred[index]) plan->parts[node.part].calls_at_commit = true;
-        if (aggregate ? node.shape.is_table || aggregate->emits_updates : is_one_of<Table>(node.step))
+        if (aggregate ? node.shape.is_table || aggregate->emits_updates
+                      : is_one_of<Table>(node.step))
             is_deferred[index] = true;
     }
 }
@@ -70,8 +72,7 @@ bool needs_all_rows(const Step& step) {
     const Aggregate* aggregate = aggregate_of(step);
     const auto* table = std::get_if<Table>(&step.action);
     if (aggregate == nullptr) return is_one_of<Unique, JoinStreams>(step) || (table && table->ttl);
-    const Window::Kind kind = aggregate->window.kind;
-    return aggregate->ttl || (kind != Window::Kind::none && kind != Window::Kind::rows);
+    return aggregate->ttl || goes_by_time(aggregate->window);
 }
 
 void mark_uses_of_time(Plan* plan) {
@@ -80,7 +81,8 @@ void mark_uses_of_time(Plan* plan) {
         const auto* aggregate = std::get_if<Aggregate>(&step.action);
         const auto* table = std::get_if<Table>(&step.action);
         node->needs_all_rows = node->needs_all_rows || needs_all_rows(step);
-        node->is_timed = node->is_timed || node->needs_all_rows || is_one_of<Process, Order>(step) ||
+        node->is_timed = node->is_timed || node->needs_all_rows ||
+                         is_one_of<Process, Order>(step) ||
                          (is_one_of<JoinTable>(step) && !reads_global_table(*node));
         // The timestamps of an aggregate's updates never go back, whatever its rows have.
         if (aggregate) node->compares_times = false;

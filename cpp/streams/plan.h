@@ -81,7 +81,8 @@ struct Plan {
         std::vector<std::size_t> stores;
         bool is_global = false;  // It has one task on every thread, which reads all partitions.
         bool calls_functions = false;
-        bool calls_at_commit = false;  // A function gets rows that a step yields once for each commit.
+        bool calls_at_commit =
+            false;  // A function gets rows that a step yields once for each commit.
     };
 
     std::string id;

@@ -30,6 +30,12 @@ inline bool passes_deletions(const Step& step) {
     return is_one_of<Select, Filter, WithKey, Table, Sink, Send, Receive>(step);
 }
 
+inline bool goes_by_time(const Window& window) {
+    return window.kind != Window::Kind::none && window.kind != Window::Kind::rows;
+}
+
+// Returns a key as a part of a name, such as "-shop-day".
+std::string names_in(const Key& key);
 // Returns true if the node joins a table with `Source::is_global`.
 bool reads_global_table(const Plan::Node& node);
 // Returns the aggregate of an `Aggregate` or an `Over`, or else null.

@@ -246,7 +246,10 @@ struct Send {
 };
 struct Receive {};
 // Puts rows from several partitions into an order that a replay repeats.
-struct Order {};
+struct Order {
+    // Other partitions are awaited even at their ends, since their windows have yet to close.
+    bool follows_time = false;
+};
 // Turns each update of a table into its old row, marked as "@deleted", and its new row.
 struct Retract {};
 // The steps before a `JoinForeign`; see stages/join_foreign.cc.
@@ -255,9 +258,10 @@ struct Subscribe {
 };
 struct Answer {};
 
-using Action = std::variant<Source, Select, Filter, Explode, Merge, WithKey, Call, ToStream,
-                            Aggregate, Over, Unique, Process, Table, JoinTable, JoinStreams, JoinTables,
-                            JoinForeign, Sink, Send, Receive, Order, Retract, Subscribe, Answer>;
+using Action =
+    std::variant<Source, Select, Filter, Explode, Merge, WithKey, Call, ToStream, Aggregate, Over,
+                 Unique, Process, Table, JoinTable, JoinStreams, JoinTables, JoinForeign, Sink,
+                 Send, Receive, Order, Retract, Subscribe, Answer>;
 
 struct Step {
     Action action;
@@ -276,7 +280,8 @@ struct Shape {
     // Decimals in keys are spelled as they were sent, so that 9.50 and 9.5 differ. State whose keys
     // were texts needs this, because the bytes of a key choose its partition.
     bool keeps_digits = false;
-    std::set<std::string> key_columns;  // The columns that are known to equal their part of the key.
+    std::set<std::string>
+        key_columns;  // The columns that are known to equal their part of the key.
     // A stream with rows that are "@deleted": they take back sessions that were merged into others.
     bool has_deletions = false;
     // These two are those of the table that the rows come from.

@@ -61,7 +61,8 @@ columns::ColumnPtr numbered_items(const columns::Column* before,
     std::uint64_t number = 0;
     for (std::size_t row = 0; row < sources.size(); ++row) {
         number = row > 0 && sources[row] == sources[row - 1] ? number + 1 : 0;
-        item = before != nullptr && sources[row] != columns::no_row ? before->texts[sources[row]] : "";
+        item =
+            before != nullptr && sources[row] != columns::no_row ? before->texts[sources[row]] : "";
         columns::put_word(number, &item);
         items[row] = arena->copy(item);
     }

@@ -21,12 +21,6 @@ Error mistake(std::string message) {
     return {ErrorCode::invalid_request, std::move(message)};
 }
 
-std::string names_in(const Key& key) {
-    std::string names;
-    for (const NamedExpression& part : key) names += "-" + part.name;
-    return key.empty() ? "-key" : names;
-}
-
 class ShapeOf {
 public:
     ShapeOf(const Step& step, std::span<const Shape> inputs) : step_(step), inputs_(inputs) {}
@@ -171,10 +165,8 @@ public:
     Result<Shape> operator()(const Over& over) const {
         PABAL_TRY(require_streams());
         PABAL_TRY(keyed(over.aggregate.key, input()));
-        PABAL_TRY_ASSIGN(const std::string suffix, check_window(over.aggregate));
-        Shape shape = input();
-        shape.name += "-over" + names_in(over.aggregate.key) + suffix;
-        return with_results(std::move(shape), over.aggregate);
+        PABAL_TRY(check_window(over.aggregate));
+        return with_results(input(), over.aggregate);
     }
 
     Result<Shape> operator()(const Unique& unique) const {
@@ -323,7 +315,8 @@ private:
         for (const auto& bound : {join.before, join.after}) {
             if (bound) PABAL_TRY(check_duration("within", *bound, true));
         }
-        if ((join.kind == JoinKind::inner || join.after) && (join.kind != JoinKind::full || join.before))
+        if ((join.kind == JoinKind::inner || join.after) &&
+            (join.kind != JoinKind::full || join.before))
             return {};
         return mistake(
             "a row that waits for ever is never known to have no match; give within= a bound, or "
@@ -370,6 +363,12 @@ private:
 };
 
 }  // namespace
+
+std::string names_in(const Key& key) {
+    std::string names;
+    for (const NamedExpression& part : key) names += "-" + part.name;
+    return key.empty() ? "-key" : names;
+}
 
 Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs) {
     PABAL_TRY_ASSIGN(Shape shape, std::visit(ShapeOf(step, inputs), step.action));

@@ -220,8 +220,10 @@ void Task::reached_end(std::size_t input, WallTime at, bool has_open_transaction
 
 void Task::lost(std::size_t input, std::int64_t first, std::int64_t end, WallTime now) {
     parts_->context.now = time_of(now);
-    parts_->for_each_reader(input, [&](InputStage& stage, const Plan::Node&,
-                                       std::int32_t partition) { stage.lost(partition, first, end); });
+    parts_->for_each_reader(input,
+                            [&](InputStage& stage, const Plan::Node&, std::int32_t partition) {
+                                stage.lost(partition, first, end);
+                            });
 }
 
 void Task::finish(std::size_t input) {

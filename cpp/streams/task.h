@@ -42,7 +42,7 @@ std::vector<TaskInput> inputs_of(const Layout& layout, TaskId id);
 struct TaskStatus {
     struct Step {
         std::size_t node = 0;
-        std::uint64_t rows = 0;  // That it has yielded or written since the task was created.
+        std::uint64_t rows = 0;   // That it has yielded or written since the task was created.
         DropCounts dropped = {};  // Since the first start of the program.
         Time time = no_time;     // Up to which its input is complete.
         Time due = end_of_time;  // The time at which its next window closes or timer fires.

@@ -40,6 +40,13 @@ Time WindowGrid::end_after(Time time) const {
     return time_at(rounded_down(position_of(time) - size_, step_) + step_ + size_);
 }
 
+Time WindowGrid::start_of(Time end) const {
+    std::int64_t start = rounded_down(position_of(end) - size_, step_);
+    // Of the windows that end while a clock is put forward, the first has all their rows.
+    while (!zone_.is_utc() && time_at(start - step_ + size_) == end) start -= step_;
+    return time_at(start);
+}
+
 Time WindowGrid::last_end(Time pane_end) const {
     return time_at(rounded_down(position_of(pane_end - 1), step_) + size_);
 }
@@ -52,7 +59,8 @@ std::int64_t WindowGrid::longest() const {
 std::int64_t WindowGrid::position_of(Time time) const {
     std::int64_t position = time + (zone_.is_utc() ? 0 : zone_.offset_at(time)) - offset_;
     if (counts_months_) {
-        const columns::Date date = columns::date_of_day(whole_units(position, microseconds_per_day));
+        const columns::Date date =
+            columns::date_of_day(whole_units(position, microseconds_per_day));
         position = std::int64_t{date.year - 1970} * 12 + date.month - 1;
     }
     position = rounded_down(position, pane_);

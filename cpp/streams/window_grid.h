@@ -22,7 +22,7 @@ public:
     Pane pane_of(Time time) const;
     // Returns the first end of a window that is above `time`.
     Time end_after(Time time) const;
-    Time start_of(Time end) const { return time_at(position_of(end) - size_); }
+    Time start_of(Time end) const;
     // Returns the end of the last window that covers a pane.
     Time last_end(Time pane_end) const;
     // Returns a number of microseconds that no window exceeds.

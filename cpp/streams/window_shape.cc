@@ -26,7 +26,8 @@ std::string in_units(Duration duration) {
 Result<std::string> check_fixed(const Window& window) {
     const bool has_months = window.months > 0;
     if (!has_months) PABAL_TRY(check_duration("a window's step", window.step, false));
-    const std::string size = has_months ? fmt::format("{}mo", window.months) : in_units(window.size);
+    const std::string size =
+        has_months ? fmt::format("{}mo", window.months) : in_units(window.size);
     const std::string step =
         has_months ? fmt::format("{}mo", window.step_months) : in_units(window.step);
     if (window.step > window.size || window.step_months > window.months) {
@@ -41,7 +42,8 @@ Result<std::string> check_fixed(const Window& window) {
     PABAL_TRY(columns::TimeZone::named(window.zone));
     constexpr std::int64_t hour = 3'600'000;
     const std::int64_t every = window.step.to_milliseconds();
-    if (!has_months && hour % every != 0 && std::gcd(window.size.to_milliseconds(), every) <= hour) {
+    if (!has_months && hour % every != 0 &&
+        std::gcd(window.size.to_milliseconds(), every) <= hour) {
         return bad_window(
             "with time_zone=, a window's step has to divide an hour, or its size and step have to "
             "be multiples of more than an hour");

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+from itertools import pairwise
 
 import polars as pl
 import pytest
 
 from pabal import streams
 from pabal.streams import Streams, hopping, tumbling
-from streams.random_rows import frame_of, results, rows_of
+from streams.random_rows import START, frame_of, results, rows_of
 
 ZONES = ["UTC", "Europe/Berlin", "Asia/Kolkata", "America/Santiago"]
 
@@ -18,7 +20,10 @@ def counts(window, rows):
     found = results(
         lambda s: s.group_by(all=streams.lit(1)).window(window).agg(streams.len()), rows, seed=1
     )
-    return [(row["window_start"].timestamp(), row["window_end"].timestamp(), row["len"]) for row in found]
+    return [
+        (row["window_start"].timestamp(), row["window_end"].timestamp(), row["len"])
+        for row in found
+    ]
 
 
 @pytest.mark.parametrize("zone", ZONES)
@@ -35,7 +40,7 @@ def test_a_day_has_the_hours_of_its_clock():
     rows = rows_of(0, 6000, steps=(3600,))
     days = counts(tumbling(days=1, time_zone="Europe/Berlin", offset="2h30m"), rows)[1:-1]
     unusual = [((end - start) / 3600, count) for start, end, count in days if end - start != 86_400]
-    # In March the day would start at a time that is skipped, and in October at one that is repeated.
+    # The day would start at a time that is skipped in March, and repeated in October.
     assert unusual == [(23.5, 23), (23.5, 24), (25, 25)]
 
 
@@ -59,3 +64,18 @@ def test_quarters_that_move_by_months():
 def test_mistakes(build, message):
     with pytest.raises(ValueError, match=message):
         Streams("wrong").stream("in", str).group_by("value").window(build()).agg(streams.len())
+
+
+@pytest.mark.parametrize("size", ["4h", "1d"])
+def test_a_zone_that_skips_a_day_loses_no_row(size):
+    earlier = START - datetime(2011, 12, 28, tzinfo=timezone.utc)
+    rows = [replace(row, at=row.at - earlier) for row in rows_of(0, 100, steps=(3600,))]
+    found = counts(tumbling(size, time_zone="Pacific/Apia"), rows)
+    assert sum(count for *_, count in found) == 100
+    assert all(end == start for (_, end, _), (start, _, _) in pairwise(found))
+
+
+@pytest.mark.parametrize("offset", ["-8h", -8 * 3600, timedelta(hours=-8)])
+def test_a_negative_offset_starts_windows_earlier(offset):
+    rows = rows_of(0, 50, steps=(3600,))
+    assert counts(tumbling("1d", offset=offset), rows) == counts(tumbling("1d", offset="16h"), rows)

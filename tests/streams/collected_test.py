@@ -67,9 +67,14 @@ def test_groups(seed):
 def test_tumbling_and_hopping_windows(every, seed):
     rows, window = rows_of(seed), tumbling(900) if every == 900 else hopping(900, every)
     found = results(lambda s: s.group_by("key").window(window).agg(**ours()), rows, seed)
-    starts = [pl.col("at").dt.truncate(f"{every}s") - pl.duration(seconds=back) for back in range(0, 900, every)]
+    starts = [
+        pl.col("at").dt.truncate(f"{every}s") - pl.duration(seconds=back)
+        for back in range(0, 900, every)
+    ]
     copies = pl.concat(frame_of(rows).with_columns(window_start=start) for start in starts)
-    assert_same(found, copies.group_by("key", "window_start").agg(**theirs()), "key", "window_start")
+    assert_same(
+        found, copies.group_by("key", "window_start").agg(**theirs()), "key", "window_start"
+    )
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -99,7 +104,9 @@ def test_decimals_and_special_numbers_are_ordered_as_values():
     program = Streams("order")
     amounts = program.stream("in", Decimal).group_by(all=streams.lit(1))
     reals = col("value").cast(float)
-    amounts.agg(top=col("value").top_k(9), most=col("value").max_by(reals), real=reals.top_k(1)).to("out")
+    amounts.agg(top=col("value").top_k(9), most=col("value").max_by(reals), real=reals.top_k(1)).to(
+        "out"
+    )
     texts = ["NaN", "100.0", "10.25", "9.5", "0.05", "0", "-0.5", "-9.50", "-10"]
     [row] = program.apply({"in": [Decimal(text) for text in sorted(texts)]})["out"]
     assert (list(map(str, row["top"])), row["most"], str(row["real"])) == (texts, 100, "[nan]")
@@ -117,7 +124,10 @@ def test_the_rows_of_one_record_keep_their_order():
         grouped.agg(**ends, path=col("value").implode(), name=name).to(name)
     path = ["home", "shop", "cart", "pay"]
     expected = [{"all": 1, "first": "home", "last": "pay", "path": path}]
-    assert program.apply({"in": ["home shop;cart pay"]}) == {"exploded": expected, "mapped": expected}
+    assert program.apply({"in": ["home shop;cart pay"]}) == {
+        "exploded": expected,
+        "mapped": expected,
+    }
 
 
 def changelog_bytes(test, name):
@@ -151,7 +161,9 @@ def test_a_closed_window_leaves_no_values_behind():
 @pytest.mark.parametrize("count", [1500, 20_000, 200_000])
 def test_the_approximate_count_is_close(count):
     program = Streams("many")
-    program.stream("in", int).group_by(all=streams.lit(1)).agg(col("value").approx_n_unique()).to("out")
+    program.stream("in", int).group_by(all=streams.lit(1)).agg(col("value").approx_n_unique()).to(
+        "out"
+    )
     [estimate] = program.apply({"in": pl.DataFrame({"value": range(count)})})["out"]["value"]
     assert estimate == pytest.approx(count, rel=0.03)
 

@@ -78,7 +78,9 @@ def test_runs_that_leave_their_windows_open_count_each_record_once(cluster):
     cluster.create_topic("in", partitions=3)
     program = counting(tumbling(minutes=1))
     for second in 0, 10, 20, 60:
-        send(cluster, "in", [b"tea"] * 10, keys=[b"k"] * 10, timestamps=[START + second * 1000] * 10)
+        send(
+            cluster, "in", [b"tea"] * 10, keys=[b"k"] * 10, timestamps=[START + second * 1000] * 10
+        )
         program.run(cluster, until="end", close_windows=False)
         assert len(values(cluster, "out")) == (second == 60)
     assert values(cluster, "out")[0].endswith(b'"n":30}')

@@ -51,11 +51,12 @@ def test_a_silent_key_is_deleted_and_starts_anew(is_joined, seed):
     assert {key: row["n"] for key, row in written.items() if row} == expected
     assert {row["key"] for row in test.table("pings").scan().to_pylist()} == expected.keys()
     if is_joined:
-        assert [tuple(row.values()) for row in test.read("answers")] == [
+        answers = [
             (now, counts[key], max(s for s, one in events if one == key and s <= now))
             for now, key in questions
             if key in (counts := counts_at(events, now))
         ]
+        assert [tuple(row.values()) for row in test.read("answers")] == answers
 
 
 def test_keys_from_before_the_time_to_live_expire_too():
@@ -81,3 +82,13 @@ def test_where_a_time_to_live_makes_no_sense():
     program.table("b", int, everywhere=True, ttl=5)
     with pytest.raises(ValueError, match="takes no ttl="):
         program.plan()
+
+
+def test_a_row_that_is_older_than_the_time_to_live_is_late():
+    program = Streams("old")
+    program.stream("in", str).group_by("value").agg(n=col("value").len(), ttl=TTL).table("counts")
+    test = TestDriver(program)
+    for second, name in (0, "ann"), (100, "bob"), (3, "ann"), (3, "bob"):
+        test.send("in", name, at=second * 1000)
+    assert test.table("counts").scan().to_pylist() == [{"value": "bob", "n": 2}]
+    assert test.dropped().total("late") == 1

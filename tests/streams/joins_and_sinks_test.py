@@ -26,11 +26,19 @@ def payments_of(within, how):
 
 @pytest.mark.parametrize(
     ("within", "expected"),
-    [((0, 10), [100, 110]), ((10, 0), [90, 100]), ((math.inf, 5), [1, 90, 100]), (math.inf, [1, 90, 100, 110, 500])],
+    [
+        ((0, 10), [100, 110]),
+        ((10, 0), [90, 100]),
+        ((math.inf, 5), [1, 90, 100]),
+        (math.inf, [1, 90, 100, 110, 500]),
+    ],
 )
 def test_a_join_reaches_as_far_as_its_bounds(within, expected):
     test = payments_of(within, "inner")
-    for topic, second in sorted([("orders", 100), *(("payments", s) for s in (1, 90, 100, 110, 500))], key=lambda one: one[1]):
+    for topic, second in sorted(
+        [("orders", 100), *(("payments", s) for s in (1, 90, 100, 110, 500))],
+        key=lambda one: one[1],
+    ):
         test.send(topic, second, key="a", at=second * 1000)
     assert [row["value_right"] for row in test.read("out")] == expected
 
@@ -117,9 +125,14 @@ def test_a_filter_that_is_added_later_deletes_what_was_written_before():
 
 def test_a_session_whose_start_is_gone_is_deleted():
     program = Streams("clicks")
-    window = program.stream("clicks", str).group_by("value").window(session(10), grace=99, emit="updates")
+    window = (
+        program.stream("clicks", str)
+        .group_by("value")
+        .window(session(10), grace=99, emit="updates")
+    )
     updates = window.agg(n=col("value").len()).filter(col("n") > 0)
     updates.with_key("value", col("window_start").dt.epoch("s")).table("sessions").to("out")
+    updates.to("raw")
     updates.map(lambda row: row["n"], returns=int).to("counts")
     test = TestDriver(program)
     for second in 10, 26, 18, 30, 5:
@@ -127,6 +140,8 @@ def test_a_session_whose_start_is_gone_is_deleted():
     assert [row["n"] for row in test.table("sessions").scan().to_pylist()] == [5]
     deleted = [one.key for one in test.read_records("out") if one.value is None]
     assert deleted == ['["ann",26]', '["ann",10]']
+    starts = [one.headers["window_start"] for one in test.read_records("raw") if one.value is None]
+    assert starts == ["1970-01-01T00:00:26Z", "1970-01-01T00:00:10Z"]
     assert test.read("counts") == [1, 1, 3, 4, 5]
 
 

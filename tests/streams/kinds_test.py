@@ -323,6 +323,16 @@ def test_a_key_of_a_table_changes_its_kind():
     assert (test.table("events").get("k"), seen) == (None, EVENTS[:2])
 
 
+def test_a_table_of_one_kind_loses_a_key_that_changes_it():
+    shop = Streams("shop")
+    shop.table("events", Click | Purchase).of_type(Click).table("clicks")
+    test = TestDriver(shop)
+    test.send("events", EVENTS[0], key="k")
+    assert test.table("clicks")["k"]["url"] == "/"
+    test.send("events", EVENTS[1], key="k")
+    assert test.table("clicks").get("k") is None
+
+
 def test_a_program_on_a_cluster(cluster):
     cluster.create_topic("events", partitions=1)
     with Producer(cluster.bootstrap_servers) as producer:

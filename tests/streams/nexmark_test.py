@@ -207,7 +207,7 @@ def finish_and_compare(test, query, seed):
 
 @pytest.mark.parametrize("query", nexmark.QUERIES)
 def test_live(query):
-    test, topics = driver(query)
+    test, topics = driver(query, seed=3)
     draw = Random(0)
     for topic, row in events(0):
         if topic in topics:

@@ -8,7 +8,7 @@ from random import Random
 import polars as pl
 import pytest
 
-from pabal.streams import Streams, TestDriver, col, hopping, record, sliding, tumbling
+from pabal.streams import Streams, TestDriver, col, hopping, record, session, sliding, tumbling
 from streams.random_rows import Row, assert_same, frame_of, results, rows_of
 
 SEEDS = range(3)
@@ -142,9 +142,86 @@ def test_a_silent_key_leaves_the_state_and_a_late_row_is_counted():
         (lambda: col("word").cum_sum(), ValueError, "sum.. takes int"),
         (lambda: col("n").cum_sum().over("kye"), ValueError, "no column 'kye'"),
         (lambda: col("n").cum_sum().over("key", grace=5), ValueError, "grace= is for"),
-        (lambda: col("n").cum_sum().over("key", window=tumbling(5)), TypeError, "window="),
+        (lambda: col("n").cum_sum().over("key", window=tumbling(5)), TypeError, "for a window"),
     ],
 )
 def test_mistakes(build, error, message):
     with pytest.raises(error, match=message):
         Streams("wrong").stream("in", Row, time="at").select(build())
+
+
+def seconds(test, *events):
+    for second, value in events:
+        test.send("in", value, key="ann", at=second * 1000)
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_results_of_windows_come_in_the_order_of_their_times(seed):
+    program = Streams("numbered")
+    sessions = program.stream("in", int).group_by("value").window(session(10))
+    numbered = sessions.agg(n=col("value").len()).select("value", place=col("n").cum_count())
+    numbered.to("out")
+    test = TestDriver(program, partitions=3, seed=seed, crashes=True)
+    for number in range(1, 31):
+        test.send("in", number, at=(number + number // 10 * 60) * 1000, partition=number % 3)
+    test.finish()
+    assert sorted(row["place"] for row in test.read("out") if row["place"] == row["value"]) == [
+        *range(1, 31)
+    ]
+
+
+@pytest.mark.parametrize("window", [tumbling(20), sliding(9)])
+def test_rows_that_have_waited_leave_in_order_and_need_no_second_grace(window):
+    program = Streams("twice")
+    waited = program.stream("in", int).with_columns(
+        most=col("value").max().over(window=window, grace=4)
+    )
+    waited.select(col("value").cum_sum()).to("so-far")
+    waited.group_by(record.key).window(tumbling(10)).agg(col("value").sum()).to("out")
+    test = TestDriver(program)
+    seconds(test, (11, 1), (9, 2), (30, 4))
+    test.finish()
+    assert [row["value"] for row in test.read("so-far")] == [2, 3, 7]
+    assert ([row["value"] for row in test.read("out")], test.dropped()) == ([2, 1, 4], {})
+
+
+VALUE = col("value")
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        (VALUE.cum_sum(), 0 * VALUE.shift(fill_value=0) + VALUE.cum_sum(), [4, 6, 7, 8]),
+        (
+            VALUE.sum().over(window=tumbling(10)),
+            VALUE.sum().over(window=tumbling(10), grace=5),
+            [8, 8, 8, 8],
+        ),
+    ],
+)
+def test_state_outlasts_another_frame_or_grace(before, after, expected):
+    def version(expression):
+        program = Streams("versions")
+        program.stream("in", int).select(result=expression).to("out")
+        return program
+
+    test = TestDriver(version(before))
+    seconds(test, (1, 4), (2, 2))
+    test.upgrade(version(after))
+    seconds(test, (3, 1), (4, 1))
+    test.finish()
+    assert [row["result"] for row in test.read("out")] == expected
+
+
+@pytest.mark.parametrize(
+    "build",
+    [
+        lambda stream: stream.split(VALUE.diff() > 0),
+        lambda stream: stream.with_key(VALUE.cum_sum()),
+        lambda stream: stream.group_by(VALUE.rolling_max(2)).agg(VALUE.len().alias("n")),
+        lambda stream: stream.group_by(record.key).agg(VALUE.diff().sum()),
+    ],
+)
+def test_other_steps_say_where_earlier_rows_can_be_seen(build):
+    with pytest.raises(ValueError, match="compute it with with_columns first"):
+        build(Streams("wrong").stream("in", int))

@@ -16,7 +16,9 @@ def history(seed):
     draw, events = Random(seed), []
     for second in range(1, 150):
         topic = draw.choice(["left", "right", "third", "orders", "orders"])
-        value = None if topic != "orders" and draw.random() < 0.2 else draw.choice(KEYS) + str(second)
+        value = (
+            None if topic != "orders" and draw.random() < 0.2 else draw.choice(KEYS) + str(second)
+        )
         events.append((second, topic, draw.choice(KEYS), value))
     return events
 
@@ -99,7 +101,12 @@ def test_the_last_record_wins_unless_the_table_has_times_of_its_own():
     program.table("users", str)
     program.table("timed", int, time=col("value"))
     test = TestDriver(program)
-    for value, key, at in ("active", "ann", 9), ("active", "bob", 9), ("blocked", "ann", 4), (None, "bob", 4):
+    for value, key, at in (
+        ("active", "ann", 9),
+        ("active", "bob", 9),
+        ("blocked", "ann", 4),
+        (None, "bob", 4),
+    ):
         test.send("users", value, key=key, at=at)
     test.send("timed", 9, 4, key="ann")
     assert test.table("users").scan().to_pylist() == [{"key": "ann", "value": "blocked"}]

@@ -77,7 +77,7 @@ BORDERS = {
     r"<openssl/": {"security", "os"},
     r"<nlohmann/": {"security"},
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},
-    r"<xxhash\.h>": {"group", "record"},
+    r"<xxhash\.h>": {"columns", "group", "record"},
 }
 # The subpackages of the Python package, and which others each of them may import. All of them may
 # import the top-level modules; of those, only the ones in ENTRY_MODULES import a subpackage. The
@@ -98,7 +98,10 @@ SUBPACKAGES: dict[str, set[str]] = {
 SHARED = {"http"}
 # Modules whose methods return each other's classes, so that their annotations form a circle.
 CHAINED = [
-    {"streams.expressions.expr", "streams.expressions.namespaces"},
+    {
+        f"streams.expressions.{name}"
+        for name in ("aggregating", "expr", "looking_back", "namespaces")
+    },
     {"streams.flow", "streams.grouped", "streams.stream", "streams.table"},
 ]
 ENTRY_MODULES = {"__init__", "__main__", "aio", "data_files", "pytest_plugin"}

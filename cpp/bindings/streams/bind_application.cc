@@ -39,7 +39,8 @@ application::Settings application_settings(const std::string& bootstrap, const p
     if (reset == "none") out.reset_to = client::Assigned::no_reset;
     out.stops_at_end = option<bool>(options, "stops_at_end");
     out.closes_windows = option<bool>(options, "closes_windows");
-    out.smaller_record_limits = option<std::map<std::size_t, std::size_t>>(options, "record_limits");
+    out.smaller_record_limits =
+        option<std::map<std::size_t, std::size_t>>(options, "record_limits");
     using Retentions = std::map<std::size_t, std::int64_t>;
     for (const auto& [topic, milliseconds] : option<Retentions>(options, "tombstone_retentions"))
         out.source_tombstone_retention[topic] = Duration::milliseconds(milliseconds);

@@ -116,20 +116,22 @@ void bind_parts_of_plan(py::module_& module) {
         .def_property_readonly("is_key_read",
                                [](const Shape& s) { return s.key_form != streams::KeyForm::own; })
         .def_readonly("is_table", &Shape::is_table)
-        .def_property_readonly("history", [](const Shape& s) {
-            return s.history ? std::optional(s.history->to_microseconds()) : std::nullopt;
-        })
+        .def_property_readonly("history",
+                               [](const Shape& s) {
+                                   return s.history ? std::optional(s.history->to_microseconds())
+                                                    : std::nullopt;
+                               })
         .def_readonly("keeps_digits", &Shape::keeps_digits)
         .def_readonly("name", &Shape::name);
 
     py::class_<Plan::Topic>(module, "PlanTopic", py::is_final())
         .def_readonly("name", &Plan::Topic::name)
-        .def_property_readonly(
-            "kind",
-            [](const Plan::Topic& topic) {
-                static constexpr std::array names = {"source", "sink", "repartition", "changelog"};
-                return names.at(static_cast<std::size_t>(topic.kind));
-            })
+        .def_property_readonly("kind",
+                               [](const Plan::Topic& topic) {
+                                   static constexpr std::array names = {"source", "sink",
+                                                                        "repartition", "changelog"};
+                                   return names.at(static_cast<std::size_t>(topic.kind));
+                               })
         .def_readonly("is_table", &Plan::Topic::is_table)
         .def_readonly("needs_default_hash", &Plan::Topic::needs_default_hash);
 

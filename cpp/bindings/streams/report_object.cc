@@ -24,13 +24,12 @@ double in_seconds(Duration duration) {
 
 py::dict thread_object(const application::ThreadReport& thread) {
     const application::Totals& totals = thread.totals;
-    return py::dict("processed"_a = totals.processed_count, "written"_a = totals.written_count,
-                    "restored"_a = totals.restored_count, "commits"_a = totals.commit_count,
-                    "aborts"_a = totals.abort_count,
-                    "commit_seconds"_a = in_seconds(totals.commit_time),
-                    "memory_bytes"_a = thread.memory_bytes,
-                    "busy_seconds"_a = in_seconds(thread.age), "last_abort"_a = thread.last_abort,
-                    "failed_commits"_a = thread.failed_commit_count);
+    return py::dict(
+        "processed"_a = totals.processed_count, "written"_a = totals.written_count,
+        "restored"_a = totals.restored_count, "commits"_a = totals.commit_count,
+        "aborts"_a = totals.abort_count, "commit_seconds"_a = in_seconds(totals.commit_time),
+        "memory_bytes"_a = thread.memory_bytes, "busy_seconds"_a = in_seconds(thread.age),
+        "last_abort"_a = thread.last_abort, "failed_commits"_a = thread.failed_commit_count);
 }
 
 py::dict task_object(const streams::Plan& plan, const application::TaskReport& task) {
@@ -50,12 +49,11 @@ py::dict task_object(const streams::Plan& plan, const application::TaskReport& t
         for (std::size_t reason = 0; reason < step.dropped.size(); ++reason)
             dropped[py::cast(streams::drop_names.at(reason))] = step.dropped.at(reason);
         const bool has_store = node.store != streams::none;
-        steps.append(py::dict("node"_a = step.node, "label"_a = node.step.label,
-                              "store"_a = has_store ? plan.stores[node.store].name : "",
-                              "rows"_a = step.rows, "failed"_a = dropped["failed"],
-                              "late"_a = dropped["late"], "dropped"_a = dropped,
-                              "time"_a = optional_time(step.time),
-                              "due"_a = optional_time(step.due)));
+        steps.append(py::dict(
+            "node"_a = step.node, "label"_a = node.step.label,
+            "store"_a = has_store ? plan.stores[node.store].name : "", "rows"_a = step.rows,
+            "failed"_a = dropped["failed"], "late"_a = dropped["late"], "dropped"_a = dropped,
+            "time"_a = optional_time(step.time), "due"_a = optional_time(step.due)));
     }
     py::list lanes;
     for (const auto& lane : task.status.lanes) {

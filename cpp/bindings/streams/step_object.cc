@@ -94,7 +94,9 @@ streams::Window window_from(const StepOptions& options) {
     using Kind = streams::Window::Kind;
     const std::string kind = options.text("window");
     if (kind == "rows") return {.kind = Kind::rows, .row_count = options.number("row_count")};
-    return {.kind = kind == "session" ? Kind::session : kind == "sliding" ? Kind::sliding : Kind::fixed,
+    return {.kind = kind == "session"   ? Kind::session
+                    : kind == "sliding" ? Kind::sliding
+                                        : Kind::fixed,
             .size = options.duration("size"),
             .step = options.duration("step"),
             .grace = options.duration("grace"),
@@ -156,7 +158,8 @@ streams::Action action_from(py::handle step) {
                                 schema_from(call.attr("state_fields"))};
     }
     if (kind == "table") {
-        return streams::Table{options.optional_duration("history"), options.optional_duration("ttl")};
+        return streams::Table{options.optional_duration("history"),
+                              options.optional_duration("ttl")};
     }
     if (kind == "join_table") {
         return streams::JoinTable{options.expressions("key"), options.join_kind(),
@@ -199,10 +202,10 @@ streams::Step step_from(py::handle step) {
 std::string_view kind_of(const streams::Action& action) {
     // In the order of the variant.
     static constexpr std::array names = {
-        "source",  "select",     "filter",       "explode",     "merge",        "with_key",
-        "call",    "to_stream",  "aggregate",    "over",        "unique",       "process",
-        "table",   "join_table", "join_streams", "join_tables", "join_foreign", "sink",
-        "send",    "receive",    "order",        "retract",     "subscribe",    "answer"};
+        "source", "select",     "filter",       "explode",     "merge",        "with_key",
+        "call",   "to_stream",  "aggregate",    "over",        "unique",       "process",
+        "table",  "join_table", "join_streams", "join_tables", "join_foreign", "sink",
+        "send",   "receive",    "order",        "retract",     "subscribe",    "answer"};
     static_assert(names.size() == std::variant_size_v<streams::Action>);
     return names[action.index()];
 }

@@ -111,7 +111,8 @@ const std::vector<Sabotage>& sabotages() {
         {"task-forgets-its-time", "serves a stream processor that forgets its time in a restart",
          "streams"},
         {"task-forgets-its-drops",
-         "serves a stream processor that forgets in a restart which rows it has dropped", "streams"},
+         "serves a stream processor that forgets in a restart which rows it has dropped",
+         "streams"},
     };
     return all;
 }

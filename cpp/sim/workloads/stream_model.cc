@@ -75,7 +75,8 @@ std::string rejections_of(std::int64_t id) {
 }
 
 std::string rows_dropped(streams::Drop reason) {
-    return fmt::format("the number of rows dropped as {}", streams::drop_names.at(index_of(reason)));
+    return fmt::format("the number of rows dropped as {}",
+                       streams::drop_names.at(index_of(reason)));
 }
 
 }  // namespace
@@ -106,6 +107,7 @@ void StreamModel::read(const std::string& topic, std::int32_t partition, WallTim
     const std::int64_t user = field("user");
     if (user < 0) {
         closing_count_ += topic == events ? 1 : 0;
+        late_closing_count_ += topic == "late" ? 1 : 0;
         return;
     }
     if (topic == events) {
@@ -164,14 +166,16 @@ void StreamModel::read_account(std::span<const application::TaskReport> tasks) {
     }
     account_.clear();
     for (const auto& [key, count] : counts) {
-        if (count > 0) account_[rows_dropped(streams::Drop(std::get<2>(key)))] += static_cast<std::int64_t>(count);
+        if (count > 0)
+            account_[rows_dropped(streams::Drop(std::get<2>(key)))] +=
+                static_cast<std::int64_t>(count);
     }
 }
 
 // What the results lack of the events has to be in the account.
 Results StreamModel::expected_account() const {
     std::int64_t unmatched = closing_count_;
-    std::int64_t late = 0;
+    std::int64_t late = late_closing_count_;
     for (const auto& [id, event] : events_) {
         unmatched += effects_.contains(copies_of(id)) ? 0 : 1;
         late += windows_.contains(rejections_of(id)) ? 1 : 0;

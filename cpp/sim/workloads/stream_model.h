@@ -20,7 +20,7 @@ public:
     static constexpr const char* events = "events";
     static constexpr const char* names = "names";  // Keyed by user, with the value {"name":1}.
     static constexpr std::int32_t event_partitions = 3;
-    static constexpr int user_count = 12;  // That have names. Events also have one more.
+    static constexpr int user_count = 12;          // That have names. Events also have one more.
     static constexpr const char* malformed = "{";  // An event that fails.
 
     // Draws the guarantee, and whether windows also close when the input is silent.
@@ -64,6 +64,7 @@ private:
     Results account_;  // By reason.
     std::int64_t malformed_count_ = 0;
     std::int64_t closing_count_ = 0;  // The events of user -1.
+    std::int64_t late_closing_count_ = 0;
 };
 
 }  // namespace pabal::sim

@@ -109,8 +109,9 @@ private:
                                 random.between(0, random.chance(1, 5) ? 4000 : 200)};
             const auto user = static_cast<int>(random.below(StreamModel::user_count + 1));
             const std::string event =
-                random.chance(1, 50) ? StreamModel::malformed
-                                     : StreamModel::event(++last_id_, user, random.between(1, 99), time);
+                random.chance(1, 50)
+                    ? StreamModel::malformed
+                    : StreamModel::event(++last_id_, user, random.between(1, 99), time);
             batch.append(time, std::nullopt, as_bytes(event));
         }
         const auto partition =

@@ -63,19 +63,27 @@ private:
         });
         std::vector<std::size_t> life_of_group(slots.size());
         std::vector<Life> lives(1);
+        columns::Rows late;  // They would make a group that has expired already.
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             const std::uint32_t group = groups[row];
             const Time time = numbers_in(rows, meta::timestamp)[row];
-            if (expiries[group] == no_time) {
-                expiry_->watch(*slots[group], time);
-            } else if (expiries[group] <= numbers_in(rows, meta::seen)[row]) {
+            const Time seen = numbers_in(rows, meta::seen)[row];
+            if (expiries[group] != no_time && expiries[group] <= seen) {
                 lives.resize(std::max(lives.size(), ++life_of_group[group] + 1));
                 lives[life_of_group[group]].ended.push_back(slots[group]);
                 expiries[group] = no_time;
             }
+            if (expiries[group] == no_time) {
+                if (expiry_->expiry_of(time) <= seen) {
+                    late.push_back(row);
+                    continue;
+                }
+                expiry_->watch(*slots[group], time);
+            }
             expiries[group] = std::max(expiries[group], expiry_->expiry_of(time));
             lives[life_of_group[group]].rows.push_back(row);
         }
+        drop(Drop::late, rows, late);
         return lives;
     }
 

@@ -1,5 +1,6 @@
 // Tumbling and hopping windows. A row is added to one pane, however many windows it is in, and a
-// window merges its panes when it closes. The state has an entry 'w' + bucket + key for each key of a pane.
+// window merges its panes when it closes. The state has an entry 'w' + bucket + key for each key of
+// a pane.
 #include <algorithm>
 #include <set>
 
@@ -73,7 +74,8 @@ public:
         const Time limit = std::max(input.time, time());
         const auto is_due = [&] { return !buckets_.empty() && due() <= limit; };
         if (context_.is_flushing || is_due()) yield_updates();
-        for (std::size_t done = 0; done < rows_per_pass() && is_due();) done += 1 + close(next_end());
+        for (std::size_t done = 0; done < rows_per_pass() && is_due();)
+            done += 1 + close(next_end());
         if (!aggregate_.emits_updates) return delayed(input, grace_);
         return deferral_.behind(delayed(input, grid_.longest() + grace_), !changed_.empty());
     }
@@ -111,7 +113,8 @@ private:
         const Bucket bucket{pane.end, end_after(closed)};
         const bool is_late = bucket.first_end > last_end(bucket);
         if (!is_late) buckets_.insert(bucket);
-        return {bucket, pane.start, closed, is_late, bucket.first_end > end_after(at), bucket.prefix()};
+        return {bucket,         pane.start, closed, is_late, bucket.first_end > end_after(at),
+                bucket.prefix()};
     }
 
     Time end_after(Time time) const { return grid_.end_after(time); }
@@ -170,7 +173,8 @@ private:
                                 rest = key;
                                 return false;
                             }
-                            partials.push_back({arena()->copy(entry), arena()->copy(value), bucket});
+                            partials.push_back(
+                                {arena()->copy(entry), arena()->copy(value), bucket});
                             return true;
                         });
         }
@@ -188,8 +192,9 @@ private:
     }
 
     // `partials` are sorted by bucket. `rest` is the first key that they lack.
-    void remove_finished(const std::vector<Partial>& partials, std::span<const Bucket* const> buckets,
-                         Time end, const std::optional<std::string>& rest) {
+    void remove_finished(const std::vector<Partial>& partials,
+                         std::span<const Bucket* const> buckets, Time end,
+                         const std::optional<std::string>& rest) {
         auto next = partials.begin();
         std::vector<std::string_view> entries;
         for (const Bucket* bucket : buckets) {
@@ -202,7 +207,8 @@ private:
             if (!is_finished) continue;
             const std::string prefix = bucket->prefix();
             const Bucket after{bucket->pane_end, bucket->first_end + 1};
-            state_.erase_for_good({prefix + next_key_, rest ? prefix + *rest : after.prefix()}, entries);
+            state_.erase_for_good({prefix + next_key_, rest ? prefix + *rest : after.prefix()},
+                                  entries);
         }
     }
 
@@ -226,9 +232,10 @@ private:
         reset(count);
         for (std::size_t index = 0; index < partials.size(); ++index)
             load(groups[index], partials[index].value);
-        yield_results(std::move(keys),
-                      aggregate_.emits_updates ? latest() : std::vector<Time>(count, end - 1),
-                      {std::vector<Time>(count, grid_.start_of(end)), std::vector<Time>(count, end)});
+        yield_results(
+            std::move(keys),
+            aggregate_.emits_updates ? latest() : std::vector<Time>(count, end - 1),
+            {std::vector<Time>(count, grid_.start_of(end)), std::vector<Time>(count, end)});
     }
 
     void note_change(const Bucket& bucket, std::string_view key) {

@@ -298,12 +298,15 @@ void GroupingStage::yield_results(std::vector<std::string_view> keys, std::vecto
 void GroupingStage::yield_with_results(Frame rows, const columns::Rows& groups) {
     std::vector<columns::RowError> failures;
     rows.columns.resize(meta::count + input().schema.size());
+    // Rows that have waited are sorted, so later steps need no grace for them.
+    if (goes_by_time(aggregate_.window)) rows.columns[meta::seen] = rows.columns[meta::timestamp];
     for (const columns::ColumnPtr& result : finish(&failures))
         rows.columns.push_back(share(take(*result, groups)));
     std::ranges::stable_sort(failures, {}, &columns::RowError::row);
     std::vector<columns::RowError> errors;
     for (std::uint32_t row = 0; row < rows.row_count && !failures.empty(); ++row) {
-        const auto found = std::ranges::lower_bound(failures, groups[row], {}, &columns::RowError::row);
+        const auto found =
+            std::ranges::lower_bound(failures, groups[row], {}, &columns::RowError::row);
         if (found != failures.end() && found->row == groups[row])
             errors.push_back({row, found->field, found->message});
     }

@@ -1,5 +1,6 @@
 // The aggregates of the groups that a batch touches, for each `Aggregate` and `Over`. A stage
-// loads the stored partial results of its groups, adds the batch and stores the partial results again.
+// loads the stored partial results of its groups, adds the batch and stores the partial results
+// again.
 #pragma once
 
 #include <map>
@@ -82,7 +83,7 @@ private:
 
     std::vector<columns::Computation> arguments_;
     std::vector<std::unique_ptr<columns::Accumulator>> accumulators_;
-    std::map<std::size_t, CollectedValues*> collected_;  // Some of those, by field.
+    std::map<std::size_t, CollectedValues*> collected_;          // Some of those, by field.
     std::map<std::size_t, CollectedValues*> collected_earlier_;  // By their tags up to format 3.
     KeyMaker maker_;
     CellTags tags_;

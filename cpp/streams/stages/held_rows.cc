@@ -147,7 +147,8 @@ Frame HeldRows::take_stored(Time limit, std::size_t most, columns::Arena* arena)
         if (value.starts_with(run_mark)) {
             PartReader parts(arena->copy(value.substr(run_mark.size())));
             const std::size_t count = parts.get_unsigned();
-            const bool is_whole = count <= most_rows_per_entry && reader.read_rows(parts.rest(), count);
+            const bool is_whole =
+                count <= most_rows_per_entry && reader.read_rows(parts.rest(), count);
             ASSERT(is_whole, "a task can read the rows that it has stored");
         } else {
             reader.read_row(arena->copy(value));

@@ -1,6 +1,6 @@
 // Rows that wait, in a step's state. They leave in an order that does not depend on when they came:
-// by a time, then by their source record, and only then as they came. A row that can leave in the pass in which it came never
-// reaches the state.
+// by a time, then by their source record, and only then as they came. A row that can leave in the
+// pass in which it came never reaches the state.
 #pragma once
 
 #include <vector>

@@ -81,7 +81,8 @@ public:
     // An update of the right table is a row without a subscriber.
     void accept(std::size_t side, Frame rows) override {
         if (side == 1)
-            rows = with_values(rows, {share(columns::nulls({columns::Kind::bytes}, rows.row_count))});
+            rows =
+                with_values(rows, {share(columns::nulls({columns::Kind::bytes}, rows.row_count))});
         if (order_) return order_->add(rows, {rows.columns[meta::count]});
         table_.newest(*rows.columns[meta::key]);  // Reads them from the disk at once.
         for (std::uint32_t row = 0; row < rows.row_count; ++row) handle(rows, row);
@@ -93,10 +94,12 @@ public:
         if (order_) both = handle_in_order(both);
         if (has_rounds_) context_.has_more = true;
         Answers answers = std::exchange(answers_, {});
-        Frame rows = new_rows(bytes_column(std::move(answers.subscribers)), std::move(answers.times),
-                              {share(bytes_column(std::move(answers.keys))),
-                               share(bytes_column(std::move(answers.rows)))});
-        rows.columns[meta::change] = share(column_of(columns::Kind::integer, std::move(answers.changes)));
+        Frame rows =
+            new_rows(bytes_column(std::move(answers.subscribers)), std::move(answers.times),
+                     {share(bytes_column(std::move(answers.keys))),
+                      share(bytes_column(std::move(answers.rows)))});
+        rows.columns[meta::change] =
+            share(column_of(columns::Kind::integer, std::move(answers.changes)));
         yield(std::move(rows));
         return deferral_.behind(both, has_rounds_);
     }
@@ -128,7 +131,8 @@ private:
 
     // A round has to end before the next update, which may be for the same row.
     Progress handle_in_order(const Progress& both) {
-        const Frame rows = order_->release(has_rounds_ ? Progress() : both, rows_per_pass(), arena());
+        const Frame rows =
+            order_->release(has_rounds_ ? Progress() : both, rows_per_pass(), arena());
         std::uint32_t row = 0;
         while (row < rows.row_count && !has_rounds_) handle(rows, row++);
         if (row < rows.row_count) order_->put_back(row);
@@ -334,7 +338,8 @@ private:
             const bool exists =
                 has_left && (partners.is_valid(row) || join_.kind == JoinKind::left);
             if (!exists && !slots[row]->exists()) return false;
-            times.push_back(note_result(slots[row], exists, numbers_in(left, meta::timestamp)[row]));
+            times.push_back(
+                note_result(slots[row], exists, numbers_in(left, meta::timestamp)[row]));
             deleted.push_back(!exists);
             reader.read_row(bytes_in(partners, row));
             return true;

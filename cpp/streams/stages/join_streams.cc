@@ -33,7 +33,8 @@ public:
     Frame finish() && {
         Frame rows = std::move(reader_).finish();
         rows.columns[meta::key] = share(column_of(columns::Kind::bytes, std::move(keys_)));
-        rows.columns[meta::timestamp] = share(column_of(columns::Kind::timestamp, std::move(times_)));
+        rows.columns[meta::timestamp] =
+            share(column_of(columns::Kind::timestamp, std::move(times_)));
         rows.columns[meta::seen] = share(column_of(columns::Kind::timestamp, std::move(seen_)));
         return rows;
     }
@@ -138,7 +139,8 @@ private:
         std::vector<bool> kept(meta::count + input(side).schema.size(), true);
         std::fill_n(kept.begin(), meta::count, false);
         if (side == 0 || join_.kind == JoinKind::full) {
-            for (const std::size_t part : {meta::topic, meta::partition, meta::offset, meta::headers})
+            for (const std::size_t part :
+                 {meta::topic, meta::partition, meta::offset, meta::headers})
                 kept[part] = true;
             kept[meta::item] = plan().nodes[node_.step.inputs[side]].needed[meta::item];
         }
@@ -183,8 +185,8 @@ private:
             if (at + delays_.at(1 - side) < partner.seen) return true;
             partners->add(key->key(), partner);
             if (!partner.is_matched) {
-                newly_matched.push_back(
-                    {partner.time, partner.number, true, partner.seen, arena()->copy(partner.cells)});
+                newly_matched.push_back({partner.time, partner.number, true, partner.seen,
+                                         arena()->copy(partner.cells)});
             }
             return true;
         });

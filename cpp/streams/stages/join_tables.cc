@@ -60,7 +60,8 @@ private:
             const bool exists = has_result(left.exists, right.exists);
             // A deletion is always passed on, because the partner may have gone just before.
             if (!exists && numbers_in(updates, meta::deleted)[row] == 0) return false;
-            const bool is_first = (left.is_first || !left.exists) && (right.is_first || !right.exists);
+            const bool is_first =
+                (left.is_first || !left.exists) && (right.is_first || !right.exists);
             times.push_back(time);
             deleted.push_back(exists ? 0 : 1);
             changes.push_back(is_first ? snapshot_change : no_change);

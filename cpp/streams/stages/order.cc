@@ -18,7 +18,8 @@ public:
     }
 
     Progress advance(std::span<const Progress> inputs) override {
-        const Time limit = inputs.front().reach;
+        const Time limit =
+            action<Order>().follows_time ? inputs.front().time : inputs.front().reach;
         yield(with_old_values(held_.release(limit, rows_per_pass(), arena())));
         if (held_.earliest() < limit) context_.has_more = true;
         return held_.behind(inputs.front());

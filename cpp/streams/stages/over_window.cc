@@ -15,71 +15,70 @@ public:
         : GroupingStage(setup),
           grid_(aggregate_.window),
           grace_(aggregate_.window.grace.to_microseconds()),
-          end_column_(meta::count + input().schema.size()),
           timers_(*add_timers()),
-          held_(&state_, held_schema(), held_columns(), earlier_cells(), end_column_) {}
+          held_(&state_, with_meta(input().schema), plan().nodes[node_.step.inputs[0]].needed,
+                earlier_cells(), meta::timestamp) {}
 
     void accept(std::size_t, Frame given) override {
         Frame rows = with_arguments(without_bad_keys(std::move(given)));
-        WindowGrid::Pane window;
-        std::vector<Time> ends;
+        const std::vector<Time> ends = ends_of(rows);
         columns::Rows late;
         const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
-            const Time at = numbers_in(rows, meta::timestamp)[row];
-            if (at < window.start || at >= window.end) window = grid_.pane_of(at);
-            if (window.end + grace_ <= std::max(numbers_in(rows, meta::seen)[row], time())) {
-                late.push_back(row);
-                return false;
-            }
-            ends.push_back(window.end);
-            return true;
+            const Time now = std::max(numbers_in(rows, meta::seen)[row], time());
+            if (ends[row] + grace_ <= now) late.push_back(row);
+            return ends[row] + grace_ > now;
         });
         drop(Drop::late, rows, late);
         if (!late.empty()) rows = take(rows, kept);
 
-        const State::Groups groups = groups_of(rows, ends);
+        const State::Groups groups = groups_of(rows);
         for (const Slot* slot : groups.slots) {
             if (!slot->exists())
                 timers_.set(PartReader(slot->key().substr(1)).get_sortable(), slot->key());
         }
         update_entries(rows, groups);
-        rows.columns.resize(end_column_);
-        rows.columns.push_back(share(column_of(columns::Kind::timestamp, std::move(ends))));
         held_.add(std::move(rows));
     }
 
     Progress advance(std::span<const Progress> inputs) override {
         move_time_to(inputs.front().time);
-        const Time limit = shifted(std::max(inputs.front().time, time()), 1 - grace_);
+        const Time limit = start_at(shifted(std::max(inputs.front().time, time()), -grace_));
         Frame rows = held_.release(limit, rows_per_pass(), arena());
         if (rows.row_count > 0) close(std::move(rows));
 
-        const Time done = shifted(std::min(shifted(time(), 1 - grace_), held_.earliest()), -1);
+        const Time done = std::min(shifted(time(), -grace_), held_.earliest());
         for (Slot* slot : state_.slots(timers_.take_due(done, rows_per_pass()))) {
             discard(slot->value());
             state_.erase(slot);
         }
         if (timers_.is_due(done)) context_.has_more = true;
-        return delayed(inputs.front(), grid_.longest() + grace_);
+        Progress progress = delayed(inputs.front(), grace_);
+        for (Time* one : {&progress.time, &progress.reach, &progress.last}) *one = start_at(*one);
+        return progress;
     }
 
-    Time due() const override { return shifted(held_.earliest(), grace_); }
+    Time due() const override {
+        return held_.empty() ? end_of_time : grid_.pane_of(held_.earliest()).end + grace_;
+    }
 
 private:
-    columns::Schema held_schema() const {
-        columns::Schema schema = with_meta(input().schema);
-        schema.push_back({"\1window_end", {columns::Kind::timestamp}});
-        return schema;
+    Time start_at(Time time) const {
+        return time == no_time || time == end_of_time ? time : grid_.pane_of(time).start;
     }
 
-    std::vector<bool> held_columns() const {
-        std::vector<bool> kept = plan().nodes[node_.step.inputs[0]].needed;
-        kept.push_back(true);
-        return kept;
+    std::vector<Time> ends_of(const Frame& rows) const {
+        std::vector<Time> ends = numbers_in(rows, meta::timestamp);
+        WindowGrid::Pane window;
+        for (Time& at : ends) {
+            if (at < window.start || at >= window.end) window = grid_.pane_of(at);
+            at = window.end;
+        }
+        return ends;
     }
 
-    State::Groups groups_of(const Frame& rows, const std::vector<Time>& ends) {
+    State::Groups groups_of(const Frame& rows) {
         const columns::ColumnPtr keys = keys_of(rows);
+        const std::vector<Time> ends = ends_of(rows);
         std::vector<std::string_view> entries(rows.row_count);
         std::string prefix;
         for (std::size_t row = 0; row < rows.row_count; ++row) {
@@ -91,18 +90,17 @@ private:
     }
 
     void close(Frame rows) {
-        const auto [slots, groups] = groups_of(rows, numbers_in(rows, end_column_));
+        const auto [slots, groups] = groups_of(rows);
         reset(slots.size());
         for (std::uint32_t group = 0; group < slots.size(); ++group)
             load(group, slots[group]->value());
-        move_time_to(numbers_in(rows, end_column_).back() + grace_);
+        move_time_to(grid_.pane_of(numbers_in(rows, meta::timestamp).back()).end + grace_);
         store_time();
         yield_with_results(std::move(rows), groups);
     }
 
     const WindowGrid grid_;
     const std::int64_t grace_;
-    const std::size_t end_column_;
     Timers& timers_;
     HeldRows held_;
 };

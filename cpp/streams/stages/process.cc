@@ -60,7 +60,8 @@ private:
             return !unfinished_;
         });
         std::vector<Slot*> slots = state_.slots(keys);
-        std::ranges::stable_sort(slots, {}, [](const Slot* slot) { return timer_in(slot->value()); });
+        std::ranges::stable_sort(slots, {},
+                                 [](const Slot* slot) { return timer_in(slot->value()); });
         return slots;
     }
 
@@ -72,8 +73,8 @@ private:
         return rows;
     }
 
-    void call(const Frame& rows, const columns::Rows& key_of_row,
-              const std::vector<Slot*>& slots, Time time) {
+    void call(const Frame& rows, const columns::Rows& key_of_row, const std::vector<Slot*>& slots,
+              Time time) {
         if (context_.error) return;
         std::vector<std::string_view> names;
         std::vector<KeyedFunction::KeyState> states(slots.size());
@@ -132,7 +133,8 @@ private:
 
     State& state_;
     Timers& timers_;
-    std::optional<std::string> unfinished_ = "r";  // The first entry that the end of the run has left.
+    std::optional<std::string> unfinished_ =
+        "r";  // The first entry that the end of the run has left.
 };
 
 }  // namespace

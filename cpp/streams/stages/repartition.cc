@@ -183,7 +183,8 @@ private:
             return parts.ok();
         }
         const auto count = static_cast<std::size_t>(parts.get_signed());
-        if (sender < senders_.size()) senders_[sender].is_idle = senders_[sender].is_finished = false;
+        if (sender < senders_.size())
+            senders_[sender].is_idle = senders_[sender].is_finished = false;
         return kind == rows_kind && parts.ok() && count <= most_rows_per_record &&
                reader->read_rows(parts.rest(), count);
     }

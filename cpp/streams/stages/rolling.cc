@@ -1,7 +1,7 @@
-// Aggregates over the rows of a key up to each row: all of them, the last few, or those of a sliding
-// window. The state has an entry 'r' + key with a running partial result, and with a queue of the
-// arguments that will have to be taken out of it again. So a row costs the same however long the
-// window is.
+// Aggregates over the rows of a key up to each row: all of them, the last few, or those of a
+// sliding window. The state has an entry 'r' + key with a running partial result, and with a queue
+// of the arguments that will have to be taken out of it again. So a row costs the same however long
+// the window is.
 #include <algorithm>
 
 #include "streams/keys.h"
@@ -14,7 +14,8 @@ namespace {
 struct Run {
     Slot* slot;
     std::int64_t count;  // Of the rows so far.
-    // Of a sliding window: the time up to which the queue is in `partial`, and that of its last row.
+    // Of a sliding window: the time up to which the queue is in `partial`, and that of its last
+    // row.
     Time entered;
     Time newest;
     Collection queue;  // By time and number.
@@ -63,7 +64,8 @@ protected:
         const auto first = rows.columns.end() - std::ssize(argument_schema());
         Frame result = with_values(rows, {first, rows.columns.end()});
         if (!result.columns[meta::item])
-            result.columns[meta::item] = share(columns::nulls({columns::Kind::bytes}, rows.row_count));
+            result.columns[meta::item] =
+                share(columns::nulls({columns::Kind::bytes}, rows.row_count));
         return result;
     }
 
@@ -223,7 +225,8 @@ private:
         columns::Rows last_step(runs.size(), columns::no_row);
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             const std::uint32_t run = run_of_row[row];
-            if (times[row] > runs[run].entered || (is_over() && last_step[run] == columns::no_row)) {
+            if (times[row] > runs[run].entered ||
+                (is_over() && last_step[run] == columns::no_row)) {
                 last_step[run] = static_cast<std::uint32_t>(run_of_step.size());
                 slide(times[row], last_step[run], &runs[run], &moves);
                 run_of_step.push_back(run);

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <map>
 
+#include "columns/headers.h"
+#include "columns/timestamps.h"
 #include "streams/disjoint_sets.h"
 #include "streams/stages/groups.h"
 
@@ -167,6 +169,7 @@ private:
         std::vector<std::string_view> keys;
         std::vector<Time> starts;
         std::vector<Time> ends;
+        std::vector<std::string_view> headers;
         for (const auto& [key, session] : results) {
             for (auto [one, end] = replaced_.equal_range(key); one != end;) {
                 const auto [first, last] = one->second;
@@ -176,13 +179,22 @@ private:
                 keys.push_back(key);
                 starts.push_back(first);
                 ends.push_back(last);
+                headers.push_back(start_header(first));
             }
         }
         Frame rows = deletions(std::move(keys), ends);
+        rows.columns[meta::headers] = share(column_of(columns::Kind::bytes, std::move(headers)));
         auto values = decode_keys(node_.shape.key, *rows.columns[meta::key], arena()).columns;
         values.push_back(share(column_of(columns::Kind::timestamp, std::move(starts))));
         values.push_back(share(column_of(columns::Kind::timestamp, std::move(ends))));
         yield(with_values(std::move(rows), values));
+    }
+
+    // A tombstone has no columns that could say which session it takes back.
+    std::string_view start_header(Time start) {
+        char* const text = arena()->allocate(columns::max_time_bytes);
+        const columns::Header header{"window_start", {text, columns::write_timestamp(text, start)}};
+        return arena()->copy(columns::changed_headers({}, {}, {&header, 1}));
     }
 
     KeySessions read(Slot* slot) {

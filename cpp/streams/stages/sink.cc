@@ -46,12 +46,14 @@ public:
         std::map<std::size_t, std::vector<Record>> records;  // By topic.
         std::vector<columns::RowError> errors;
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-            const std::size_t topic = sink_.topic.empty() ? topic_of(rows, row, &errors) : node_.topic;
+            const std::size_t topic =
+                sink_.topic.empty() ? topic_of(rows, row, &errors) : node_.topic;
             if (topic == none) continue;
             Record record{bytes_in(keys, row),
                           {},
                           headers_.of(rows.columns[meta::headers]->texts[row], arena())};
-            if (!may_delete || numbers_in(rows, meta::deleted)[row] == 0) record.value = encoded[row];
+            if (!may_delete || numbers_in(rows, meta::deleted)[row] == 0)
+                record.value = encoded[row];
             record.timestamp = std::clamp<Time>(times[row], 0, furthest) / 1000;
             record.partition = context_.partition_for(topic, record.key);
             const std::size_t size =

@@ -83,7 +83,8 @@ public:
             mark_deleted(&rows, [&](std::uint32_t row) { return !is_met(row); });
             return yield(std::move(rows));
         }
-        const columns::ColumnPtr deleted = input().has_deletions ? rows.columns[meta::deleted] : nullptr;
+        const columns::ColumnPtr deleted =
+            input().has_deletions ? rows.columns[meta::deleted] : nullptr;
         yield(filtered(only_needed(std::move(rows)), [&](std::uint32_t row) {
             return is_met(row) || (deleted && deleted->integers[row] != 0);
         }));

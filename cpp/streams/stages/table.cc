@@ -76,8 +76,9 @@ void TableStage::accept(std::size_t, Frame rows) {
     };
     const std::vector<Slot*> slots = state_.slots(entry_keys(*rows.columns[meta::key], arena()));
     for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-        const bool has_expired = expiry_ && version_in(slots[row]->value()).exists &&
-                                 expiry_->expiry_of(*slots[row]) <= numbers_in(rows, meta::seen)[row];
+        const bool has_expired =
+            expiry_ && version_in(slots[row]->value()).exists &&
+            expiry_->expiry_of(*slots[row]) <= numbers_in(rows, meta::seen)[row];
         if (has_expired) pass_on(row, {expire(slots[row])});
         if (const auto version = apply(rows, values, row, slots[row])) pass_on(row, *version);
     }
@@ -100,8 +101,8 @@ std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Fr
     Time time = numbers_in(rows, meta::timestamp)[row];
     // The updates are in order, whatever the clocks of their writers say.
     if (history_ && !node_.orders_by_time) time = std::max(time, before.time);
-    const bool is_first = (change == snapshot_change && !slot->exists()) ||
-                          (before.is_first && time == before.time);
+    const bool is_first =
+        (change == snapshot_change && !slot->exists()) || (before.is_first && time == before.time);
 
     value_.clear();
     put_signed(time, &value_);
@@ -243,7 +244,8 @@ std::vector<TableStage::Version> TableStage::newest(const columns::Column& keys)
     std::vector<Version> versions;
     versions.reserve(keys.size);
     for (const Slot* slot : state_.find(entry_keys(keys, arena())))
-        versions.push_back(slot != nullptr && slot->exists() ? version_in(slot->value()) : Version());
+        versions.push_back(slot != nullptr && slot->exists() ? version_in(slot->value())
+                                                             : Version());
     return versions;
 }
 
@@ -254,7 +256,8 @@ TableStage::Version TableStage::as_of(std::string_view key, Version newest, Time
         newest.time <= time || newest.is_first ? newest : replaced_at(key, time, arena);
     // The key has expired even if the table's own time has not come so far.
     const std::optional<Duration>& ttl = node_.shape.ttl;
-    return ttl && version.exists && version.time + ttl->to_microseconds() <= time ? Version() : version;
+    return ttl && version.exists && version.time + ttl->to_microseconds() <= time ? Version()
+                                                                                  : version;
 }
 
 TableStage::Version TableStage::replaced_at(std::string_view key, Time time,

@@ -39,7 +39,9 @@ public:
     // Returns the version of a key at a time, given its newest.
     Version as_of(std::string_view key, Version newest, Time time, columns::Arena* arena);
     // Returns the earliest time for which a row with this "@seen" is sure to find its version.
-    Time horizon(Time seen) const { return history_ ? seen - history_->to_microseconds() : no_time; }
+    Time horizon(Time seen) const {
+        return history_ ? seen - history_->to_microseconds() : no_time;
+    }
     // Returns the progress of the stored rows, which is ahead of that of the yielded updates.
     const Progress& own_progress() const { return own_progress_; }
     // Tells the table that a join has no further rows whose "@seen" is below `time`.
@@ -71,7 +73,7 @@ private:
     const RowLayout layout_;
     Timers& timers_;
     std::optional<Expiry> expiry_;
-    columns::Rows outdated_;  // Of the current batch.
+    columns::Rows outdated_;             // Of the current batch.
     std::map<const void*, Time> joins_;  // Only the smallest time is used.
     Time latest_ = no_time;
     std::vector<Slot*> changed_;  // Since the last flush, unless updates are passed on at once.

@@ -54,7 +54,7 @@ def add_options(parser: CommandParser) -> None:
     remove.add_argument("--dry-run", action="store_true", help="only print what would be removed")
 
     either = f"{_PROGRAM}, or the program's id"
-    _add(parser, "describe", "print instances, tasks, lag, dropped rows and time", _describe, either)
+    _add(parser, "describe", "print instances, tasks, lag, drops and time", _describe, either)
     for action, text in (("pause", "stop reading sources"), ("resume", "read sources again")):
         command = _add(parser, action, f"have the running instances {text}", _act, either)
         command.add_argument(
@@ -143,8 +143,9 @@ def _run(options: Namespace) -> int:
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("pabal").setLevel(logging.INFO)
     servers, settings = _connection(options, program)
+    closes = not options.keep_windows_open
     with user_errors():
-        program.run(servers, until=options.until, close_windows=not options.keep_windows_open, **settings)
+        program.run(servers, until=options.until, close_windows=closes, **settings)
     return 0
 
 

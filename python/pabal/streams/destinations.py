@@ -11,7 +11,7 @@ from pabal.streams.steps import Step
 
 
 def listed_topics(choice: Expr, topics: Iterable[str] | None) -> list[str]:
-    """Return the topics that ``choice`` may name. The list is empty if only the cluster can tell."""
+    """Return the topics that ``choice`` may name, or none if only the cluster can tell."""
     if isinstance(topics, str):
         raise TypeError(f"topics must be a list of names, not the str {topics!r}")
     names = _constants(choice) if topics is None else list(topics)

@@ -149,7 +149,8 @@ class Flow(Generic[T]):
         for name, value in mapping_of(headers, "values by the names of headers").items():
             given = value if isinstance(value, Expr) else literal(value)
             changed = call("with_header", changed, text(name, "the name of a header"), given)
-        return type(self)(_with_hidden(self._node, labelled("with_headers", headers), "headers", changed))
+        label = labelled("with_headers", headers)
+        return type(self)(_with_hidden(self._node, label, "headers", changed))
 
     def to(
         self,
@@ -198,7 +199,8 @@ class Flow(Generic[T]):
         else:
             raise TypeError("topics= is for a topic that an expression chooses")
         if serializer is not None:
-            node = node.call(stateless.serializer_call(serializer, node.rows, name), serializes=True)
+            serialize = stateless.serializer_call(serializer, node.rows, name)
+            node = node.call(serialize, serializes=True)
         key = node.step.shape.key or OPAQUE_KEY
         writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
         node.then("sink", label, call=writes, topic=name, topics=names, format=node.format).keep()
@@ -215,7 +217,8 @@ class Flow(Generic[T]):
             raise TypeError("with a serializer, to() needs topics= for an expression")
         chosen = choice.cast(str)
         for name in names:
-            self.filter(chosen == name).to(name, serializer=serializer, key_serializer=key_serializer)
+            branch = self.filter(chosen == name)
+            branch.to(name, serializer=serializer, key_serializer=key_serializer)
         # The others fail there.
         self.filter(~chosen.is_in(names).fill_null(False)).to(choice, topics=names)
 
@@ -264,7 +267,8 @@ class Flow(Generic[T]):
             else:
                 raise ValueError(f"unnest needs a structure, but {name!r} is {kind}")
         label = labelled("unnest", nested)
-        return self._node.then("select", label, columns=named_expressions(columns), keeps_others=False)
+        named = named_expressions(columns)
+        return self._node.then("select", label, columns=named, keeps_others=False)
 
     def _drop(self, columns: Iterable[str | Iterable[str]]) -> Node:
         names = [name for one in columns for name in ([one] if isinstance(one, str) else one)]
@@ -323,7 +327,7 @@ def _with_hidden(node: Node, label: str, name: str, value: Expr) -> Node:
 
 
 def _own_columns(node: Node, wider: Node, label: str, added: Columns) -> Node:
-    """Add a step that leaves the columns of ``node`` and ``added``, of those of `with_other_rows`."""
+    """Add a step that leaves the columns of ``node`` and ``added``, and no helper columns."""
     columns = list(({name: column(name) for name in node.names} | dict(added)).items())
     return _in_format_of(node, wider.then("select", label, columns=columns, keeps_others=False))
 

@@ -103,7 +103,7 @@ class _Parts:
             return rest
         if scope.frame is not None:
             raise TypeError(
-                f"{expression!r} goes by the rows so far, and cannot be computed in a window=; "
+                f"{expression!r} goes by the rows so far, and cannot be computed for a window; "
                 "only aggregates such as sum can"
             )
         if scope.grace:
@@ -117,8 +117,10 @@ class _Parts:
         if not is_aggregate(expression):  # A filter has made several of it.
             return self._of_arguments(expression, scope)
         aggregate = self._of_arguments(expression, replace(scope, frame=None, grace=0))
-        depth, name = self._depth_of(aggregate), f"{aggregate!r} {_place(scope)}"
+        depth, name = self._depth_of(aggregate), f"{aggregate!r} over {_place(scope)}"
         part = self.found.setdefault(repr((scope, depth)), _Part(scope, depth))
+        while any(name in other.aggregations for other in self.found.values() if other is not part):
+            name += "'"  # Only their grace or name differs.
         part.aggregations[name] = aggregation(name, aggregate)
         return column(name)
 
@@ -184,8 +186,8 @@ def _last_rows(count: Expr, more: int) -> Frame:
 
 def _place(scope: _Scope) -> str:
     """Return what tells the results of two steps apart. State is tagged with it."""
-    words = [*(repr(one) for _, one in scope.key), *(scope.frame or {}).values()]
-    return f"over {', '.join(map(str, [*words, scope.grace, scope.name]))}"
+    frame = (f"{option}={value}" for option, value in (scope.frame or {}).items() if value)
+    return ", ".join([*(repr(one) for _, one in scope.key), *frame])
 
 
 def _origin(step: Step, expression: Expr) -> tuple[Step, str | None]:

@@ -11,6 +11,7 @@ from pabal.streams.functions import stateless
 from pabal.streams.grouped import as_stream
 from pabal.streams.joins import How, Join
 from pabal.streams.node import Exprs, Row
+from pabal.streams.of_type import of_type
 
 if TYPE_CHECKING:
     from pabal.streams.stream import Stream
@@ -56,6 +57,10 @@ class Table(Flow[T]):
     def typed(self, kind: type[U]) -> Table[U]:
         """Declare the class of the rows, like `Stream.typed`."""
         return Table(self._typed(kind))
+
+    def of_type(self, kind: type[U]) -> Table[U]:
+        """Keep the rows of one class, like `Stream.of_type`. A key that changes it is deleted."""
+        return Table(of_type(self._node, kind))
 
     def map(self, function: Callable[[T], U], *, returns: object = None) -> Table[U]:
         """Call a function for each new row, like `Stream.map`. It does not see deletions."""

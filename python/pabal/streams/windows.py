@@ -98,11 +98,12 @@ def tumbling(
     Parameters
     ----------
     size : timedelta, float or str, optional
-        A text is written as in Polars: ``"15m"``, ``"1d"``, ``"1w"``, ``"1mo"``, ``"1q"``, ``"1y"``.
+        A text is as in Polars: ``"15m"``, ``"1d"``, ``"1w"``, ``"1mo"``, ``"1q"``, ``"1y"``.
     time_zone : str, optional
         Windows follow the clocks of this zone instead of UTC, so a day may have 23 or 25 hours.
     offset : timedelta, float or str, optional
-        Windows start this much later, as a working day does that begins at 06:00.
+        Windows start this much later, as a working day does that begins at 06:00, or earlier if
+        it is negative.
 
     Examples
     --------
@@ -194,9 +195,12 @@ def session(
     >>> session(timedelta(minutes=30))
     session(30m)
     """
-    gap = interval(gap) if isinstance(gap, str) else gap
-    length = total("session", gap, days=days, hours=hours, minutes=minutes, seconds=seconds)
-    return Window("session", _whole(length, "the gap of a session"), timedelta())
+    if isinstance(gap, str):
+        if (length := _parsed(gap, "the gap of a session")).months:
+            raise ValueError(f"the gap of a session has a fixed length, such as '30d', not {gap!r}")
+        gap = length.span
+    span = total("session", gap, days=days, hours=hours, minutes=minutes, seconds=seconds)
+    return Window("session", _whole(span, "the gap of a session"), timedelta())
 
 
 def total(function: str, duration: Duration | None, **units: float | None) -> timedelta:
@@ -242,7 +246,8 @@ def _parsed(length: Duration | str, name: str) -> _Length:
         return _parsed(interval(length), name)
     if match[2] == "w":
         return _Length(_span(int(match[1]) * 7 * _SECONDS["days"], name), is_weeks=True)
-    return _Length(months=whole(int(match[1]) * _MONTHS[match[2]], f"the months of {name}", 1, 1200))
+    months = int(match[1]) * _MONTHS[match[2]]
+    return _Length(months=whole(months, f"the months of {name}", 1, 1200))
 
 
 def _length(
@@ -274,12 +279,22 @@ def _fixed(
     time_zone: str | None,
     offset: Duration | str | None,
 ) -> Window:
-    later = _Length() if offset is None else _parsed(offset, "offset")
-    if later.months or later.span % _MILLISECOND:
-        raise ValueError(f"offset must be a fixed number of milliseconds, not {offset!r}")
     zone = "" if time_zone in (None, "UTC") else text(time_zone, "time_zone")
-    start = later.span + (_FIRST_MONDAY if step.is_weeks else timedelta())
+    start = _offset(offset or 0) + (_FIRST_MONDAY if step.is_weeks else timedelta())
     return Window(kind, size.span, step.span, size.months, step.months, zone, start)
+
+
+def _offset(offset: Duration | str) -> timedelta:
+    if isinstance(offset, str) and offset.startswith("-"):
+        return -_offset(offset[1:])
+    if isinstance(offset, timedelta) and offset < timedelta():
+        return -_offset(-offset)
+    if isinstance(offset, int | float) and offset < 0:
+        return -_offset(-offset)
+    length = _parsed(offset, "offset")
+    if length.months or length.span % _MILLISECOND:
+        raise ValueError(f"offset must be a fixed number of milliseconds, not {offset!r}")
+    return length.span
 
 
 def optional_microseconds(duration: Duration | None, name: str) -> int | None:

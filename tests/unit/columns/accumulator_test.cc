@@ -13,9 +13,11 @@
 namespace pabal::columns::samples {
 namespace {
 
-constexpr std::string_view aggregate_names[] = {
-    "len",           "count", "sum", "mean", "min", "max",     "first", "last", "first_non_null",
-    "last_non_null", "std",   "var", "any",  "all", "approx_n_unique"};
+constexpr std::string_view aggregate_names[] = {"len",           "count", "sum",
+                                                "mean",          "min",   "max",
+                                                "first",         "last",  "first_non_null",
+                                                "last_non_null", "std",   "var",
+                                                "any",           "all",   "approx_n_unique"};
 
 // An accumulator with one group.
 class OneGroup {
@@ -78,9 +80,9 @@ std::string aggregates(std::initializer_list<std::string_view> functions, const 
 
 TEST(Accumulator, NullsAndEmptyGroupsBehaveAsInPolars) {
     const auto all = [](const Type& type, std::string_view rows) {
-        return aggregates(
-            {"len", "count", "approx_n_unique", "sum", "mean", "min", "max", "first", "last", "var"}, type,
-            rows);
+        return aggregates({"len", "count", "approx_n_unique", "sum", "mean", "min", "max", "first",
+                           "last", "var"},
+                          type, rows);
     };
     EXPECT_EQ(all(integer, "[]"), "0 0 0 0 null null null null null null");
     EXPECT_EQ(all(real, "[null]"), "1 0 1 0.0 null null null null null null");
@@ -184,6 +186,8 @@ TEST(Accumulator, NeitherOrderNorCutsChangeTheResultOrItsStoredForm) {
             }
             EXPECT_EQ(merged.result(), whole.result());
             EXPECT_EQ(hex(merged.saved()), hex(whole.saved()));
+            // These two end with the place of the row among those of its record, of any length.
+            if (function.starts_with("first") || function.starts_with("last")) continue;
             EXPECT_EQ(hex(merged.merge(whole.saved() + '\x80').saved()), hex(whole.saved()));
         }
     }

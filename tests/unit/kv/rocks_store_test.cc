@@ -93,9 +93,12 @@ TEST_F(RocksStoreTest, a_large_batch_keeps_its_order_and_survives_a_kill) {
     EXPECT_EQ(get(*store, shared + "0"), "0");
     std::string found;
     const std::vector<std::string_view> keys = {"k1", "k1x", "k2"};
-    ASSERT_TRUE(store->get_many(keys, [&](std::size_t index, std::string_view value) {
-        found += std::to_string(index) + ":" + std::string(value) + " ";
-    }).ok());
+    ASSERT_TRUE(store
+                    ->get_many(keys,
+                               [&](std::size_t index, std::string_view value) {
+                                   found += std::to_string(index) + ":" + std::string(value) + " ";
+                               })
+                    .ok());
     EXPECT_EQ(found, "0:1 2:2 ");
     EXPECT_EQ(get(*store, shared + "8"), "later");
     EXPECT_EQ(get(*store, "removed"), "-");

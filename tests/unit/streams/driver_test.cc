@@ -28,6 +28,7 @@ public:
     std::size_t source(std::string topic, bool is_table = false) {
         Source source{std::move(topic), {{"shop", {Kind::text}}, {"amount", {Kind::integer}}}};
         source.is_table = source.repartitions = is_table;
+        source.idle = Duration::seconds(1);
         return add(std::move(source));
     }
     std::size_t sums(std::size_t input, Window window = {}) {
@@ -109,9 +110,22 @@ const Replayed replayed[] = {
          const std::size_t both = s->add(Merge(), {s->source("a"), s->source("b")});
          return s->add(Unique{by_shop, Duration::milliseconds(200)}, {both});
      }},
+    {"over",
+     [](Sketch* s) {
+         const auto over = [&](std::size_t input, const char* function, Window window) {
+             const Aggregation one{function, function, column_named("amount")};
+             return s->add(Over{{by_shop, std::move(window), {one}}}, {input});
+         };
+         const Window sliding{Window::Kind::sliding, Duration::milliseconds(80)};
+         const Window rows{.kind = Window::Kind::rows, .row_count = 3};
+         const std::size_t held =
+             over(over(s->source("a"), "max", fixed(100, 100)), "min", sliding);
+         return over(over(held, "sum", {}), "n_unique", rows);
+     }},
     {"streams",
      [](Sketch* s) {
-         const JoinStreams join{by_shop, by_shop, JoinKind::full, Duration::milliseconds(60)};
+         const Duration within = Duration::milliseconds(60);
+         const JoinStreams join{by_shop, by_shop, JoinKind::full, within, within};
          return s->add(join, {s->source("a"), s->source("b")});
      }},
     {"stream_and_table",

@@ -35,7 +35,10 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
             const std::string key = "r" + std::to_string(random.below(30 + 10 * seed));
             const std::uint64_t choice = random.below(20);
             if (choice < 8) {
-                state->put(key, current[key] = std::string(random.below(random.chance(1, 9) ? 5000 : 40), 'v') + std::to_string(step));
+                state->put(
+                    key,
+                    current[key] = std::string(random.below(random.chance(1, 9) ? 5000 : 40), 'v') +
+                                   std::to_string(step));
             } else if (choice < 15) {
                 state->erase(key);
                 current.erase(key);

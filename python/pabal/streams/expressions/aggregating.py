@@ -167,5 +167,7 @@ class Aggregating:
 
 def _directions(reverse: bool | Sequence[bool]) -> str | None:
     """Return ``reverse`` as an option, which is a scalar: "y" or "n" for each column."""
-    flags = [flag(one, "reverse") for one in (reverse if isinstance(reverse, Sequence) else [reverse])]
+    flags = [
+        flag(one, "reverse") for one in (reverse if isinstance(reverse, Sequence) else [reverse])
+    ]
     return "".join("y" if one else "n" for one in flags) if any(flags) else None

@@ -101,7 +101,9 @@ class Running(Connected):
     {'cups': 2}
     """
 
-    def __init__(self, clients: Clients, plan: _core.Plan, failures: FailureHandler, end: End) -> None:
+    def __init__(
+        self, clients: Clients, plan: _core.Plan, failures: FailureHandler, end: End
+    ) -> None:
         self.id = plan.id
         self._failures = failures
         self._clients = clients
@@ -411,7 +413,8 @@ def start(
         try:
             with Clients(servers, settings) as clients:
                 plan = planner(clients, failures)
-            return Running(Clients(servers, {"client_id": plan.id, **settings}), plan, failures, end)
+            clients = Clients(servers, {"client_id": plan.id, **settings})
+            return Running(clients, plan, failures, end)
         except errors.BrokerNotAvailableError as error:
             if outage is None:
                 _log.warning("%s; the start goes on trying for %.0f s", error, time_until(deadline))

@@ -15,8 +15,8 @@ _PACKAGE = str(Path(__file__).parents[2])
 def stall_of(report: Report, longest_seconds: float) -> str | None:
     """Return a sentence if a thread has not finished its batch for so long, or cannot commit."""
     for thread in report["threads"]:
-        if thread["failed_commits"] > 1:
-            return f"its last {thread['failed_commits']} commits have failed: {thread['last_abort']}"
+        if (count := thread["failed_commits"]) > 1:
+            return f"its last {count} commits have failed: {thread['last_abort']}"
     busy = max((thread["busy_seconds"] for thread in report["threads"]), default=0.0)
     if busy < longest_seconds:
         return None

@@ -35,7 +35,9 @@ def record_limits(clients: Clients, plan: _core.Plan) -> dict[int, int]:
         for index, topic in enumerate(plan.topics)
         if index in written and (size := _config(clients, topic.name).get("max.message.bytes"))
     }
-    return {key: size for key, size in limits.items() if size < clients.settings["max_request_size"]}
+    return {
+        key: size for key, size in limits.items() if size < clients.settings["max_request_size"]
+    }
 
 
 def tombstone_retentions(clients: Clients, plan: _core.Plan) -> dict[int, int]:

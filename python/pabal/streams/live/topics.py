@@ -120,8 +120,8 @@ class Preparation:
 
     def _sink_config(self, name: str) -> Mapping[str, object]:
         """A topic that has only the updates of tables keeps the newest of each key for good."""
-        topics = self._plan.topics
-        writers = [n for n in self._plan.nodes if n.topic is not None and topics[n.topic].name == name]
+        index = [topic.name for topic in self._plan.topics].index(name)
+        writers = [node for node in self._plan.nodes if node.topic == index]
         if writers and all(node.shape.is_table for node in writers):
             return _CONFIGS["changelog"]
         return self._retention

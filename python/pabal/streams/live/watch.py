@@ -39,7 +39,10 @@ class Watch:
             reasons = {thread["last_abort"] for thread in report["threads"]} - {""}
             times = counted(aborts - self._logged_aborts, "time")
             _log.warning(
-                "%s went back to its last commit %s: %s", self._id, times, "; ".join(sorted(reasons))
+                "%s went back to its last commit %s: %s",
+                self._id,
+                times,
+                "; ".join(sorted(reasons)),
             )
             self._logged_aborts, self._quiet_until = aborts, now + _SECONDS_BETWEEN_LINES
 

@@ -53,7 +53,8 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
         Clients(servers, program._started_with) as clients,
         clients.consumer() as consumer,
     ):
-        plan = program._plan(steps, FailureHandler(program, only_logs=True), partial(sample_in, clients))
+        failures = FailureHandler(program, only_logs=True)
+        plan = program._plan(steps, failures, partial(sample_in, clients))
         has_state = bool(plan.stores)
         counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
         driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)
