@@ -287,4 +287,4 @@ def test_a_row_without_a_group_is_reported_once() -> None:
     for country, means in (("49", {49: {"id": 1}}), ("DE", {}), ("33", {33: {"id": 1}})):
         test.send("customers", Customer(1, country), key=1)
         assert rows_of(test.table("means")) == means
-    assert [failure.offset for failure in failures] == [1]
+    assert ["DE" in failure.message for failure in failures] == [True]

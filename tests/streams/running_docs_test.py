@@ -40,7 +40,7 @@ def test_all_settings_are_listed() -> None:
 
 
 def test_all_metrics_are_listed(topics: Topics) -> None:
-    topics.send("entries", entries(0, 1))
+    topics.send("entries", [*entries(0, 1), "no JSON"])
     with windowed(idle=1).start(topics.servers) as running:
         running.wait_until_caught_up()
         listed = re.findall(r"`(\w+_streams_\w+)`", PAGE.partition("\n## Metrics\n")[2])

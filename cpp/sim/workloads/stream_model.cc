@@ -200,8 +200,10 @@ Results StreamModel::without_repeats(const Results& found, const Results& expect
 bool StreamModel::is_complete() const {
     const Results effects = expected_effects();
     const Results windows = expected_windows();
+    const Results account = expected_account();
     return without_repeats(effects_, effects) == effects &&
-           without_repeats(windows_, windows) == windows && account_ == expected_account();
+           without_repeats(windows_, windows) == windows &&
+           without_repeats(account_, account) == account;
 }
 
 void StreamModel::compare() const {
@@ -211,7 +213,9 @@ void StreamModel::compare() const {
         [&](Checker& one) { one.effects_read(without_repeats(effects_, effects), effects); });
     ledger_.each(
         [&](Checker& one) { one.windows_read(without_repeats(windows_, windows), windows); });
-    ledger_.each([&](Checker& one) { one.account_read(account_, expected_account()); });
+    const Results account = expected_account();
+    ledger_.each(
+        [&](Checker& one) { one.account_read(without_repeats(account_, account), account); });
 }
 
 }  // namespace pabal::sim
