@@ -181,9 +181,10 @@ public:
         if (is_time()) {
             const auto distance =
                 static_cast<double>(__int128_t{both.integers[1]} - both.integers[0]);
-            append_integer(static_cast<std::int64_t>(both.integers[0] +
-                                                     static_cast<__int128_t>(distance * share)),
-                           results);
+            append_integer(
+                static_cast<std::int64_t>(both.integers[0] +
+                                          static_cast<__int128_t>(std::round(distance * share))),
+                results);
         } else {
             const double lower = real_in(both, 0);
             const double upper = real_in(both, 1);

@@ -139,27 +139,37 @@ private:
         return {};
     }
 
-    // The names depend on no other `Over`, so that a later version of the program can add one.
+    // The steps before it are named by its key alone, so that a later version can add a frame.
     Status prepare_over(Step* step) {
         const Aggregate& over = std::get<Over>(step->action).aggregate;
         std::size_t& input = step->inputs[0];
-        const bool is_named = !step->name.empty();
-        const std::string stem =
-            is_named ? step->name : plan_.nodes[input].shape.name + "-over" + names_in(over.key);
-        Step helper = *step;
+        const std::string stem = step->name.empty()
+                                     ? plan_.nodes[input].shape.name + "-over" + names_in(over.key)
+                                     : step->name;
         if (places_[input].gathered_by != text_of(over.key)) {
-            helper.name = unused_name(stem);
-            PABAL_TRY_ASSIGN(input, gathered(helper, over.key, input, ""));
+            step->name = numbered(stem, input);
+            PABAL_TRY_ASSIGN(input, gathered(*step, over.key, input, ""));
             places_[input].gathered_by = text_of(over.key);
         }
         if (places_[input].is_mixed && !goes_by_time(over.window)) {
-            helper.name = unused_name(stem + "-order");
+            step->name = numbered(stem + "-order", input);
             const Order order{places_[input].is_from_windows};
-            PABAL_TRY_ASSIGN(input, add_before(helper, order, input, ""));
+            PABAL_TRY_ASSIGN(input, add_before(*step, order, input, ""));
         }
         PABAL_TRY_ASSIGN(const std::string frame, check_window(over));
-        if (!is_named) step->name = unused_name(stem + (frame.empty() ? "-so-far" : frame));
+        step->name = numbered(stem + (frame.empty() ? "-so-far" : frame), input);
         return {};
+    }
+
+    // Only namesakes before `node` count: those of other branches have no order that lasts.
+    std::string numbered(const std::string& name, std::size_t node) const {
+        std::set<std::string> taken;
+        for (; !is_one_of<Source>(plan_.nodes[node].step); node = plan_.nodes[node].step.inputs[0])
+            taken.insert(plan_.nodes[node].step.name);
+        std::string result = name;
+        for (int number = 2; taken.contains(result); ++number)
+            result = fmt::format("{}-{}", name, number);
+        return result;
     }
 
     static WithKey group_key(const Key& key) { return {key, KeyUse::group, true}; }
@@ -326,10 +336,7 @@ private:
     // The name has to fit into that of a topic.
     std::string unused_name(std::string name) const {
         name.resize(std::min<std::size_t>(name.size(), 160));
-        const auto has_name = [&](const Plan::Node& node) {
-            return node.step.name == name && (node.store != none || is_one_of<Send>(node.step));
-        };
-        while (std::ranges::any_of(plan_.nodes, has_name)) name += '_';
+        while (std::ranges::count(plan_.stores, name, &Plan::Store::name) > 0) name += '_';
         return name;
     }
 

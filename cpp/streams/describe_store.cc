@@ -4,6 +4,7 @@
 
 #include "streams/keys.h"
 #include "streams/planning.h"
+#include "streams/rows.h"
 
 namespace pabal::streams {
 namespace {
@@ -73,6 +74,18 @@ std::string options_text(const Aggregation& aggregation) {
     return all;
 }
 
+// These store values of a type that their result does not show.
+std::string argument_text(const Aggregation& aggregation, const Shape& input) {
+    const std::string& function = aggregation.function;
+    if (function != "median" && function != "quantile" && function != "approx_n_unique" &&
+        !function.ends_with("_by")) {
+        return "";
+    }
+    const auto argument =
+        columns::Computation::of(*aggregation.argument, with_meta(input.schema), "");
+    return fmt::format(" (from {})", stored_text(argument->type()));
+}
+
 }  // namespace
 
 std::string definition_of(const Aggregation& aggregation, const columns::Type& result) {
@@ -100,6 +113,7 @@ void describe_store(const Plan& plan, Plan::Store* store) {
         for (const Aggregation& one : aggregate->aggregations) {
             const std::size_t index = *find_field(node.shape.schema, one.name, "");
             store->fields[one.name] = definition_of(one, node.shape.schema[index].type);
+            store->fields[one.name] += argument_text(one, input);
             store->schema.push_back(node.shape.schema[index]);
         }
         // A new aggregate would take back rows that it never had.

@@ -287,6 +287,7 @@ struct Shape {
     // These two are those of the table that the rows come from.
     std::optional<Duration> history = usual_history;
     std::optional<Duration> ttl;
+    bool has_expiring_parts = false;  // It joins or aggregates a table with a time to live.
 };
 
 // Checks one step, given the shapes of its inputs. The error is meant for the program's author.

@@ -53,12 +53,14 @@ public:
         }
         input()[meta::item] = true;
         const bool writes_late_rows = node_.late_topic != none || plan_.dead_letters != none;
-        if (aggregate.fold || (aggregate.window.kind != Window::Kind::none && writes_late_rows))
-            need_record();
+        const bool has_late_rows = aggregate.ttl || goes_by_time(aggregate.window);
+        if (aggregate.fold || (has_late_rows && writes_late_rows)) need_record();
         if (aggregates_table(plan_, node_)) input()[meta::deleted] = true;
     }
     void operator()(const Over& over) {
         pass_on(input().size());
+        // A later version of the program may read further columns of the rows that wait.
+        if (goes_by_time(over.aggregate.window)) need_value();
         need(over.aggregate.key);
         (*this)(over.aggregate);
     }

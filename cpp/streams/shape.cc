@@ -203,6 +203,12 @@ public:
         if (join.kind == JoinKind::full) {
             return mistake("a stream is joined with a table by how='inner' or 'left', not 'full'");
         }
+        if (inputs_[1].has_expiring_parts && inputs_[1].history) {
+            return mistake(step_.label +
+                           " cannot tell what a join or aggregate of a table with ttl= was at the "
+                           "time of a row; look up that table itself, or see the newest rows with "
+                           "table(name, history=None)");
+        }
         PABAL_TRY(check_duration("wait", join.wait, true));
         PABAL_TRY_ASSIGN(Shape shape, keyed_for_join(join.key, input()));
         PABAL_TRY(check_keys_can_match(shape, inputs_[1]));
@@ -350,6 +356,11 @@ private:
             columns::Field field{right.schema[index].name, right.schema[index].type};
             if (join.kind == JoinKind::inner) field.default_json = right.schema[index].default_json;
             if (find_field(input().schema, field.name, "").ok()) field.name += join.suffix;
+            // Each of several tables may have a column with the name of the key.
+            while (shape.key_columns.contains(right.schema[index].name) && !join.suffix.empty() &&
+                   find_field(shape.schema, field.name, "").ok()) {
+                field.name += join.suffix;
+            }
             shape.schema.push_back(std::move(field));
         }
         shape.name += "-join-" + right.name;
@@ -388,9 +399,14 @@ Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs) {
         }
     }
     if (!shape.is_table) shape.ttl.reset();
+    const bool combines = is_one_of<Aggregate, JoinTables, JoinForeign>(step);
+    const auto expires = [&](const Shape& input) {
+        return input.has_expiring_parts || (combines && input.ttl);
+    };
+    shape.has_expiring_parts = shape.is_table && std::ranges::any_of(inputs, expires);
     if (!is_one_of<Aggregate>(step) && (shape.is_table || !passes_deletions(step)))
         shape.has_deletions = false;
-    if (!step.name.empty()) shape.name = step.name;
+    if (!step.name.empty() && !is_one_of<Over>(step)) shape.name = step.name;
     return shape;
 }
 

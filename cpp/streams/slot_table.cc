@@ -50,15 +50,13 @@ void SlotTable::prefetch_slot(std::uint64_t hashed) const {
 
 Slot* SlotTable::add(std::string_view key, std::uint64_t hashed, std::size_t value_bytes) {
     if (5 * ++size_ > 4 * tags_.size()) rebuild(2 * tags_.size());
-    Slot* added = append(key, value_bytes);
+    Slot* added = append(key, value_bytes > largest_room_bytes ? 0 : value_bytes);
     place(tag_of(hashed), added);
     return added;
 }
 
 Slot* SlotTable::append(std::string_view key, std::size_t value_bytes) {
-    const std::size_t least =
-        sizeof(Slot) + key.size() +
-        (value_bytes > largest_room_bytes ? sizeof(void*) : std::max(value_bytes, sizeof(void*)));
+    const std::size_t least = sizeof(Slot) + key.size() + std::max(value_bytes, sizeof(void*));
     const std::size_t size = (least + alignof(Slot) - 1) / alignof(Slot) * alignof(Slot);
     if (log_.empty() || log_.back().used_bytes + size > log_.back().bytes.size()) {
         const std::size_t usual =
@@ -134,14 +132,15 @@ void SlotTable::sweep(std::size_t bytes, const Stays& stays, const std::function
     if (8 * size_ < tags_.size()) rebuild(std::max(std::bit_ceil(2 * size_), fewest_buckets));
 }
 
-// The copy has room for exactly its value, unless that is large.
+// The copy has room for exactly its value, unless that is large and outside already.
 Slot* SlotTable::moved(Slot* slot) {
     const std::string_view value = slot->value();
-    Slot* copy = append(slot->key(), value.size());
+    const bool stays_outside = slot->is_outside_ && value.size() > largest_room_bytes;
+    Slot* copy = append(slot->key(), stays_outside ? 0 : value.size());
     const std::uint16_t room_bytes = copy->room_bytes_;
     *copy = *slot;
     copy->room_bytes_ = room_bytes;
-    if (value.size() > room_bytes) {
+    if (stays_outside) {
         set_pointer(copy->room(), slot->outside());
         slot->is_outside_ = false;
     } else {

@@ -9,7 +9,17 @@ import polars as pl
 import pytest
 
 from pabal import streams
-from pabal.streams import Streams, TestDriver, col, hopping, record, session, struct, tumbling
+from pabal.streams import (
+    IncompatibleProgramError,
+    Streams,
+    TestDriver,
+    col,
+    hopping,
+    record,
+    session,
+    struct,
+    tumbling,
+)
 from streams.random_rows import Row, assert_same, frame_of, results, rows_of
 
 SEEDS = range(3)
@@ -181,3 +191,14 @@ def test_the_approximate_count_is_close(count):
 def test_mistakes(build, message):
     with pytest.raises(ValueError, match=message):
         Streams("wrong").stream("in", Row).group_by("key").agg(build())
+
+
+@pytest.mark.parametrize("aggregate", [col("value").median(), record.offset.max_by("value")])
+def test_stored_values_are_not_read_as_another_type(aggregate):
+    def version(kind):
+        program = Streams("versions")
+        program.stream("in", kind).group_by(record.key).agg(result=aggregate).to("out")
+        return program
+
+    with pytest.raises(IncompatibleProgramError, match="from .*float"):
+        TestDriver(version(int)).upgrade(version(float))

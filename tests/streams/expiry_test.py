@@ -92,3 +92,12 @@ def test_a_row_that_is_older_than_the_time_to_live_is_late():
         test.send("in", name, at=second * 1000)
     assert test.table("counts").scan().to_pylist() == [{"value": "bob", "n": 2}]
     assert test.dropped().total("late") == 1
+
+
+def test_a_look_up_that_could_find_expired_rows_is_refused():
+    program = Streams("stale")
+    counts = program.table("pings", int, ttl=TTL).group_by(record.key).agg(n=col("value").len())
+    questions = program.stream("questions", int)
+    with pytest.raises(ValueError, match="history=None"):
+        questions.join(counts)
+    assert "n" in questions.join(counts.table("newest", history=None)).schema

@@ -206,3 +206,43 @@ def test_windows_by_the_time_of_processing_close_by_the_clock():
     test.clock.advance(seconds=20)
     [row] = test.read("out")
     assert (row["n"], row["window_start"].isoformat()) == (2, "2026-01-01T10:00:00+00:00")
+
+
+def test_a_sink_deletes_keys_that_a_version_without_its_filter_has_written():
+    def version(is_filtered):
+        program = Streams("versions")
+        table = program.table("in", int)
+        (table.filter(col("value") > 0) if is_filtered else table).to("out")
+        return program
+
+    test = TestDriver(version(True))
+    test.send("in", 1, key="a")
+    test.upgrade(version(False))
+    test.send("in", 1, key="b")
+    for _ in range(2):
+        test.upgrade(version(True))
+    test.send("in", None, key="b")
+    assert [(one.key, one.value) for one in test.read_records("out")][-1] == ("b", None)
+
+
+@pytest.mark.parametrize(("how", "reason"), [("inner", "late"), ("left", "partly_late")])
+def test_a_look_up_beyond_the_history_of_a_deleted_key_is_reported(how, reason):
+    program = Streams("old")
+    program.stream("rows", int).join(program.table("table", int, history=10), how=how).to("out")
+    test = TestDriver(program)
+    for topic, value, second in (
+        ("table", 1, 0),
+        ("table", None, 50),
+        ("rows", 2, 100),
+        ("rows", 3, 20),
+    ):
+        test.send(topic, value, key="a", at=second * 1000)
+    assert test.dropped().total(reason) == 1
+
+
+def test_several_tables_may_have_the_name_of_the_key():
+    program = Streams("twice")
+    rows = program.stream("hires", Person)
+    for topic in "staff", "guests":
+        rows = rows.join(program.table(topic, Person).select("manager"), on="manager")
+    assert list(rows.schema) == ["name", "manager", "manager_right", "manager_right_right"]

@@ -8,7 +8,17 @@ from random import Random
 import polars as pl
 import pytest
 
-from pabal.streams import Streams, TestDriver, col, hopping, record, session, sliding, tumbling
+from pabal.streams import (
+    IncompatibleProgramError,
+    Streams,
+    TestDriver,
+    col,
+    hopping,
+    record,
+    session,
+    sliding,
+    tumbling,
+)
 from streams.random_rows import Row, assert_same, frame_of, results, rows_of
 
 SEEDS = range(3)
@@ -200,14 +210,9 @@ VALUE = col("value")
     ],
 )
 def test_state_outlasts_another_frame_or_grace(before, after, expected):
-    def version(expression):
-        program = Streams("versions")
-        program.stream("in", int).select(result=expression).to("out")
-        return program
-
-    test = TestDriver(version(before))
+    test = TestDriver(totals(result=before))
     seconds(test, (1, 4), (2, 2))
-    test.upgrade(version(after))
+    test.upgrade(totals(result=after))
     seconds(test, (3, 1), (4, 1))
     test.finish()
     assert [row["result"] for row in test.read("out")] == expected
@@ -225,3 +230,48 @@ def test_state_outlasts_another_frame_or_grace(before, after, expected):
 def test_other_steps_say_where_earlier_rows_can_be_seen(build):
     with pytest.raises(ValueError, match="compute it with with_columns first"):
         build(Streams("wrong").stream("in", int))
+
+
+def totals(**columns):
+    program = Streams("versions")
+    program.stream("in", int).select(**columns).to("out")
+    return program
+
+
+def test_a_new_step_cannot_take_the_state_of_another():
+    test = TestDriver(totals(climb=VALUE.diff().cum_sum()))
+    seconds(test, (1, 0), (2, 50))
+    with pytest.raises(IncompatibleProgramError, match="would take the place"):
+        test.upgrade(totals(climb=VALUE.diff().cum_sum(), peak=VALUE.cum_max()))
+    test.upgrade(totals(climb=VALUE.diff().cum_sum(), peak=VALUE.cum_max().over(name="peak")))
+    seconds(test, (3, 51))
+    assert test.read("out")[-1] == {"climb": 51, "peak": 51}
+
+
+def test_two_branches_need_names():
+    program = Streams("branches")
+    for branch in program.stream("in", int).split(VALUE > 0):
+        branch.select(VALUE.cum_sum()).to("out")
+    with pytest.raises(ValueError, match="another name="):
+        program.plan()
+
+
+def test_the_order_of_the_columns_does_not_matter():
+    program = totals(all=VALUE.sum().over(window=tumbling(60)), so_far=VALUE.cum_sum(), value=VALUE)
+    test = TestDriver(program)
+    seconds(test, (5, 1), (3, 2), (4, 4))
+    test.finish()
+    assert {row["value"]: row["so_far"] for row in test.read("out")} == {1: 1, 2: 3, 4: 7}
+
+
+@pytest.mark.parametrize(
+    ("expression", "message"),
+    [
+        (VALUE.drop_nulls().shift(), "filter the stream"),
+        (VALUE.filter(VALUE > 1).rolling_sum(2), "filter the stream"),
+        (VALUE.rolling_sum_by(record.timestamp, 2).over(window=tumbling(9)), "no window="),
+    ],
+)
+def test_what_would_be_ignored_is_refused(expression, message):
+    with pytest.raises(TypeError, match=message):
+        totals(result=expression)

@@ -14,7 +14,19 @@ from surface.offered import offered
 PROMISED = Path(__file__).with_name("promised.txt").read_text(encoding="utf-8").splitlines()
 
 # Corrected promises, as the test prints them, each with the reason.
-CORRECTED: dict[str, str] = {}
+CORRECTED: dict[str, str] = {
+    **dict.fromkeys(
+        (f"python pabal.Streams.{name}: idle is 1 by default" for name in ("stream", "table")),
+        "records that came in order were late after an outage of their sender",
+    ),
+    **dict.fromkeys(
+        (
+            f"python pabal.streams.{name}.table: history is Ellipsis by default"
+            for name in ("Flow", "Stream", "Table")
+        ),
+        "a day's history undid the history=None of the source",
+    ),
+}
 
 
 @pytest.fixture(scope="module")

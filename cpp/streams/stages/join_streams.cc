@@ -58,7 +58,7 @@ public:
           layouts_{layout_of(0), layout_of(1)},
           right_columns_(right_columns(node_.step.action, input(0), input(1))),
           timers_(*add_timers()),
-          has_earlier_entries_(WaitingRows::has_earlier_entries(&state_)) {
+          earlier_(&state_, collections(), {keeps_unmatched(0), keeps_unmatched(1)}) {
         if (const auto stored = state_.get(joined_number_key))
             next_number_ = PartReader(*stored).get_signed();
     }
@@ -152,12 +152,10 @@ private:
     }
 
     std::vector<WaitingRows> read(std::span<Slot* const> slots) {
+        earlier_.move(slots);
         std::vector<WaitingRows> keys;
         keys.reserve(slots.size());
-        for (Slot* slot : slots) {
-            keys.emplace_back(slot, collections());
-            if (has_earlier_entries_) keys.back().take_earlier_entries(&state_);
-        }
+        for (Slot* slot : slots) keys.emplace_back(slot, collections());
         return keys;
     }
 
@@ -196,7 +194,7 @@ private:
     void close(Time limit) {
         std::vector<std::string_view> entries = timers_.take_due(limit, rows_per_pass());
         for (std::string_view& entry : entries) {
-            if (!entry.starts_with('r')) entry = arena()->copy(WaitingRows::entry_of_timer(entry));
+            if (!entry.starts_with('r')) entry = arena()->copy(EarlierRows::entry_of_timer(entry));
         }
         std::array unmatched = {StoredRows(layouts_.data(), arena()),
                                 StoredRows(&layouts_[1], arena())};
@@ -271,7 +269,7 @@ private:
     const std::array<RowLayout, 2> layouts_;
     const std::vector<std::size_t> right_columns_;
     Timers& timers_;
-    const bool has_earlier_entries_;
+    EarlierRows earlier_;
     Watermark watermark_{plan().beat};
     std::int64_t next_number_ = 0;
     std::string cells_;

@@ -95,21 +95,26 @@ private:
         const std::vector<TableStage::Version> newest = table_.newest(keys);
         RowReader reader(&right_layout_, arena());
         columns::Rows late;
+        columns::Rows doubtful;  // Their keys may have been deleted since, and forgotten.
         const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
             const Time at = numbers_in(rows, meta::timestamp)[row];
             // Older versions may or may not be gone, and the result must not depend on that.
             const Time time = std::max(at, table_.horizon(numbers_in(rows, meta::seen)[row]));
             const TableStage::Version version =
                 table_.as_of(keys.texts[row], newest[row], time, arena());
-            if (version.exists && version.time > at && !version.is_first) {
+            const bool is_doubtful = !version.exists && time > at;
+            if ((version.exists && version.time > at && !version.is_first) ||
+                (is_doubtful && join_.kind == JoinKind::inner)) {
                 late.push_back(row);
                 return false;
             }
             if (!version.exists && join_.kind == JoinKind::inner) return false;
+            if (is_doubtful) doubtful.push_back(row);
             reader.read_row(version.cells);
             return true;
         });
         drop(Drop::late, rows, late);
+        drop(Drop::partly_late, rows, doubtful);
         count(Drop::unmatched, rows.row_count - kept.size() - late.size());
         if (kept.size() < rows.row_count) rows = take(rows, kept);
         const Frame right = std::move(reader).finish();

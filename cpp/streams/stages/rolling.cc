@@ -1,7 +1,7 @@
 // Aggregates over the rows of a key up to each row: all of them, the last few, or those of a
 // sliding window. The state has an entry 'r' + key with a running partial result, and with a queue
 // of the arguments that will have to be taken out of it again. So a row costs the same however long
-// the window is.
+// the window is, unless its result reads all values, as a median does.
 #include <algorithm>
 
 #include "streams/keys.h"

@@ -18,6 +18,8 @@ constexpr Duration furthest_written = Duration::seconds(1800);
 
 // Exists if the state knows all keys that were ever written.
 constexpr std::string_view complete_key = "c";
+// In the store's history: a version without the store has written to the topic.
+constexpr const char* gap_mark = "gap";
 
 class SinkStage final : public Stage {
 public:
@@ -26,7 +28,8 @@ public:
         for (const std::size_t topic : node_.topics) topics_[plan().topics[topic].name] = topic;
         if (setup.state == nullptr) return;
         // Without exactly-once, a crash leaves records that the state has not heard of.
-        if (!context_.options.is_exactly_once) {
+        const bool has_gap = plan().stores[node_.store].history.contains(gap_mark);
+        if (!context_.options.is_exactly_once || has_gap) {
             setup.state->erase(complete_key);
         } else if (context_.options.is_first_start) {
             setup.state->put(complete_key, "");

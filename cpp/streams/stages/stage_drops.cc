@@ -45,7 +45,7 @@ std::string_view explanation_of(Drop reason) {
                "update wins";
     if (reason == Drop::partly_late)
         return "is so far behind that it may be missing from some of its windows or pairs; raise "
-               "grace=";
+               "grace= or history=";
     return "is too far behind, so it is left out; raise grace= or history=, or idle= if that is "
            "set, and end a run with close_windows=False if another one follows";
 }

@@ -68,36 +68,43 @@ void WaitingRows::store(State* state) const {
     state->put(slot_, value);
 }
 
-bool WaitingRows::has_earlier_entries(State* state) {
-    bool has_one = false;
-    for (const std::string_view space : earlier_spaces) {
-        state->scan(space, "", [&](std::string_view, std::string_view) {
-            has_one = true;
-            return false;
-        });
-    }
-    return has_one;
-}
-
-std::string WaitingRows::entry_of_timer(std::string_view key) {
+std::string EarlierRows::entry_of_timer(std::string_view key) {
     if (key.starts_with('r')) return std::string(key);
     return "r" + std::string(PartReader(key.substr(1)).get_sized());
 }
 
-void WaitingRows::take_earlier_entries(State* state) {
-    for (std::size_t side = 0; side < sides_.size(); ++side) {
-        std::string prefix(earlier_spaces.at(side));
-        put_sized(key(), &prefix);
-        std::vector<std::pair<std::string, std::string>> entries;
-        state->scan(prefix, "", [&](std::string_view entry, std::string_view value) {
-            entries.emplace_back(entry, value);
-            return true;
-        });
-        for (const auto& [entry, value] : entries) {
-            sides_.at(side).put(std::string_view(entry).substr(prefix.size()), value);
-            state->erase_found(entry);
+void EarlierRows::move(std::span<Slot* const> slots) {
+    // A scan for one key costs as much as moving a hundred rows in order.
+    constexpr std::size_t most_rows = 1 << 18;
+    if (!has_rows_) return;
+    has_rows_ = false;
+    for (std::size_t side = 0; side < earlier_spaces.size(); ++side) {
+        if (move(side, earlier_spaces.at(side), most_rows)) continue;
+        has_rows_ = true;
+        for (const Slot* slot : slots) {
+            std::string prefix(earlier_spaces.at(side));
+            put_sized(slot->key().substr(1), &prefix);
+            move(side, prefix, SIZE_MAX);
         }
     }
+}
+
+bool EarlierRows::move(std::size_t side, std::string_view prefix, std::size_t limit) {
+    std::vector<std::pair<std::string, std::string>> entries;
+    state_.scan(prefix, "", [&](std::string_view entry, std::string_view value) {
+        entries.emplace_back(entry, value);
+        return entries.size() < limit;
+    });
+    for (const auto& [entry, value] : entries) {
+        PartReader parts(std::string_view(entry).substr(1));
+        WaitingRows rows(state_.slot("r" + std::string(parts.get_sized())), &collections_);
+        WaitingRow row = waiting_row(parts.rest(), value);
+        row.is_matched = row.is_matched || !keeps_unmatched_.at(side);
+        rows.put(side, row);
+        rows.store(&state_);
+        state_.erase_found(entry);
+    }
+    return entries.size() < limit;
 }
 
 }  // namespace pabal::streams

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -39,17 +40,33 @@ public:
     void erase_while(std::size_t side, const Visit& is_erased);
     void store(State* state) const;
 
-    // Up to format 3, each row had an entry side + key + time + number, which was also the key of
-    // its timer.
-    static bool has_earlier_entries(State* state);
-    // Returns the entry that now has the row of such a timer.
-    static std::string entry_of_timer(std::string_view key);
-    void take_earlier_entries(State* state);
-
 private:
     Slot* slot_;
     Time timer_ = end_of_time;
     std::array<Collection, 2> sides_;
+};
+
+// Up to format 3, each row had an entry side + key + time + number, which was also the key of its
+// timer. This moves such rows to their `WaitingRows`.
+class EarlierRows {
+public:
+    // Rows were marked as matched only on a side that `keeps_unmatched`.
+    EarlierRows(State* state, Collections* collections, std::array<bool, 2> keeps_unmatched)
+        : state_(*state), collections_(*collections), keeps_unmatched_(keeps_unmatched) {}
+
+    // Moves many rows, and among them all of these keys.
+    void move(std::span<Slot* const> slots);
+    // Returns the entry that has the rows of a timer, which may be of that format.
+    static std::string entry_of_timer(std::string_view key);
+
+private:
+    // Returns false if it has stopped at the limit.
+    bool move(std::size_t side, std::string_view prefix, std::size_t limit);
+
+    State& state_;
+    Collections& collections_;
+    std::array<bool, 2> keeps_unmatched_;
+    bool has_rows_ = true;
 };
 
 }  // namespace pabal::streams

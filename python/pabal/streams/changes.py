@@ -13,6 +13,12 @@ from pabal.streams import stored_keys
 
 __all__ = ["IncompatibleProgramError", "StateChange"]
 
+# The beginnings of definitions; see cpp/streams/describe_store.cc.
+_OF_OVER = "for each row, "
+_OF_SINK = "the keys that were written"
+# In the history of a sink's store: a version without it has run, so it does not know all keys.
+_GAP = "gap"
+
 
 class IncompatibleProgramError(PabalError):
     """A changed program cannot use the state of its earlier version."""
@@ -134,6 +140,11 @@ def continuation(
                 change = StateChange(store.name, "incompatible", conflict=conflict)
         changes[index] = change
     histories = {store.name: dict(store.history) for store in stores}
+    stores += [
+        replace(store, history={_GAP: FieldHistory()})
+        for store in earlier.values()
+        if store.name not in histories and store.definition.startswith(_OF_SINK)
+    ]
     return Continuation(_core.continue_plan(plan, histories, keeps_digits), changes, stores)
 
 
@@ -147,7 +158,9 @@ def compare(old: Iterable[StoreDescription], new: Iterable[StoreDescription]) ->
     ['stock: kept', 'visits: unused']
     """
     earlier = {store.name: store for store in old}
-    changes = [_change(earlier.pop(store.name, None), store) for store in new]
+    stores = list(new)
+    changes = [_change(earlier.pop(store.name, None), store) for store in stores]
+    changes = [_unless_moved(change, stores) for change in changes]
     return changes + [StateChange(name, "unused") for name in sorted(earlier)]
 
 
@@ -193,6 +206,17 @@ def _change(old: StoreDescription | None, new: StoreDescription) -> StateChange:
     return StateChange(new.name, "kept", tuple(added), tuple(dropped), "", defaulted, warnings)
 
 
+def _unless_moved(change: StateChange, stores: Iterable[StoreDescription]) -> StateChange:
+    """Steps of `over` with one key and frame are numbered, so a new one can displace another."""
+    for store in stores:
+        is_next = store.name.startswith(f"{change.store.rstrip('0123456789').removesuffix('-')}-")
+        moved = [name for name in change.dropped if name in store.fields and " over " in name]
+        if moved and is_next and store.definition.startswith(_OF_OVER):
+            conflict = f"a new over() would take the place of {moved[0]}"
+            return StateChange(change.store, "incompatible", conflict=conflict)
+    return change
+
+
 def _type_in(earlier: str, definition: str, declared: Field) -> Type | None:
     """The type with which an earlier definition ends, if nothing else has changed."""
     start = definition.removesuffix(_core.stored_text(declared.type))
@@ -221,7 +245,7 @@ def _converts(
 
 
 def _history(old: StoreDescription, new: StoreDescription) -> dict[str, FieldHistory]:
-    history = {}
+    history = {_GAP: FieldHistory()} if _GAP in old.history and not new.schema else {}
     for one in new.schema:
         is_added, definitions = old.history.get(one.name, FieldHistory())
         if one.default_json is not None and not is_added:

@@ -135,6 +135,8 @@ class Flow(Generic[T]):
     def with_headers(self, headers: Mapping[str, IntoExpr]) -> Self:
         """Set headers of the records that `to` writes, to texts or bytes. A null removes one.
 
+        Tables and aggregates do not store headers, so set them after those steps.
+
         Examples
         --------
         >>> from pabal.streams import Streams, TestDriver, col

@@ -51,6 +51,11 @@ class _Part:
     depth: int
     aggregations: dict[str, Aggregation] = field(default_factory=dict)
 
+    def rank(self) -> tuple[int, bool, str]:
+        """Steps that wait come last, because they change the order of the rows."""
+        waits = (self.scope.frame or {}).get("window") in ("tumbling", "sliding")
+        return self.depth, waits, repr((self.scope.key, self.scope.frame))
+
 
 def with_other_rows(node: Node, columns: Columns) -> tuple[Node, Columns]:
     """Add the steps that ``columns`` need, and return the last with the rest of each column."""
@@ -58,15 +63,14 @@ def with_other_rows(node: Node, columns: Columns) -> tuple[Node, Columns]:
     for _, expression in columns:
         repr(expression)  # Refuses a tree that is too deep for the recursion below.
     lowered = [(name, parts.lowered(one, _Scope())) for name, one in columns]
-    ordered = sorted(parts.found.values(), key=lambda part: (part.depth, repr(part.scope.key)))
-    names = [part.scope.name for part in ordered]
-    for index, part in enumerate(ordered):
-        scope, namesakes = part.scope, names[:index].count(names[index])
+    ordered = sorted(parts.found.values(), key=_Part.rank)
+    for part in ordered:
+        scope = part.scope
         options = {"grace": scope.grace, "late_topic": "", **(scope.frame or {})}
         node = node.then(
             "over",
             labelled("over", (name for name, _ in scope.key)),
-            name=f"{scope.name}-{namesakes + 1}" if scope.name and namesakes else scope.name,
+            name=scope.name,
             key=scope.key,
             aggregations=list(part.aggregations.values()),
             emits_updates=False,
@@ -90,6 +94,8 @@ class _Parts:
             return self.lowered(arguments[0], self._over(expression, scope))
         if function == "rolling":
             self._require_event_time(arguments[1])
+            if scope.frame is not None:
+                raise TypeError(f"{expression!r} has its own period, so it takes no window=")
             return self.lowered(arguments[0], replace(scope, frame=options_of(expression)))
         if is_aggregate(expression) and scope.frame is not None:
             return self._aggregated(without_filters(expression), scope)
@@ -106,6 +112,8 @@ class _Parts:
                 f"{expression!r} goes by the rows so far, and cannot be computed for a window; "
                 "only aggregates such as sum can"
             )
+        if _has_filter(rest):
+            raise TypeError(f"{expression!r} needs a value for each row; filter the stream instead")
         if scope.grace:
             raise ValueError(f"grace= is for windows of time, but {expression!r} waits for no row")
         return self.lowered(framed[0], replace(scope, frame=framed[1]))
@@ -177,6 +185,10 @@ def _as_aggregates(expression: Expr) -> tuple[Expr, Frame] | None:
         result = call(function.removeprefix("rolling_"), value)
         return call("when", value.count() >= least, result), _last_rows(size, 0)
     return None
+
+
+def _has_filter(expression: Expr) -> bool:
+    return expression._function == "filter" or any(map(_has_filter, expression._arguments))
 
 
 def _last_rows(count: Expr, more: int) -> Frame:

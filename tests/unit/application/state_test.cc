@@ -73,17 +73,21 @@ TEST(FairShare, only_the_largest_states_shrink) {
     EXPECT_EQ(fair_share({100, 200}, 800), SIZE_MAX);
 }
 
-TEST(Pace, stays_low_once_a_call_has_taken_long) {
-    Pace pace(4);
+TEST(Pace, stays_low_for_a_while_after_a_long_call) {
+    Pace pace;
     const auto hurry = [&] {
         for (int call = 0; call < 9; ++call) pace.took(pace.row_count(), Duration::microseconds(9));
     };
+    pace.took(pace.row_count(), Duration::seconds(30));  // A function loads its model.
     hurry();
     EXPECT_GT(pace.row_count(), 8192U);
     pace.took(8000, Duration::seconds(80));
     EXPECT_EQ(pace.row_count(), 5U);
     hurry();
     EXPECT_EQ(pace.row_count(), 100U);
+    for (int call = 0; call < 2000; ++call) pace.took(100, Duration::milliseconds(40));
+    hurry();
+    EXPECT_GT(pace.row_count(), 8192U);
 }
 
 TEST(Mark, state_fits_only_a_changelog_that_continues_it) {

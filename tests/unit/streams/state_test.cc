@@ -66,6 +66,18 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
     }
 }
 
+TEST(SlotTable, ASweepKeepsValuesThatJustFitTheirRoom) {
+    for (std::size_t size = 4090; size < 4104; ++size) {
+        for (const std::string_view key : {"r", "ra", "rab", "rabc"}) {
+            SlotTable table;
+            const std::string value(size, 'v');
+            table.set_value(table.add(key, SlotTable::hash(key), 4096), value);
+            table.sweep(1, [](Slot*, std::uint64_t) { return true; }, [] {});
+            ASSERT_TRUE(table.find(key, SlotTable::hash(key))->value() == value) << size;
+        }
+    }
+}
+
 TEST(State, KeysThatComeAndGoBetweenSavesTakeNoMemoryAndNeverReachTheDisk) {
     MemoryState disk;
     State state(&disk, false);

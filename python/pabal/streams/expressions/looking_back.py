@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from pabal.arguments import text, whole
 from pabal.duration import Duration
@@ -42,7 +42,7 @@ class LookingBack(Aggregating):
         grace : timedelta or float
             How long rows wait for earlier ones, with `window` or `rolling`.
         name : str, optional
-            Names the state.
+            Names the state. Two branches of a stream with the same key need that.
 
         Examples
         --------
@@ -52,7 +52,9 @@ class LookingBack(Aggregating):
         """
         if window is not None and (not isinstance(window, Window) or not window.fits_each_row):
             raise TypeError(f"over() takes a tumbling or sliding window, not {window!r}")
-        keys = [key for one in by for key in (one if isinstance(one, list | tuple) else [one])]
+        keys: list[Any] = [
+            key for one in by for key in (one if isinstance(one, list | tuple) else [one])
+        ]
         return self._call_by(
             "over",
             keys,

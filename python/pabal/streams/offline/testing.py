@@ -81,7 +81,7 @@ class TestDriver:
     --------
     >>> from pabal.streams import Streams, TestDriver, col, tumbling
     >>> text = Streams("text")
-    >>> words = text.stream("words", str).group_by(word="value")
+    >>> words = text.stream("words", str, idle=1).group_by(word="value")
     >>> words.window(tumbling(minutes=5)).agg(n=col("value").count()).select("n").to("counts")
     >>> test = TestDriver(text, partitions=3)
     >>> test.send("words", "tea", "tea")
