@@ -76,9 +76,7 @@ private:
         put_sortable(input.partitions[row], item);
         put_sortable(input.offsets[row], item);
         put_sortable_text(input.items.empty() ? "" : input.items[row], item);
-        if (ordering_.by != Ordering::By::place || !is_descending) return;
-        for (char& byte : std::span(*item).subspan(begin))
-            byte = static_cast<char>(~static_cast<unsigned char>(byte));
+        if (ordering_.by == Ordering::By::place && is_descending) invert_from(begin, item);
     }
 
     const Ordering ordering_;

@@ -11,11 +11,6 @@
 namespace pabal::columns {
 namespace {
 
-void invert_from(std::size_t first, std::string* bytes) {
-    for (std::size_t index = first; index < bytes->size(); ++index)
-        (*bytes)[index] = static_cast<char>(~static_cast<unsigned char>((*bytes)[index]));
-}
-
 void put_real_key(double real, std::string* out) {
     const auto bits = std::bit_cast<std::int64_t>(real + 0.0);
     const std::int64_t rank = bits < 0 ? bits ^ INT64_MAX : bits;
@@ -38,6 +33,11 @@ void put_decimal_key(std::string_view text, std::string* out) {
 }
 
 }  // namespace
+
+void invert_from(std::size_t first, std::string* bytes) {
+    for (std::size_t index = first; index < bytes->size(); ++index)
+        (*bytes)[index] = static_cast<char>(~static_cast<unsigned char>((*bytes)[index]));
+}
 
 bool has_sort_key(Kind kind) {
     return kind != Kind::json && kind != Kind::list && kind != Kind::structure;

@@ -9,6 +9,8 @@
 
 namespace pabal::columns {
 
+// Reverses the order in which the bytes from `first` on sort.
+void invert_from(std::size_t first, std::string* bytes);
 // Returns false for lists, structures and JSON.
 bool has_sort_key(Kind kind);
 // Nulls come last in either direction. NaN is the greatest number, and equal decimals have equal

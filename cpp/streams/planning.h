@@ -30,6 +30,10 @@ inline bool passes_deletions(const Step& step) {
     return is_one_of<Select, Filter, WithKey, Table, Sink, Send, Receive>(step);
 }
 
+inline bool may_delete(const Shape& shape) {
+    return shape.is_table || shape.has_deletions;
+}
+
 inline bool goes_by_time(const Window& window) {
     return window.kind != Window::Kind::none && window.kind != Window::Kind::rows;
 }

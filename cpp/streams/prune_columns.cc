@@ -156,7 +156,7 @@ void prune_columns(Plan* plan) {
     for (Plan::Node& node : plan->nodes) {
         node.needed.assign(meta::count + node.shape.schema.size(), false);
         std::fill_n(node.needed.begin(), meta::headers, true);
-        node.needed[meta::deleted] = node.shape.is_table || node.shape.has_deletions;
+        node.needed[meta::deleted] = may_delete(node.shape);
     }
     for (auto node = plan->nodes.rbegin(); node != plan->nodes.rend(); ++node) {
         std::visit(Needs(plan, *node), node->step.action);

@@ -248,7 +248,7 @@ public:
     }
 
     Result<Shape> operator()(const Sink& sink) const {
-        if (sink.topic.empty() && (input().is_table || input().has_deletions)) {
+        if (sink.topic.empty() && may_delete(input())) {
             return mistake(step_.label +
                            " cannot tell the topic of a deletion; filter the rows for each topic");
         }

@@ -159,7 +159,6 @@ void bind_parts_of_plan(py::module_& module) {
         .def_readonly("part", &Plan::Node::part)
         .def_property_readonly("topic", index_or_none(&Plan::Node::topic))
         .def_readonly("topics", &Plan::Node::topics)
-        .def_readonly("needs_all_rows", &Plan::Node::needs_all_rows)
         .def_readonly("keeps_versions", &Plan::Node::keeps_versions)
         .def_property_readonly("late_topic", index_or_none(&Plan::Node::late_topic))
         .def_property_readonly("store", index_or_none(&Plan::Node::store));

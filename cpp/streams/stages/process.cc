@@ -35,9 +35,7 @@ private:
     static Time timer_in(std::string_view value) { return PartReader(value).get_signed(); }
 
     std::vector<Slot*> take_due(Time time) {
-        std::vector<std::string_view> keys = timers_.take_due(time, rows_per_pass());
-        for (std::string_view& key : keys) key = prefixed("r", key, arena());
-        std::vector<Slot*> slots = state_.group(keys).slots;
+        std::vector<Slot*> slots = take_due_slots(&timers_, time, rows_per_pass());
         std::erase_if(slots, [&](const Slot* slot) {
             const Time timer = slot->exists() ? timer_in(slot->value()) : end_of_time;
             if (timer > time && timer != end_of_time) timers_.set(timer, slot->key().substr(1));

@@ -80,9 +80,8 @@ public:
         move_time_to(inputs.front().time);
         const Time limit = std::max(inputs.front().time, time());
         Results results;
-        std::vector<std::string_view> due = timers_.take_due(limit, rows_per_pass());
-        for (std::string_view& key : due) key = prefixed("r", key, arena());
-        for (Slot* slot : state_.group(due).slots) close(slot, limit, &results);
+        const std::vector<Slot*> due = take_due_slots(&timers_, limit, rows_per_pass());
+        for (Slot* slot : due) close(slot, limit, &results);
         if (!due.empty()) store_time();
         if (context_.is_flushing && std::exchange(has_updates_, false)) collect_updates(&results);
         yield_sessions(std::move(results));

@@ -44,7 +44,7 @@ public:
             encode_values(sink_.format, input().schema, values_of(rows), arena());
         const columns::Column& keys = *rows.columns[meta::key];
         const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
-        const bool may_delete = input().is_table || input().has_deletions;
+        const bool has_deletions = may_delete(input());
         const Time furthest = context_.now + furthest_written.to_microseconds();
         std::map<std::size_t, std::vector<Record>> records;  // By topic.
         std::vector<columns::RowError> errors;
@@ -55,7 +55,7 @@ public:
             Record record{bytes_in(keys, row),
                           {},
                           headers_.of(rows.columns[meta::headers]->texts[row], arena())};
-            if (!may_delete || numbers_in(rows, meta::deleted)[row] == 0)
+            if (!has_deletions || numbers_in(rows, meta::deleted)[row] == 0)
                 record.value = encoded[row];
             record.timestamp = std::clamp<Time>(times[row], 0, furthest) / 1000;
             record.partition = context_.partition_for(topic, record.key);

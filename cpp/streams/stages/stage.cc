@@ -51,6 +51,12 @@ Timers* Stage::add_timers(char space) {
     return &all_timers_.emplace_back(own_state_, arena(), space);
 }
 
+std::vector<Slot*> Stage::take_due_slots(Timers* timers, Time time, std::size_t limit) {
+    std::vector<std::string_view> keys = timers->take_due(time, limit);
+    for (std::string_view& key : keys) key = prefixed("r", key, arena());
+    return own_state_->group(keys).slots;
+}
+
 Collections* Stage::collections() {
     return collections_ ? &*collections_ : &collections_.emplace(own_state_);
 }

@@ -92,6 +92,8 @@ protected:
     // These keep their data in the stage's state, and are tended at the end of each pass.
     Timers* add_timers(char space = 't');
     Collections* collections();
+    // Takes timers whose keys are those of rows, and returns the slot 'r' + key of each key once.
+    std::vector<Slot*> take_due_slots(Timers* timers, Time time, std::size_t limit);
     template <class Kind>
     const Kind& action() const {
         return std::get<Kind>(node_.step.action);

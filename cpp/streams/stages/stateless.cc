@@ -27,10 +27,6 @@ Frame rearranged(const Frame& rows, const std::vector<std::size_t>& indexes) {
     return result;
 }
 
-bool may_delete(const Shape& shape) {
-    return shape.is_table || shape.has_deletions;
-}
-
 // The columns of a deletion are null, which must not keep it from arriving.
 void ignore_errors_of_deletions(const Frame& rows, std::vector<columns::RowError>* errors) {
     std::erase_if(*errors, [&](const columns::RowError& error) {

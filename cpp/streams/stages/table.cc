@@ -94,8 +94,7 @@ void TableStage::accept(std::size_t, Frame rows) {
 std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Frame& values,
                                                      std::uint32_t row, Slot* slot) {
     const bool is_of_table = input().is_table;
-    const bool exists =
-        !(is_of_table || input().has_deletions) || numbers_in(rows, meta::deleted)[row] == 0;
+    const bool exists = !may_delete(input()) || numbers_in(rows, meta::deleted)[row] == 0;
     const std::int64_t change = is_of_table ? numbers_in(rows, meta::change)[row] : no_change;
     const Version before = slot->exists() ? version_in(slot->value()) : Version();
     Time time = numbers_in(rows, meta::timestamp)[row];

@@ -33,9 +33,7 @@ public:
     Progress advance(std::span<const Progress> inputs) override {
         // The end of a run forgets nothing, so that the next run still knows the keys.
         move_time_to(inputs.front().time);
-        std::vector<std::string_view> due = timers_.take_due(time(), most_rows_per_pass);
-        for (std::string_view& key : due) key = prefixed("r", key, arena());
-        for (Slot* slot : state_.group(due).slots) {
+        for (Slot* slot : take_due_slots(&timers_, time(), most_rows_per_pass)) {
             if (!slot->exists()) continue;
             // A changed program may keep keys for longer.
             if (const Time expiry = expiry_of(*slot); expiry > time()) {
