@@ -200,5 +200,5 @@ def test_stored_values_are_not_read_as_another_type(aggregate):
         program.stream("in", kind).group_by(record.key).agg(result=aggregate).to("out")
         return program
 
-    with pytest.raises(IncompatibleProgramError, match="from .*float"):
+    with pytest.raises(IncompatibleProgramError, match=r"from .*float"):
         TestDriver(version(int)).upgrade(version(float))
