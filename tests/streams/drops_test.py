@@ -131,6 +131,25 @@ def test_a_silent_partition_is_named_in_the_log(cluster, caplog, monkeypatch):
         eventually(lambda: "waits for in-0, which has had no later record" in caplog.text)
 
 
+@pytest.mark.parametrize(
+    ("lag", "due", "is_silent"), [(0, 2000, True), (5, 2000, False), (0, 1000, False)]
+)
+def test_a_program_that_is_only_busy_calls_no_partition_silent(caplog, lag, due, is_silent):
+    partition = {"topic": "in", "partition": 0}
+    task = {
+        "part": 0,
+        "partition": 0,
+        "role": "active",
+        "inputs": [{**partition, "position": 7, "end_offset": 7 + lag, "is_paused": False}],
+        "lanes": [{**partition, "time": 1000, "is_idle": False}],
+        "steps": [{"store": "counts", "sources": ["in"], "time": 1000, "due": due}],
+    }
+    watching = watch.Watch("count")
+    for now in 0, 60:
+        watching.look_for_silence({"tasks": [task]}, now)
+    assert ("counts waits for in-0" in caplog.text) == is_silent
+
+
 def test_a_result_that_its_topic_refuses_is_a_dead_letter(cluster):
     cluster.create_topic("small", config={"max.message.bytes": 10_000})
     send(cluster, "in", [b"x" * 9000] * 50 + [b"x" * 30_000])

@@ -380,7 +380,7 @@ class Running(Connected):
             self._failures.sum_up()
             report = self._report()
             watch.look_at(report, self._stall(report), monotonic())
-            watch.look_for_silence(times_of([report]), monotonic())
+            watch.look_for_silence(report, monotonic())
         if self.state == "failed":
             _log.error("%s has failed: %s", self.id, self._report()["error"])
 

@@ -6,8 +6,8 @@ import logging
 from datetime import datetime, timedelta
 
 from pabal.plurals import counted
-from pabal.streams.reports import Report
-from pabal.streams.times import Times
+from pabal.streams.reports import Report, active_tasks, lag_of
+from pabal.streams.times import times_of
 
 _SECONDS_BETWEEN_LINES = 10.0
 _SILENT_SECONDS = 10.0  # By which a result is overdue before its partition is called silent.
@@ -46,15 +46,20 @@ class Watch:
             )
             self._logged_aborts, self._quiet_until = aborts, now + _SECONDS_BETWEEN_LINES
 
-    def look_for_silence(self, times: Times, now: float) -> None:
+    def look_for_silence(self, report: Report, now: float) -> None:
         """Say once for each topic that its silence keeps results back."""
+        times = times_of([report])
+        inputs = [read for task in active_tasks([report]) for read in task["inputs"]]
+        unread = {f"{read['topic']}-{read['partition']}" for read in inputs if lag_of(read)}
         for one in times.partitions:
             name = f"{one.topic}-{one.partition}"
-            if name not in self._moved or self._moved[name][0] != one.time:
+            if name in unread or name not in self._moved or self._moved[name][0] != one.time:
                 self._moved[name] = one.time, now
         for window in times.windows:
             slowest = window.held_by
             if not slowest or not slowest.time or slowest.state == "paused":
+                continue
+            if window.time and window.time >= window.closes_at:  # It is being closed.
                 continue
             name = f"{slowest.topic}-{slowest.partition}"
             silent = now - self._moved[name][1]
