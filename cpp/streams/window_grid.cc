@@ -1,5 +1,6 @@
 #include "streams/window_grid.h"
 
+#include <cstdlib>
 #include <numeric>
 
 namespace pabal::streams {
@@ -18,6 +19,11 @@ std::int64_t rounded_down(std::int64_t value, std::int64_t unit) {
 
 }  // namespace
 
+Duration clock_change(const columns::TimeZone& zone) {
+    const Time summer = start_of_2020 + 182 * microseconds_per_day;
+    return Duration::microseconds(std::abs(zone.offset_at(summer) - zone.offset_at(start_of_2020)));
+}
+
 WindowGrid::WindowGrid(const Window& window)
     : counts_months_(window.months > 0),
       size_(counts_months_ ? window.months : window.size.to_microseconds()),
@@ -26,7 +32,7 @@ WindowGrid::WindowGrid(const Window& window)
       offset_(window.offset.to_microseconds()),
       zone_(*columns::TimeZone::named(window.zone)) {
     if (counts_months_ || microseconds_per_hour % step_ != 0) return;
-    // Clocks change by whole hours, and an hour that occurs twice is two windows.
+    // Clocks change by whole steps, and an hour that occurs twice is two windows.
     offset_ -= zone_.offset_at(start_of_2020);
     zone_ = {};
 }

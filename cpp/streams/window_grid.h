@@ -10,6 +10,9 @@
 
 namespace pabal::streams {
 
+// Returns by how much the zone's summer time differs from its winter time.
+Duration clock_change(const columns::TimeZone& zone);
+
 class WindowGrid {
 public:
     // The window's time zone must exist.

@@ -6,6 +6,7 @@
 #include <numeric>
 
 #include "columns/time_zone.h"
+#include "streams/window_grid.h"
 
 namespace pabal::streams {
 namespace {
@@ -39,7 +40,7 @@ Result<std::string> check_fixed(const Window& window) {
     if (window.offset != Duration()) name += "-from-" + in_units(window.offset);
     if (window.zone.empty()) return name;
 
-    PABAL_TRY(columns::TimeZone::named(window.zone));
+    PABAL_TRY_ASSIGN(const auto clocks, columns::TimeZone::named(window.zone));
     constexpr std::int64_t hour = 3'600'000;
     const std::int64_t every = window.step.to_milliseconds();
     if (!has_months && hour % every != 0 &&
@@ -47,6 +48,12 @@ Result<std::string> check_fixed(const Window& window) {
         return bad_window(
             "with time_zone=, a window's step has to divide an hour, or its size and step have to "
             "be multiples of more than an hour");
+    }
+    const Duration change = clock_change(clocks);
+    if (!has_months && hour % every == 0 && change.to_milliseconds() % every != 0) {
+        return bad_window(fmt::format(
+            "the clocks of {} change by {}: choose a step that divides this, or a longer one",
+            window.zone, in_units(change)));
     }
     std::string zone = window.zone;
     std::ranges::replace(zone, '/', '-');

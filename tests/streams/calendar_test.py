@@ -55,6 +55,7 @@ def test_quarters_that_move_by_months():
     [
         (lambda: tumbling("1d", time_zone="Europe/Berln"), "Europe/Berln"),
         (lambda: tumbling("45m", time_zone="Europe/Berlin"), "divide an hour"),
+        (lambda: tumbling("1h", time_zone="Australia/Lord_Howe"), "change by 30m"),
         (lambda: tumbling("1 day"), "invalid interval"),
         (lambda: hopping("1mo", every=timedelta(days=1)), "both be months"),
         (lambda: hopping("1mo", every="1q"), "cannot move in steps"),
