@@ -57,10 +57,10 @@ lint: build/.system-lint $(VENV)/.lint
 format: build/.system-lint $(VENV)/.lint
 	$(BIN)/python .ci/lint.py --fix
 
-wheel: $(VENV)/.wheel $(VENV)/.installed
+wheel: build/.system-wheel $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
-wheels: $(VENV)/.wheel $(VENV)/.installed
+wheels: build/.system-wheel $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py --every-python
 
 docs: $(VENV)/.test $(VENV)/.installed
@@ -129,7 +129,8 @@ build/.system: cmake/system_packages.sh
 
 build/.system-clang: PACKAGES = clang-19 libclang-rt-19-dev
 build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19
-build/.system-streams build/.system-clang build/.system-lint: build/.system
+build/.system-wheel: PACKAGES = advancecomp
+build/.system-streams build/.system-clang build/.system-lint build/.system-wheel: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
 

@@ -18,7 +18,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -91,7 +90,8 @@ def finish(built: Path, work: Path) -> None:
     add_licences(unpacked)
     run("wheel", "pack", "--dest-dir", str(DIST), str(unpacked))
     wheel = DIST / repaired.name
-    compress(wheel)
+    # libdeflate packs 3 % tighter than the best level of zlib.
+    execute("advzip", "--recompress", "--shrink-normal", str(wheel))
     size = wheel.stat().st_size
     print(f"{wheel.relative_to(ROOT)}: {size / 1e6:.1f} MB", flush=True)
     if size > LIMIT_BYTES:
@@ -102,15 +102,6 @@ def unpack(wheel: Path, work: Path) -> Path:
     run("wheel", "unpack", "--dest", str(work), str(wheel))
     (unpacked,) = (path for path in work.glob("pabal-*") if path.is_dir())
     return unpacked
-
-
-def compress(wheel: Path) -> None:
-    """Write the archive anew, as small as deflate can: what packed it preferred to be quick."""
-    smaller = wheel.with_suffix(".smaller")
-    with zipfile.ZipFile(wheel) as archive, zipfile.ZipFile(smaller, "w") as target:
-        for entry in archive.infolist():
-            target.writestr(entry, archive.read(entry), zipfile.ZIP_DEFLATED, compresslevel=9)
-    smaller.replace(wheel)
 
 
 def run(tool: str, *words: str) -> None:
