@@ -32,6 +32,11 @@ struct Progress {
     Progress held_at(Time seen) const {
         return {std::min(time, seen), std::min(reach, seen), was_at_end, false, as_of, is_finished};
     }
+    // For a step with a backlog: the end of its input is not its own yet.
+    void stay_before_end(bool was_at_end_before) {
+        was_at_end = was_at_end && was_at_end_before;
+        is_finished = false;
+    }
 };
 
 // A report that a lane is at its end counts for this long. Reports come every second.
@@ -68,14 +73,14 @@ private:
 class Deferral {
 public:
     Progress behind(const Progress& input, bool has_deferred_rows) {
-        if (!has_deferred_rows) flushed_ = input.time;
-        Progress progress = has_deferred_rows ? input.held_at(flushed_) : input;
-        progress.is_finished = progress.is_finished && !has_deferred_rows;
+        if (!has_deferred_rows) return flushed_ = input;
+        Progress progress = input.held_at(flushed_.time);
+        progress.stay_before_end(flushed_.was_at_end);
         return progress;
     }
 
 private:
-    Time flushed_ = no_time;
+    Progress flushed_;
 };
 
 // The time of several lanes: the smallest of theirs, without the idle ones. If all are idle, it is

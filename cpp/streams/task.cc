@@ -94,11 +94,12 @@ struct Task::Parts {
                 if (input.stage) progress.push_back(input.progress);
             }
             const std::uint64_t accepted_count = current.stage->counts().rows;
+            const bool was_at_end = current.progress.was_at_end;
             current.progress = current.stage->advance(progress);
             released_count = std::max<std::size_t>(released_count,
                                                    current.stage->counts().rows - accepted_count);
             current.rows = current.stage->finish_pass();
-            if (context.has_more) current.progress.is_finished = false;
+            if (context.has_more) current.progress.stay_before_end(was_at_end);
             current.input_time = progress.empty()
                                      ? current.progress.time
                                      : std::ranges::min(progress, {}, &Progress::time).time;

@@ -63,8 +63,8 @@ std::vector<Driver::StoredRecord> random_orders(Prng random) {
     for (std::int64_t index = 0; index < 150; ++index) {
         const std::int64_t at =
             1000 + index * 10 - random.between(0, random.chance(1, 8) ? 400 : 20);
-        orders.push_back(
-            order(std::to_string(random.below(12)), std::to_string(random.below(12)), index, at));
+        const std::string key = std::to_string(random.below(12));
+        orders.push_back(order(key, std::to_string(random.below(12)), index, at));
     }
     return orders;
 }

@@ -70,5 +70,12 @@ TEST(Watermark, FollowsTheFastestLaneIfAllAreIdle) {
     EXPECT_TRUE(all.is_idle);
 }
 
+TEST(Deferral, ReachesTheEndOfItsInputOnlyWithAFlush) {
+    Deferral deferral;
+    EXPECT_FALSE(deferral.behind(idle(4, 0), true).was_at_end);
+    EXPECT_TRUE(deferral.behind(idle(4, 0), false).was_at_end);
+    EXPECT_TRUE(deferral.behind(idle(9, 0), true).was_at_end);
+}
+
 }  // namespace
 }  // namespace pabal::streams
