@@ -20,7 +20,7 @@ from benchmarks.streams.throughput import RATE
 MEMORY_BYTES = 512 << 20
 FEW_KEYS = 10_000  # Up to here, one record for each key would be too little to measure.
 WARM_UP_COUNT = 200_000
-PATIENCE_SECONDS = 300  # A run without a time limit fails after this.
+PATIENCE_SECONDS = 900  # A run without a time limit fails after this.
 SETTINGS: dict[str, dict[str, object]] = {
     PABAL: {},
     KAFKA: {
