@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "streams/prefetch.h"
+
 namespace pabal::streams {
 namespace {
 
@@ -28,7 +30,7 @@ bool KeyFilter::may_contain(std::uint64_t hashed) const {
 }
 
 void KeyFilter::prefetch(std::uint64_t hashed) const {
-    for (const auto& level : levels_) __builtin_prefetch(&level[word_of(hashed, level)]);
+    for (const auto& level : levels_) prefetch_memory(&level[word_of(hashed, level)]);
 }
 
 void KeyFilter::add(std::span<const std::uint64_t> hashes, std::size_t expected,

@@ -165,7 +165,7 @@ void SlotTable::replace(std::span<const std::pair<std::uint64_t, Slot*>> swept) 
 void SlotTable::update(std::vector<Slot*>* slots) {
     constexpr std::size_t ahead = 16;
     for (std::size_t index = 0; index < slots->size(); ++index) {
-        if (index + ahead < slots->size()) __builtin_prefetch((*slots)[index + ahead]);
+        if (index + ahead < slots->size()) prefetch_memory((*slots)[index + ahead]);
         Slot*& slot = (*slots)[index];
         if (slot->is_swept_) slot = pointer_at<Slot>(slot->room());
     }

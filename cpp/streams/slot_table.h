@@ -13,6 +13,8 @@
 #include <string_view>
 #include <vector>
 
+#include "streams/prefetch.h"
+
 namespace pabal::streams {
 
 // A key, which need not exist. Its bytes and the room for its value follow it in memory.
@@ -27,8 +29,8 @@ public:
 
     // Starts to load the slot, and as much of its key and value as most have.
     void prefetch() const {
-        __builtin_prefetch(this);
-        __builtin_prefetch(bytes() + 52);
+        prefetch_memory(this);
+        prefetch_memory(bytes() + 52);
     }
 
     // A mark for the step that owns the state. Returns what it was before.
@@ -83,8 +85,8 @@ public:
     }
     // Start to load what `find` will read. The second reads what the first has loaded.
     void prefetch_bucket(std::uint64_t hashed) const {
-        __builtin_prefetch(&tags_[home_of(tag_of(hashed))]);
-        __builtin_prefetch(&slots_[home_of(tag_of(hashed))]);
+        prefetch_memory(&tags_[home_of(tag_of(hashed))]);
+        prefetch_memory(&slots_[home_of(tag_of(hashed))]);
     }
     void prefetch_slot(std::uint64_t hashed) const;
 
