@@ -1,5 +1,6 @@
 // pabal-server: one broker as a process, with Kafka's property names. SIGTERM and SIGINT shut it
-// down cleanly; a second SIGINT ends it immediately.
+// down cleanly; a second SIGINT ends it immediately. With --faults, SIGUSR1 says that the faults
+// have changed.
 #include <signal.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@
 #include "base/log.h"
 #include "bin/outside_settings.h"
 #include "embedded/broker.h"
+#include "embedded/fault_file.h"
 #include "embedded/security.h"
 #include "metadata/properties.h"
 #include "security/text.h"
@@ -134,6 +136,10 @@ int main(int argument_count, char** arguments) {
     bool only_format = false;
     app.add_flag("--format", only_format, "Format the empty log directories, and exit")
         ->excludes(users);
+    std::optional<std::string> faults_path;
+    app.add_option("--faults", faults_path,
+                   "For tests only: accept faults, and log requests, through this file; pabal "
+                   "cluster up --faults passes it");
     app.add_option("--log-level", level_name, "The least severe level that is logged to stderr")
         ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
     app.add_option(
@@ -150,7 +156,9 @@ int main(int argument_count, char** arguments) {
     sigemptyset(&endings);
     sigaddset(&endings, SIGTERM);
     sigaddset(&endings, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &endings, nullptr);
+    sigset_t awaited = endings;
+    if (faults_path) sigaddset(&awaited, SIGUSR1);
+    pthread_sigmask(SIG_BLOCK, &awaited, nullptr);
     signal(SIGPIPE, SIG_IGN);
 
     const std::map<std::string, LogLevel> levels = {{"debug", LogLevel::debug},
@@ -173,6 +181,12 @@ int main(int argument_count, char** arguments) {
     if (only_format) {
         const auto formatted = pabal::embedded::format_log_directories(*properties, options);
         return formatted.ok() ? 0 : refuse(formatted.error().message);
+    }
+    if (faults_path) {
+        auto faults = pabal::embedded::FaultFile::open(*faults_path);
+        if (!faults.ok()) return refuse(faults.error().message);
+        options.faults = *faults;
+        log.warning("this broker accepts faults; use it for tests only");
     }
     options.on_failure = [&failed](const std::string&) {
         failed = 1;
@@ -200,7 +214,7 @@ int main(int argument_count, char** arguments) {
     tell_ready(ready_descriptor, *broker);
 
     int received = 0;
-    sigwait(&endings, &received);
+    while (sigwait(&awaited, &received) == 0 && received == SIGUSR1) broker->apply_faults();
     if (!failed) log.info("ending", {{"signal", received == SIGINT ? "SIGINT" : "SIGTERM"}});
     // A second Ctrl-C ends the process immediately. A second SIGTERM is ignored, because
     // supervisors send it both to the process and to its group.

@@ -9,8 +9,9 @@
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/broker.h"
+#include "embedded/fault_file.h"
 #include "embedded/producer.h"
-#include "embedded/world.h"
+#include "os/policy_time.h"
 
 namespace py = pybind11;
 
@@ -38,15 +39,9 @@ private:
     std::deque<std::string> lines_;
 };
 
-// What the brokers of one cluster share.
+// The time that the brokers of one cluster share.
 class World {
 public:
-    void place(int broker, std::uint16_t port) { world_->wires->place(BrokerId(broker), port); }
-    void cut(int from, int to) { world_->wires->cut(BrokerId(from), BrokerId(to)); }
-    void delay(int from, int to, double by) {
-        world_->wires->delay(BrokerId(from), BrokerId(to), duration(by));
-    }
-    void heal() { world_->wires->heal(); }
     // Advances in steps, so that Ctrl-C is handled in between: a year takes about a minute.
     void advance(double by) {
         Duration left = duration(by);
@@ -54,28 +49,30 @@ public:
             const Duration step = std::min(left, Duration::seconds(6 * 3600));
             {
                 const Released released;
-                world_->policy_time->advance(step);
+                time_->advance(step);
             }
             left = left - step;
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
         } while (left > Duration());
     }
-    const std::shared_ptr<embedded::World>& get() const { return world_; }
+    const std::shared_ptr<os::PolicyTime>& time() const { return time_; }
 
 private:
-    std::shared_ptr<embedded::World> world_ = std::make_shared<embedded::World>();
+    std::shared_ptr<os::PolicyTime> time_ = std::make_shared<os::PolicyTime>();
 };
 
 class Broker {
 public:
     Broker(const std::map<std::string, std::string>& properties, const World& world, bool temporary,
-           std::optional<std::string> cluster_id, bool joins)
+           std::optional<std::string> cluster_id, bool joins,
+           std::shared_ptr<embedded::FaultFile> faults)
         : pid_(getpid()), log_(std::make_unique<LogTail>()) {
         {
             const Released released;
             embedded::BrokerOptions options;
             options.temporary = temporary;
-            options.world = world.get();
+            options.policy_time = world.time();
+            options.faults = std::move(faults);
             options.cluster_id = std::move(cluster_id);
             options.no_initial_controllers = joins;
             auto made = embedded::Broker::make(properties, Logger(*log_), std::move(options));
@@ -149,6 +146,9 @@ public:
     }
     void pause() { live().pause(); }
     void resume() { live().resume(); }
+    void apply_faults() {
+        if (running()) broker_->apply_faults();
+    }
     bool running() const { return broker_ && pid_ == getpid(); }
     int port() const { return live().listeners().front().port; }
     std::string cluster_id() const { return live().cluster_id(); }
@@ -193,20 +193,17 @@ void bind_broker(py::module_& module) {
         });
     py::class_<World>(module, "World")
         .def(py::init<>())
-        .def_property_readonly("time", [](const World& world) { return world.get()->policy_time; })
-        .def("place", &World::place, py::arg("broker"), py::arg("port"))
-        .def("cut", &World::cut, py::arg("sender"), py::arg("receiver"))
-        .def("delay", &World::delay, py::arg("sender"), py::arg("receiver"), py::arg("by"))
-        .def("heal", &World::heal)
+        .def_property_readonly("time", &World::time)
         .def("advance", &World::advance, py::arg("by"));
     py::class_<Broker>(module, "Broker")
         .def(py::init<const std::map<std::string, std::string>&, const World&, bool,
-                      std::optional<std::string>, bool>(),
+                      std::optional<std::string>, bool, std::shared_ptr<embedded::FaultFile>>(),
              py::arg("properties"), py::arg("world"), py::arg("temporary"), py::arg("cluster_id"),
-             py::arg("joins") = false)
+             py::arg("joins") = false, py::arg("faults") = py::none())
         .def("wait", &Broker::wait, py::arg("timeout"))
         .def("pause", &Broker::pause)
         .def("resume", &Broker::resume)
+        .def("apply_faults", &Broker::apply_faults)
         .def("stop", &Broker::stop, py::arg("timeout"))
         .def("kill", &Broker::kill)
         .def_property_readonly("running", &Broker::running)

@@ -22,6 +22,7 @@ PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
     if (!require_main_interpreter()) throw pybind11::error_already_set();
     module.doc() = "The native part of pabal. Private: use the classes of the package.";
     pabal::bindings::bind_security(module);
+    pabal::bindings::bind_faults(module);
     pabal::bindings::bind_broker(module);
     pabal::bindings::bind_acls(module);
     pabal::bindings::bind_properties(module);

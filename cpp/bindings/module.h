@@ -6,6 +6,7 @@
 namespace pabal::bindings {
 
 void bind_broker(pybind11::module_& module);
+void bind_faults(pybind11::module_& module);
 void bind_batch_codecs(pybind11::module_& module);
 void bind_security(pybind11::module_& module);
 void bind_acls(pybind11::module_& module);

@@ -37,7 +37,9 @@ Connection::Connection(const ConnectionShared& shared, std::unique_ptr<io::Strea
       login_(security ? std::make_unique<Login>(security, &peer_) : nullptr),
       logged_in_(!login_),
       begin_at_(shared.context->clock.now() + delay),
-      last_active_(shared.context->clock.now()) {}
+      last_active_(shared.context->clock.now()) {
+    peer_.is_closed = [this] { return end_of_stream_ || input_ended_ || closing_ || broken_; };
+}
 
 Connection::~Connection() {
     if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);

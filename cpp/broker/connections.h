@@ -40,6 +40,9 @@ public:
     // Waits until all connections have ended. Returns false if the deadline passed first.
     io::Task<bool> ended(Instant deadline);
 
+    // Calls `action` for each connection of this shard.
+    void for_each(const std::function<void(Connection&)>& action);
+
     std::size_t count() const { return limits_.count(); }
     const ByteBudget& budget() const { return budget_; }
 
@@ -58,7 +61,6 @@ private:
     // Serves a connection on this shard until it ends or wants to move.
     io::Task<std::optional<io::ShardId>> host(Connection* connection);
     void admit(std::unique_ptr<io::Stream> stream, const Accepting& accepting);
-    void for_each(const std::function<void(Connection&)>& action);
     bool stops(ListenerRole role) const {
         return phase_ >= (role == ListenerRole::broker ? Phase::clients_stopped : Phase::stopped);
     }

@@ -34,6 +34,7 @@ namespace pabal::broker {
 class Authorizer;
 class ClientQuotas;
 class Dispatch;
+class FaultHook;
 class FetchSessions;
 class LostBrokers;
 class ProducerIds;
@@ -64,6 +65,7 @@ struct Context {
     Authorizer* authorizer = nullptr;  // Null if everything is allowed.
     ClientQuotas* quotas = nullptr;
     Security* security = nullptr;
+    FaultHook* faults = nullptr;  // Null unless the node was started to accept faults.
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
     io::Siblings<Context> siblings{this};

@@ -6,85 +6,11 @@
 
 #include "broker/authorizer.h"
 #include "broker/exchange.h"
-#include "wire/add_offsets_to_txn.h"
-#include "wire/add_partitions_to_txn.h"
-#include "wire/add_raft_voter.h"
-#include "wire/allocate_producer_ids.h"
-#include "wire/alter_client_quotas.h"
-#include "wire/alter_configs.h"
-#include "wire/alter_partition.h"
-#include "wire/alter_partition_reassignments.h"
-#include "wire/alter_user_scram_credentials.h"
+#include "broker/faults/fault_hook.h"
 #include "wire/api_table.h"
-#include "wire/api_versions.h"
-#include "wire/assign_replicas_to_dirs.h"
-#include "wire/begin_quorum_epoch.h"
-#include "wire/broker_heartbeat.h"
-#include "wire/broker_registration.h"
-#include "wire/consumer_group_describe.h"
-#include "wire/consumer_group_heartbeat.h"
-#include "wire/controller_registration.h"
-#include "wire/create_acls.h"
-#include "wire/create_delegation_token.h"
-#include "wire/create_partitions.h"
-#include "wire/create_topics.h"
-#include "wire/delete_acls.h"
-#include "wire/delete_groups.h"
-#include "wire/delete_records.h"
-#include "wire/delete_topics.h"
-#include "wire/describe_acls.h"
-#include "wire/describe_client_quotas.h"
-#include "wire/describe_cluster.h"
-#include "wire/describe_configs.h"
-#include "wire/describe_delegation_token.h"
-#include "wire/describe_groups.h"
-#include "wire/describe_log_dirs.h"
-#include "wire/describe_producers.h"
-#include "wire/describe_quorum.h"
-#include "wire/describe_topic_partitions.h"
-#include "wire/describe_transactions.h"
-#include "wire/describe_user_scram_credentials.h"
-#include "wire/elect_leaders.h"
-#include "wire/end_quorum_epoch.h"
-#include "wire/end_txn.h"
-#include "wire/envelope.h"
-#include "wire/expire_delegation_token.h"
-#include "wire/fetch.h"
-#include "wire/fetch_snapshot.h"
-#include "wire/find_coordinator.h"
 #include "wire/header.h"
-#include "wire/heartbeat.h"
-#include "wire/incremental_alter_configs.h"
-#include "wire/init_producer_id.h"
-#include "wire/join_group.h"
-#include "wire/leave_group.h"
-#include "wire/list_config_resources.h"
-#include "wire/list_groups.h"
-#include "wire/list_offsets.h"
-#include "wire/list_partition_reassignments.h"
-#include "wire/list_transactions.h"
-#include "wire/metadata.h"
-#include "wire/offset_commit.h"
-#include "wire/offset_delete.h"
-#include "wire/offset_fetch.h"
-#include "wire/offset_for_leader_epoch.h"
-#include "wire/produce.h"
 #include "wire/reader.h"
-#include "wire/remove_raft_voter.h"
-#include "wire/renew_delegation_token.h"
-#include "wire/sasl_authenticate.h"
-#include "wire/sasl_handshake.h"
-#include "wire/streams_group_describe.h"
-#include "wire/streams_group_heartbeat.h"
-#include "wire/streams_group_topology_description_update.h"
-#include "wire/sync_group.h"
-#include "wire/txn_offset_commit.h"
-#include "wire/unregister_broker.h"
-#include "wire/unregister_controller.h"
-#include "wire/update_features.h"
-#include "wire/update_raft_voter.h"
-#include "wire/vote.h"
-#include "wire/write_txn_markers.h"
+#include "wire/served_messages.h"
 #include "wire/writer.h"
 
 namespace pabal::broker {
@@ -107,29 +33,26 @@ std::unique_ptr<Exchange> make_exchange(RequestContext* request) {
     return std::unique_ptr<Exchange>(new Kind(request));
 }
 
-Rope encoded(const Dispatch::Call& call, const Exchange& exchange) {
+Rope encoded(const Dispatch::Call& call) {
     if (call.request.suppress_reply) return {};
     wire::Writer writer;
     begin_response(writer, *call.row->api, call.request.version, call.request.correlation_id);
-    exchange.encode_response(writer);
+    call.exchange->encode_response(writer);
     return writer.take();
+}
+
+Status decode_body(Dispatch::Call* call) {
+    call->exchange = call->row->make_exchange(&call->request);
+    wire::Reader reader(call->frame.slice(call->body_position));
+    // From here on, only the message's slices keep the frame's memory.
+    call->frame = Bytes();
+    return call->exchange->decode_request(reader);
 }
 
 }  // namespace
 
-io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
-    const std::unique_ptr<Exchange> exchange = call->row->make_exchange(&call->request);
-    wire::Reader reader(call->frame.slice(call->body_position));
-    Status decoded = exchange->decode_request(reader);
-    // From here on, only the message's slices keep the frame's memory.
-    call->frame = Bytes();
-    if (!decoded.ok()) {
-        std::string reason =
-            fmt::format("malformed {} request, version {}: {}", call->row->api->name,
-                        call->request.version, decoded.error().message);
-        account(*call, 0);
-        co_return Answer{Rope(), std::move(reason)};
-    }
+io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
+    Exchange* exchange = call->exchange.get();
     Usage usage = exchange->usage(context_);
     if (usage.has_quota() && call->row->api->key == wire::ApiKey::fetch) {
         co_await usage.look_up_debt();
@@ -144,21 +67,28 @@ io::Task<Dispatch::Answer> Dispatch::run_row(Call* call) {
     const bool allowed = exchange->authorize(visit.context());
     if (allowed) co_await exchange->handle(visit.context());
     co_await visit.end();
-    if (call->request.close_connection) {
-        std::string reason =
-            fmt::format("{} failed with {}, but the client expects no response",
-                        call->row->api->name, error_name(call->request.first_error));
-        account(*call, 0);
-        co_return Answer{Rope(), std::move(reason)};
-    }
     call->request.failed(exchange->error_code());
-    Rope reply = encoded(*call, *exchange);
-    if (usage.has_quota()) {
-        co_await usage.charge(reply.size());
-        if (exchange->add_throttle_time()) reply = encoded(*call, *exchange);
+    Answer answered = answer(*call);
+    if (usage.has_quota() && answered.close_because.empty()) {
+        co_await usage.charge(answered.reply.size());
+        if (exchange->add_throttle_time()) answered.reply = encoded(*call);
     }
-    account(*call, reply.size());
-    co_return Answer{std::move(reply), std::string()};
+    account(*call, answered.reply.size());
+    co_return answered;
+}
+
+Dispatch::Answer Dispatch::answer(const Call& call) const {
+    if (!call.request.close_connection) return {encoded(call), std::string()};
+    return {Rope(), fmt::format("{} failed with {}, but the client expects no response",
+                                call.row->api->name, error_name(call.request.first_error))};
+}
+
+io::Task<Dispatch::Answer> Dispatch::reject_malformed(Call* call, std::string why) {
+    account(*call, 0);
+    Answer rejected;
+    rejected.close_because = fmt::format("malformed {} request, version {}: {}",
+                                         call->row->api->name, call->request.version, why);
+    co_return rejected;
 }
 
 Dispatch::Dispatch(Context* context) : context_(context) {
@@ -192,6 +122,9 @@ Dispatch::Dispatch(Context* context) : context_(context) {
 }
 
 Dispatch::~Dispatch() = default;
+
+Dispatch::Call::Call() = default;
+Dispatch::Call::~Call() = default;
 
 bool Dispatch::Call::pipelined() const {
     return row && row->api->key == wire::ApiKey::produce;
@@ -240,16 +173,16 @@ bool Dispatch::open(Bytes frame, Peer* peer, Instant received, Call* call,
 }
 
 io::Task<Dispatch::Answer> Dispatch::run(Call* call) {
-    return call->row ? run_row(call) : unknown_api_versions(call);
+    if (!call->row) return unknown_api_versions(call);
+    const Status decoded = decode_body(call);
+    if (!decoded.ok()) return reject_malformed(call, decoded.error().message);
+    return context_->faults ? context_->faults->run(call) : handle(call);
 }
 
 Dispatch::Answer Dispatch::refuse(Call* call, const Error& error) {
-    if (!call->row) return {Rope(), error.message};
-    const std::unique_ptr<Exchange> exchange = call->row->make_exchange(&call->request);
-    wire::Reader reader(call->frame.slice(call->body_position));
-    if (!exchange->decode_request(reader).ok()) return {Rope(), error.message};
-    exchange->refuse(error);
-    Rope reply = encoded(*call, *exchange);
+    if (!call->row || !decode_body(call).ok()) return {Rope(), error.message};
+    call->exchange->refuse(error);
+    Rope reply = encoded(*call);
     account(*call, reply.size());
     return {std::move(reply), std::string()};
 }

@@ -33,6 +33,8 @@ namespace pabal::broker {
 #include "wire/served_apis.inc"
 #undef PABAL_SERVED_API
 
+class Exchange;
+
 class Dispatch {
 public:
     explicit Dispatch(Context* context);
@@ -48,10 +50,14 @@ public:
     struct Row;
     // A request whose header was read. Its listener serves its API and version.
     struct Call {
+        Call();
+        ~Call();
+
         RequestContext request;
         Bytes frame;
         std::size_t body_position = 0;
         Row* row = nullptr;  // Null for ApiVersions in an unsupported version.
+        std::unique_ptr<Exchange> exchange;  // Null until the request is decoded.
         // Returns whether the connection's next request may start before this one is answered.
         bool pipelined() const;
     };
@@ -64,7 +70,13 @@ public:
     Answer refuse(Call* call, const Error& error);
 
 private:
-    io::Task<Answer> run_row(Call* call);
+    friend class FaultHook;
+
+    // The part of `run` after the request was decoded.
+    io::Task<Answer> handle(Call* call);
+    // Encodes the response that the call's exchange has.
+    Answer answer(const Call& call) const;
+    io::Task<Answer> reject_malformed(Call* call, std::string why);
     io::Task<Answer> unknown_api_versions(const Call* call) const;
     // Counts the request in the metrics.
     void account(const Call& call, std::size_t reply_bytes);

@@ -18,9 +18,19 @@
 
 namespace pabal::broker {
 
+template <class Request, class Response>
+struct Messages;
+
 class Exchange {
 public:
+    explicit Exchange(wire::ApiKey api) : api_(api) {}
     virtual ~Exchange() = default;
+
+    // Returns null if the exchange is of another API.
+    template <class Request, class Response>
+    Messages<Request, Response>* messages() {
+        return api_ == Request::api_key ? static_cast<Messages<Request, Response>*>(this) : nullptr;
+    }
 
     virtual Status decode_request(wire::Reader& reader) = 0;
     virtual Usage usage(Context* context) = 0;
@@ -54,21 +64,31 @@ private:
     virtual std::coroutine_handle<> start_handler(Context* context,
                                                   std::coroutine_handle<> awaiter) = 0;
     virtual void end_handler() = 0;
+
+    wire::ApiKey api_;
+};
+
+template <class Request, class Response>
+struct Messages : Exchange {
+    Messages() : Exchange(Request::api_key) {}
+
+    Request request;  // Moves to the handler.
+    Response response;
 };
 
 template <class Request, class Response,
           io::Task<Response> (*handler)(Context*, RequestContext*, Request)>
-class ExchangeOf final : public Exchange {
+class ExchangeOf final : public Messages<Request, Response> {
 public:
-    // `request` must outlive the exchange.
-    explicit ExchangeOf(RequestContext* request) : request_(request) {}
+    // `circumstances` must outlive the exchange.
+    explicit ExchangeOf(RequestContext* circumstances) : request_(circumstances) {}
 
     Status decode_request(wire::Reader& reader) override {
-        return decode(reader, message_, request_->version);
+        return decode(reader, this->request, request_->version);
     }
-    Usage usage(Context* context) override { return Usage(context, request_, &message_); }
+    Usage usage(Context* context) override { return Usage(context, request_, &this->request); }
     io::ShardId shard(const Context& context) const override {
-        return shard_for(context, message_);
+        return shard_for(context, this->request);
     }
 
     bool authorize(Context* context) override {
@@ -79,8 +99,8 @@ public:
         if constexpr (on_transaction || on_group || rights.dispatch_checks(AclResource::cluster)) {
             if (!context->authorizer) return true;
             std::string_view transactional_id, group;
-            if constexpr (on_transaction) transactional_id = message_.transactional_id;
-            if constexpr (on_group) group = message_.group_id;
+            if constexpr (on_transaction) transactional_id = this->request.transactional_id;
+            if constexpr (on_group) group = this->request.group_id;
             const Status allowed = Access(context, request_).check_request(transactional_id, group);
             if (!allowed.ok()) {
                 refuse(allowed.error());
@@ -91,33 +111,31 @@ public:
     }
     void refuse(const Error& error) override {
         request_->failed(error.code);
-        if constexpr (requires { message_.acks; }) request_->suppress_reply = message_.acks == 0;
-        response_ = broker::refuse<Response>(message_, request_->version, error);
+        if constexpr (requires { this->request.acks; }) request_->suppress_reply = this->request.acks == 0;
+        this->response = broker::refuse<Response>(this->request, request_->version, error);
     }
 
     ErrorCode error_code() const override {
-        if constexpr (requires { response_.error_code; }) return response_.error_code;
+        if constexpr (requires { this->response.error_code; }) return this->response.error_code;
         return ErrorCode::none;
     }
     void encode_response(wire::Writer& writer) const override {
-        encode(writer, response_, request_->version);
+        encode(writer, this->response, request_->version);
     }
-    bool add_throttle_time() override { return tell_throttle(*request_, &response_); }
+    bool add_throttle_time() override { return tell_throttle(*request_, &this->response); }
 
 private:
     std::coroutine_handle<> start_handler(Context* context,
                                           std::coroutine_handle<> awaiter) override {
-        handling_ = handler(context, request_, std::move(message_));
+        handling_ = handler(context, request_, std::move(this->request));
         return handling_.await_suspend(awaiter);
     }
     void end_handler() override {
         // The task is destroyed here, on the handler's shard, and with it the request's memory.
-        response_ = std::exchange(handling_, {}).await_resume();
+        this->response = std::exchange(handling_, {}).await_resume();
     }
 
     RequestContext* request_;
-    Request message_;
-    Response response_;
     io::Task<Response> handling_;
 };
 

@@ -1,8 +1,11 @@
 #include "broker/fetch_sessions.h"
 
 #include <algorithm>
+#include <set>
+#include <tuple>
 
 #include "io/gate.h"
+#include "wire/fetch.h"
 
 namespace pabal::broker {
 namespace {
@@ -236,6 +239,32 @@ void FetchSessions::close(std::int32_t id) {
 bool FetchSessions::contains(std::int32_t id, std::string_view principal) const {
     const auto found = sessions_.find(id);
     return found != sessions_.end() && found->second->principal == principal;
+}
+
+void FetchSessions::name_partitions(std::string_view principal, wire::FetchRequest* request) const {
+    if (request->session_epoch <= 0 || !contains(request->session_id, principal)) return;
+    std::set<std::tuple<std::string, TopicId, PartitionIndex>> named;
+    for (const auto& topic : request->topics) {
+        for (const auto& partition : topic.partitions)
+            named.emplace(topic.topic, topic.topic_id, partition.partition);
+    }
+    for (const auto& topic : request->forgotten_topics_data) {
+        for (const auto index : topic.partitions) named.emplace(topic.topic, topic.topic_id, index);
+    }
+    auto& topics = request->topics;
+    for (const FetchedPartition* fetched : sessions_.at(request->session_id)->in_order()) {
+        if (named.contains({fetched->topic_name, fetched->topic_id, fetched->index})) continue;
+        if (topics.empty() || topics.back().topic != fetched->topic_name ||
+            topics.back().topic_id != fetched->topic_id)
+            topics.push_back({fetched->topic_name, fetched->topic_id, {}});
+        auto& partition = topics.back().partitions.emplace_back();
+        partition.partition = fetched->index;
+        partition.current_leader_epoch = fetched->current_leader_epoch;
+        partition.fetch_offset = fetched->fetch_offset;
+        partition.last_fetched_epoch = fetched->last_fetched_epoch;
+        partition.log_start_offset = fetched->log_start_offset;
+        partition.partition_max_bytes = fetched->max_bytes;
+    }
 }
 
 std::shared_ptr<FetchSession> FetchSessions::hand_over(std::int32_t id, io::Mailbox* mailbox) {

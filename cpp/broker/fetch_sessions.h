@@ -24,6 +24,9 @@
 namespace pabal::io {
 class Gate;
 }
+namespace pabal::wire {
+struct FetchRequest;
+}
 namespace pabal::broker {
 
 class FetchSession;
@@ -190,6 +193,9 @@ public:
     void close(std::int32_t id);
     void close_all() { sessions_.clear(); }
     bool contains(std::int32_t id, std::string_view principal) const;
+
+    // Adds to a request the partitions that it only implies by its session.
+    void name_partitions(std::string_view principal, wire::FetchRequest* request) const;
 
     // A session follows its connection to another shard. `hand_over` closes the session and returns
     // a copy for the shard of `mailbox`; null if there is no such session, or a request is using

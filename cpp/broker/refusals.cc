@@ -25,6 +25,7 @@
 #include "wire/fetch.h"
 #include "wire/find_coordinator.h"
 #include "wire/incremental_alter_configs.h"
+#include "wire/init_producer_id.h"
 #include "wire/join_group.h"
 #include "wire/list_offsets.h"
 #include "wire/metadata.h"
@@ -144,6 +145,14 @@ wire::AlterPartitionReassignmentsResponse refusal_for(
     return response;
 }
 
+wire::InitProducerIdResponse refusal_for(const wire::InitProducerIdRequest&, int,
+                                         const Error& error) {
+    wire::InitProducerIdResponse response;
+    set_error(&response, error);
+    response.producer_epoch = no_producer_epoch;
+    return response;
+}
+
 wire::JoinGroupResponse refusal_for(const wire::JoinGroupRequest&, int version,
                                     const Error& error) {
     wire::JoinGroupResponse response;
@@ -246,7 +255,9 @@ wire::FetchResponse refusal_for(const wire::FetchRequest& request, int version,
                                 const Error& error) {
     wire::FetchResponse response;
     set_error(&response, error);
-    if (version >= 13) return response;
+    const bool is_of_session = error.code == ErrorCode::fetch_session_id_not_found ||
+                               error.code == ErrorCode::invalid_fetch_session_epoch;
+    if (version >= 13 || (is_of_session && version >= 7)) return response;
     for (const auto& topic : request.topics) {
         auto& result = response.responses.emplace_back();
         result.topic = topic.topic;

@@ -1,5 +1,5 @@
 // Responses to requests that are not carried out: the client lacks a right or is in the middle of
-// a login, or no controller answered. The error is in the same fields as in Kafka.
+// a login, no controller answered, or a fault says so. The error is in the same fields as in Kafka.
 #pragma once
 
 #include <vector>
@@ -56,6 +56,7 @@ PABAL_REFUSAL(ElectLeaders);
 PABAL_REFUSAL(Fetch);
 PABAL_REFUSAL(FindCoordinator);
 PABAL_REFUSAL(IncrementalAlterConfigs);
+PABAL_REFUSAL(InitProducerId);
 PABAL_REFUSAL(JoinGroup);
 PABAL_REFUSAL(ListOffsets);
 PABAL_REFUSAL(Metadata);

@@ -38,6 +38,11 @@ struct Peer {
     BrokerEpoch heartbeat_epoch{-1};
     std::optional<group::LastHeartbeat> group_heartbeat;
     Affinity affinity;
+    bool is_forwarded = false;  // By another broker, so that there is no connection.
+    // For use on the connection's shard.
+    std::function<bool()> is_closed = [] { return false; };
+    // The client id of an application, which faults may select. Only FaultHook sets it.
+    std::optional<std::string> application;
 
     // Returns whether the response to a group heartbeat may be held back without delaying the
     // client's other requests. Some clients wait for it: sarama sends a broker nothing while a

@@ -4,7 +4,8 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "embedded/world.h"
+#include "embedded/fault_file.h"
+#include "embedded/wires.h"
 #include "kv/rocks_store.h"
 #include "metadata/broker_config.h"
 #include "node/log_directories.h"
@@ -12,6 +13,7 @@
 #include "os/descriptor_limit.h"
 #include "os/host_name.h"
 #include "os/node_ports.h"
+#include "os/policy_time.h"
 #include "wire/config_table.h"
 
 namespace pabal::embedded {
@@ -45,20 +47,19 @@ struct Broker::Parts {
     Parts(metadata::BrokerConfig config, Logger log, node::NodeOptions node_options,
           const BrokerOptions& options)
         : ports("pabal-" + std::to_string(config.node_id().value()),
-                options.world ? options.world->policy_time : std::make_shared<os::PolicyTime>(),
+                options.policy_time ? options.policy_time : std::make_shared<os::PolicyTime>(),
                 options.temporary ? kv::open_temporary_store : kv::open_store) {
         auto count = static_cast<std::size_t>(config.integer("pabal.shards"));
         if (count == 0 && options.is_server) count = os::core_count();
         while (config.is_broker() && ports.shard_count() < count) ports.add_shard();
         std::vector<io::Ports> all;
+        if (options.faults) wires = std::make_shared<Wires>(options.faults);
         networks.resize(ports.shard_count());
         on_each_shard([&](std::size_t shard) {
             if (config.boolean("pabal.shards.pin")) os::pin_thread(shard);
             io::Ports& own = ports.ports(shard);
             auto& network = networks[shard];
-            if (options.world)
-                network =
-                    options.world->wires->network_of(config.node_id(), own.network, own.clock);
+            if (wires) network = wires->network_of(config.node_id(), own.network, own.clock);
             io::Network& reached = network ? static_cast<io::Network&>(*network) : own.network;
             all.push_back({own.clock, reached, own.disk, own.random, own.open_store, own.compute,
                            own.give_way});
@@ -83,6 +84,7 @@ struct Broker::Parts {
     }
 
     os::NodePorts ports;
+    std::shared_ptr<Wires> wires;  // Null without faults.
     // Each is used on its shard only, the node on the first.
     std::vector<std::unique_ptr<WiredNetwork>> networks;
     std::unique_ptr<node::Node> node;
@@ -125,6 +127,7 @@ node::NodeOptions node_options_of(const BrokerOptions& options) {
     node_options.host_name = os::host_name();
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
+    node_options.faults = options.faults;
     node_options.scram_users = options.scram_users;
     using FirstVoters = node::NodeOptions::FirstVoters;
     if (options.standalone) node_options.first_voters = FirstVoters::this_node;
@@ -232,6 +235,12 @@ void Broker::resume() {
     if (!parts_->pause) return;
     parts_->pause->end();
     parts_->pause.reset();
+}
+
+void Broker::apply_faults() {
+    if (!parts_->running || !parts_->wires) return;
+    parts_->wires->refresh();
+    parts_->ports.shard().post([node = parts_->node.get()] { io::detach(node->apply_faults()); });
 }
 
 std::string Broker::metrics() {

@@ -19,9 +19,13 @@
 #include "base/time.h"
 #include "node/node.h"
 
+namespace pabal::os {
+class PolicyTime;
+}
+
 namespace pabal::embedded {
 
-struct World;
+class FaultFile;
 
 struct BrokerOptions {
     // Called on the broker's thread when it can no longer serve, because its last log directory
@@ -32,8 +36,10 @@ struct BrokerOptions {
     bool temporary = false;
     // The process is there for this broker, so by default it has a shard for each core.
     bool is_server = false;
-    // The world of the broker's cluster. Without it, the broker has its own time and network.
-    std::shared_ptr<World> world;
+    // The time of the broker's cluster, which the user can advance. By default it has its own.
+    std::shared_ptr<os::PolicyTime> policy_time;
+    // The faults of the broker's cluster. Without it, the broker accepts none.
+    std::shared_ptr<FaultFile> faults;
     // Formatted directories must have this cluster id, and empty ones get it.
     std::optional<std::string> cluster_id;
     // The initial voters of the metadata quorum if they are dynamic (KIP-853), as in NodeOptions.
@@ -76,6 +82,8 @@ public:
     // Stops and continues the broker's thread, like SIGSTOP and SIGCONT. May be called repeatedly.
     void pause();
     void resume();
+    // Makes the broker act on a change of its FaultFile, without waiting for that.
+    void apply_faults();
 
     // Available after a successful start.
     const std::vector<node::Endpoint>& listeners() const { return listeners_; }

@@ -12,40 +12,40 @@ struct WiredNetwork::Wait {
     io::Gate gate;
 };
 
-void Wires::place(BrokerId node, std::uint16_t port) {
+void Wires::refresh() {
     const std::lock_guard lock(mutex_);
-    nodes_[port] = node.value();
-}
-
-void Wires::cut(BrokerId from, BrokerId to) {
-    const std::lock_guard lock(mutex_);
-    cuts_.emplace(from.value(), to.value());
-    disturbed_.store(true, std::memory_order_release);
-}
-
-void Wires::delay(BrokerId from, BrokerId to, Duration by) {
-    const std::lock_guard lock(mutex_);
-    delays_[{from.value(), to.value()}] = by;
-    disturbed_.store(true, std::memory_order_release);
-}
-
-void Wires::heal() {
-    const std::lock_guard lock(mutex_);
+    std::uint64_t version = version_;
+    const auto faults = file_->faults_after(&version);
+    if (!faults) return;
     cuts_.clear();
     delays_.clear();
-    disturbed_.store(false, std::memory_order_release);
+    for (const broker::Fault& fault : *faults) {
+        const auto disturb = [&](std::int32_t from, std::int32_t to) {
+            if (fault.effect == broker::FaultEffect::cut_brokers) cuts_.emplace(from, to);
+            if (fault.effect == broker::FaultEffect::delay_brokers) delays_[{from, to}] = fault.delay;
+        };
+        for (const std::int32_t sender : fault.senders) {
+            for (const std::int32_t receiver : fault.receivers) {
+                if (sender == receiver) continue;
+                disturb(sender, receiver);
+                if (!fault.is_one_way) disturb(receiver, sender);
+            }
+        }
+    }
+    const bool was_disturbed = disturbed_.exchange(!cuts_.empty() || !delays_.empty());
+    version_ = version;
+    if (!was_disturbed) return;
     for (auto* network : networks_) network->look_again();
+}
+
+bool Wires::is_undisturbed() {
+    if (file_->version() != version_) refresh();
+    return !disturbed_;
 }
 
 std::unique_ptr<WiredNetwork> Wires::network_of(BrokerId node, io::Network& below,
                                                 io::Clock& clock) {
     return std::make_unique<WiredNetwork>(shared_from_this(), node.value(), below, clock);
-}
-
-std::int32_t Wires::node_at(std::uint16_t port) const {
-    const std::lock_guard lock(mutex_);
-    const auto entry = nodes_.find(port);
-    return entry == nodes_.end() ? no_node : entry->second;
 }
 
 bool Wires::is_cut(std::int32_t from, std::int32_t to) const {
@@ -57,16 +57,6 @@ Duration Wires::delay_of(std::int32_t from, std::int32_t to) const {
     const std::lock_guard lock(mutex_);
     const auto entry = delays_.find({from, to});
     return entry == delays_.end() ? Duration() : entry->second;
-}
-
-void Wires::connected(std::uint16_t port, std::int32_t node) {
-    const std::lock_guard lock(mutex_);
-    nodes_[port] = node;
-}
-
-void Wires::disconnected(std::uint16_t port) {
-    const std::lock_guard lock(mutex_);
-    nodes_.erase(port);
 }
 
 void Wires::join(WiredNetwork* network) {
@@ -85,10 +75,12 @@ public:
     WiredStream(WiredNetwork& network, std::unique_ptr<io::Stream> stream, std::int32_t peer,
                 bool accepted)
         : state_(std::make_shared<State>(network, std::move(stream), peer, accepted)) {
-        if (!accepted) network.wires_->connected(local().port, network.node_);
+        // By this port, the accepting broker identifies the connection.
+        if (!accepted) network.wires_->file_->set_connection(local().port, network.node_);
     }
     ~WiredStream() override {
-        if (!state_->accepted) state_->network->wires_->disconnected(local().port);
+        if (!state_->accepted)
+            state_->network->wires_->file_->set_connection(local().port, Wires::no_node);
         end();
     }
 
@@ -136,7 +128,7 @@ private:
         std::int32_t peer_node() {
             // The connecting broker may register its port only after the connection was accepted.
             if (peer == Wires::no_node && accepted) {
-                peer = network->wires_->node_at(below->peer().port);
+                peer = network->wires_->file_->node_at(below->peer().port);
             }
             return peer;
         }
@@ -229,7 +221,7 @@ IoResult<std::unique_ptr<io::Listener>> WiredNetwork::listen(io::Address address
 
 io::Task<IoResult<std::unique_ptr<io::Stream>>> WiredNetwork::connect(io::Address address,
                                                                       Instant deadline) {
-    const auto peer = wires_->node_at(address.port);
+    const auto peer = wires_->file_->node_at(address.port);
     while (!wires_->is_undisturbed() &&
            (wires_->is_cut(node_, peer) || wires_->is_cut(peer, node_))) {
         auto in_time = co_await wait_until_healed(deadline);

@@ -1,7 +1,7 @@
-// The connections between the brokers of one cluster in this process, which the user can interrupt
+// The connections of one broker to the others of its cluster, which the faults in a FaultFile cut
 // and delay. They use real sockets; the reader holds data back, as if packets were lost and sent
-// again. Connections of clients are not affected. Owned by the cluster's World. Its networks live
-// on the shards of their brokers; all other functions may be called from any thread.
+// again. Connections of clients are not affected. Its networks live on the shards of the broker;
+// all other functions may be called from any thread.
 #pragma once
 
 #include <atomic>
@@ -15,6 +15,7 @@
 #include "base/exported.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "embedded/fault_file.h"
 #include "io/network.h"
 
 namespace pabal::io {
@@ -27,16 +28,10 @@ class WiredNetwork;
 
 class PABAL_EXPORTED Wires : public std::enable_shared_from_this<Wires> {
 public:
-    // Records that `node` listens on this port, even while it is down.
-    void place(BrokerId node, std::uint16_t port);
+    explicit Wires(std::shared_ptr<FaultFile> file) : file_(std::move(file)) {}
 
-    // Holds back everything that `from` sends to `to`, until heal(). The other direction is a
-    // separate cut.
-    void cut(BrokerId from, BrokerId to);
-    // Delays everything that `from` sends to `to`; zero removes the delay.
-    void delay(BrokerId from, BrokerId to, Duration by);
-    // Removes all cuts and delays. Data that was held back arrives now.
-    void heal();
+    // Reads the faults if they have changed. Data that they no longer hold back arrives now.
+    void refresh();
 
     // Returns the network of `node` on top of `below`. It must be created and used on the node's
     // shard; `below` and `clock` must outlive it.
@@ -47,23 +42,19 @@ private:
     friend class WiredListener;
     friend class WiredStream;
 
-    static constexpr std::int32_t no_node = -1;  // A client, or any other process.
+    static constexpr std::int32_t no_node = FaultFile::no_node;  // A client.
 
-    // Returns true if nothing was cut or delayed since the last heal().
-    bool is_undisturbed() const { return !disturbed_.load(std::memory_order_acquire); }
-    std::int32_t node_at(std::uint16_t port) const;
+    // Returns true if nothing is cut or delayed.
+    bool is_undisturbed();
     bool is_cut(std::int32_t from, std::int32_t to) const;
     Duration delay_of(std::int32_t from, std::int32_t to) const;
-    // Records that a broker connects from this port, so that the accepting broker can identify it.
-    void connected(std::uint16_t port, std::int32_t node);
-    void disconnected(std::uint16_t port);
     void join(WiredNetwork* network);
     void leave(WiredNetwork* network);
 
+    const std::shared_ptr<FaultFile> file_;
     std::atomic<bool> disturbed_{false};
+    std::atomic<std::uint64_t> version_{0};  // Of the file's table.
     mutable std::mutex mutex_;
-    // Keyed by the ports of listeners and connections.
-    std::map<std::uint16_t, std::int32_t> nodes_;
     std::set<std::pair<std::int32_t, std::int32_t>> cuts_;
     std::map<std::pair<std::int32_t, std::int32_t>, Duration> delays_;
     std::set<WiredNetwork*> networks_;

@@ -407,6 +407,20 @@ wire::LeaveGroupResponse Shard::leave(const wire::LeaveGroupRequest& request, Mo
     return response;
 }
 
+ErrorCode Shard::rebalance(const std::string& id, Moment moment, Effects* effects) {
+    Group* group = find(id);
+    if (!group || group->streams || is_empty(*group)) return ErrorCode::group_id_not_found;
+    if (group->consumer) {
+        group->consumer->rebalance(*image_, moment, effects);
+    } else if (group->classic.state() != GroupState::preparing_rebalance) {
+        const std::size_t first = effects->records.size();
+        group->classic.rebalance(moment, effects);
+        note_records(id, first, effects);
+    }
+    arm(id, group);
+    return ErrorCode::none;
+}
+
 wire::DescribeGroupsResponse::DescribedGroup Shard::describe(const std::string& id) const {
     const Group* group = find(id);
     if (group && group->is_classic()) return group->classic.describe();

@@ -56,6 +56,10 @@ public:
     wire::LeaveGroupResponse leave(const wire::LeaveGroupRequest& request, Moment moment,
                                    Effects* effects);
 
+    // Starts a rebalance of a classic or consumer group although its members are the same. Error:
+    // GROUP_ID_NOT_FOUND if there is no such group with members.
+    ErrorCode rebalance(const std::string& group, Moment moment, Effects* effects);
+
     // See ConsumerGroup::heartbeat and end_heartbeat_delay.
     Duration consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& request,
                                 const Caller& caller, Moment moment, Effects* effects);

@@ -32,7 +32,8 @@ auto next_producer_id(BrokerShard* first, Instant deadline) {
 }  // namespace
 
 void BrokerShard::make_parts(runtime::Partitions::Options options, const std::string& cluster_id,
-                             const rpc::NodeCredentials& credentials) {
+                             const rpc::NodeCredentials& credentials,
+                             broker::SharedFaults* shared_faults) {
     store = std::make_unique<runtime::BrokerStore>(
         &ports, config->metadata_log_directory() + std::string(store_directory), *log);
     partitions =
@@ -67,6 +68,8 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
     context->authorizer = authorizer.get();
     dispatch = std::make_unique<broker::Dispatch>(context.get());
     context->dispatch = dispatch.get();
+    if (shared_faults) faults = std::make_unique<broker::FaultHook>(context.get(), shared_faults);
+    context->faults = faults.get();
     context->fetchers = fetchers.get();
     context->transactions = transactions.get();
 }
@@ -145,6 +148,15 @@ void BrokerShard::add_metrics(Metrics* sum) {
     total("pabal_log_storage_errors_total", "Failed disk operations.", traffic.storage_errors);
 }
 
+io::Task<void> BrokerShard::read_faults() {
+    faults->faults();
+    co_return;
+}
+
+io::Task<void> BrokerShard::carry_out(const broker::Fault* fault) {
+    return faults->carry_out(fault, connections.get());
+}
+
 io::Task<void> BrokerShard::stop_coordinators() {
     transactions->stop();
     co_await groups->stop();
@@ -172,6 +184,7 @@ io::Task<void> BrokerShard::drain() {
 
 void BrokerShard::release() {
     connections.reset();
+    faults.reset();
     dispatch.reset();
     authorizer.reset();
     context.reset();

@@ -6,6 +6,7 @@
 
 #include "broker/authorizer.h"
 #include "broker/connections.h"
+#include "broker/faults/fault_hook.h"
 #include "broker/fetch_sessions.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
@@ -24,7 +25,7 @@ struct BrokerShard {
         : ports(std::move(shard_ports)), config(node_config), log(node_log) {}
 
     void make_parts(runtime::Partitions::Options options, const std::string& cluster_id,
-                    const rpc::NodeCredentials& credentials);
+                    const rpc::NodeCredentials& credentials, broker::SharedFaults* shared_faults);
     // Connects each part with its siblings, and creates the parts that depend on that.
     void connect_parts();
     void connect_connections();
@@ -33,6 +34,8 @@ struct BrokerShard {
     void apply(const std::shared_ptr<const metadata::ClusterDelta>& delta,
                const std::shared_ptr<const metadata::ClusterImage>& image);
     void add_metrics(Metrics* sum);
+    io::Task<void> read_faults();
+    io::Task<void> carry_out(const broker::Fault* fault);
 
     // The steps of a shutdown; the node stops its other parts in between.
     io::Task<void> stop_coordinators();
@@ -60,6 +63,7 @@ struct BrokerShard {
     std::unique_ptr<broker::Context> context;
     std::unique_ptr<broker::Authorizer> authorizer;
     std::unique_ptr<broker::Dispatch> dispatch;
+    std::unique_ptr<broker::FaultHook> faults;  // Null unless the node accepts faults.
     std::unique_ptr<broker::Connections> connections;
 };
 

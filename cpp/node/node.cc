@@ -95,6 +95,7 @@ struct Node::Parts {
     io::Task<void> end_control();
     io::Task<void> release();
     void failed(const std::string& why);
+    io::Task<void> apply_faults();
     io::Task<std::string> render_metrics();
     io::Task<void> add_directory_metrics(Metrics* metrics);
     std::string why_not_ready() const;
@@ -110,7 +111,7 @@ struct Node::Parts {
     std::vector<std::unique_ptr<io::Mailbox>> mailboxes;
     std::deque<BrokerShard> shards;
     BrokerShard* first = nullptr;
-    // Keeps metrics from being collected while the shards are released.
+    // Keeps metrics and faults away while the shards are released.
     io::Turnstile shards_in_use;
     LogDirectories directories;
     std::vector<Bound> bound;
@@ -135,6 +136,7 @@ struct Node::Parts {
     bool controller_started = false;
     bool failure_told = false;
     Uuid incarnation;  // Identifies this run of the broker.
+    std::int32_t last_applied_fault = 0;
     bool knows_partitions = false;
     bool starting = false;
     bool stopping = false;
@@ -163,6 +165,10 @@ io::Task<std::string> Node::metrics() {
 
 std::shared_ptr<const metadata::ClusterImage> Node::image() const {
     return parts_->controller ? parts_->controller->image() : nullptr;
+}
+
+io::Task<void> Node::apply_faults() {
+    return parts_->apply_faults();
 }
 
 io::Task<Status> Node::start() {
@@ -254,7 +260,7 @@ io::Task<Status> Node::Parts::start() {
     };
     partition_options.all_directories_failed = [this](std::string why) { failed(why); };
     co_await first->siblings.call_each(&BrokerShard::make_parts, partition_options,
-                                       directories.cluster_id, credentials);
+                                       directories.cluster_id, credentials, options.faults.get());
     co_await first->siblings.call_each(&BrokerShard::connect_parts);
     co_await first->siblings.call_each(&BrokerShard::connect_connections);
     lost_brokers = std::make_unique<broker::LostBrokers>(&ports.clock);
@@ -546,6 +552,21 @@ void Node::Parts::failed(const std::string& why) {
     log.error("this node failed and stops serving", {{"reason", why}});
     if (lifecycle) lifecycle->give_up();
     if (options.on_failure) options.on_failure(why);
+}
+
+io::Task<void> Node::Parts::apply_faults() {
+    io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
+    co_await pass.admitted();
+    if (starting || stopping || killed || !first->faults) co_return;
+    const std::vector<broker::Fault> faults = first->faults->faults();
+    const std::int32_t applied = last_applied_fault;
+    if (!faults.empty()) last_applied_fault = std::max(applied, faults.back().id);
+    co_await first->siblings.call_each(&BrokerShard::read_faults);
+    for (const broker::Fault& fault : faults) {
+        if (fault.id <= applied || !broker::happens_once(fault.effect)) continue;
+        co_await first->siblings.call_each(&BrokerShard::carry_out, &fault);
+        options.faults->confirm(fault.id);
+    }
 }
 
 io::Task<std::string> Node::Parts::render_metrics() {

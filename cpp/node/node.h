@@ -16,6 +16,9 @@
 #include "io/ports.h"
 #include "io/task.h"
 
+namespace pabal::broker {
+class SharedFaults;
+}
 namespace pabal::metadata {
 class BrokerConfig;
 class ClusterImage;
@@ -49,6 +52,8 @@ struct NodeOptions {
     // Returns the current values of the properties that come from config providers and that
     // listeners can renew. Called regularly on the disk pool, if it is set.
     std::function<Result<std::map<std::string, std::string, std::less<>>>()> read_provided;
+    // Without it, the node accepts no faults. No setting or request can change that.
+    std::shared_ptr<broker::SharedFaults> faults;
 };
 
 // A listener with the address for clients.
@@ -86,6 +91,9 @@ public:
     // Returns the metrics of all shards in Prometheus' text format.
     io::Task<std::string> metrics();
     std::shared_ptr<const metadata::ClusterImage> image() const;
+    // Acts on a change of the table of faults: wakes the requests that a fault held, and carries
+    // out the new faults that happen once.
+    io::Task<void> apply_faults();
 
 private:
     struct Parts;

@@ -470,4 +470,11 @@ void Shard::elapsed(Moment moment, Effects* effects) {
     }
 }
 
+ErrorCode Shard::time_out(const std::string& transactional_id, Moment moment, Effects* effects) {
+    const Transaction* current = find(transactional_id);
+    if (!current || current->state != State::ongoing) return ErrorCode::invalid_txn_state;
+    fence(transactional_id, moment, effects);
+    return ErrorCode::none;
+}
+
 }  // namespace pabal::transaction

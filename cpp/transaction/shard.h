@@ -83,6 +83,8 @@ public:
     // Aborts transactions that exceed their timeout, and fences their producers.
     // Invariant: no-transaction-hangs.
     void elapsed(Moment moment, Effects* effects);
+    // Does the same before the timeout. Error: INVALID_TXN_STATE if no transaction is open.
+    ErrorCode time_out(const std::string& transactional_id, Moment moment, Effects* effects);
 
     std::size_t transactional_id_count() const { return transactions_.size(); }
     std::vector<std::string> ids() const;

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
         connect,
         errors,
         explore,
+        faults,
         registry,
         schemas,
         serializers,
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from pabal.admin import Admin
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Security, Topic
     from pabal.consumer import Consumer
+    from pabal.faults import Fault
     from pabal.group import Group
     from pabal.producer import Producer, RecordMetadata
     from pabal.records import Record, TopicPartition
@@ -45,6 +47,7 @@ __all__ = [
     "Clock",
     "Cluster",
     "Consumer",
+    "Fault",
     "Group",
     "InvariantViolated",
     "PartitionState",
@@ -62,6 +65,7 @@ __all__ = [
     "connect",
     "errors",
     "explore",
+    "faults",
     "registry",
     "schemas",
     "serializers",
@@ -79,6 +83,7 @@ _ORIGINS = {
     "Clock": "pabal.cluster",
     "Cluster": "pabal.cluster",
     "Consumer": "pabal.consumer",
+    "Fault": "pabal.faults",
     "Group": "pabal.group",
     "InvariantViolated": "pabal.simulation",
     "PartitionState": "pabal.cluster",

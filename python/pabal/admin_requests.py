@@ -34,6 +34,8 @@ _APIS = {
     "DescribeUserScramCredentials": _Api("managing users", "2.7", "DESCRIBE on the cluster"),
     "AlterUserScramCredentials": _Api("managing users", "2.7", "ALTER on the cluster"),
     "LeaveGroup": _Api("removing members", "2.4", lowest_version=3),
+    "InitProducerId": _Api("fencing producers", "0.11"),
+    "StreamsGroupHeartbeat": _Api("streams groups", "4.1"),
     "StreamsGroupDescribe": _Api("streams groups", "4.1"),
     "ListTransactions": _Api("listing transactions by their age", "3.8", lowest_version=1),
     "UnregisterBroker": _Api("unregistering brokers", "3.3", "ALTER on the cluster"),

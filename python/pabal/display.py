@@ -17,6 +17,7 @@ __all__ = [
     "legend_below",
     "percent",
     "plot_axes",
+    "printable",
     "rich_table",
 ]
 
@@ -73,6 +74,20 @@ def rich_table(title: str, columns: Sequence[str], rows: Iterable[Sequence[str]]
     for row in rows:
         table.add_row(*map(Text, row))
     return table
+
+
+def printable(value: object) -> str:
+    r"""A value as text, with escapes for line ends and for characters that control a terminal.
+
+    Examples
+    --------
+    >>> print(printable("Zoë\nroot"))
+    Zoë\nroot
+    """
+    text = str(value)
+    if text.isprintable():
+        return text
+    return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
 
 
 def percent(share: float) -> str:

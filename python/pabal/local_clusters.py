@@ -5,7 +5,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 
 class LocalCluster(Protocol):
@@ -20,3 +20,5 @@ class LocalCluster(Protocol):
 
 
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
+# Called with each cluster that has started.
+start_watchers: list[Callable[[Any], None]] = []

@@ -27,8 +27,11 @@ fixtures of wider scope left them, and the open transactions of tests' producers
 well. A cluster that cannot be restored is replaced with a warning, and its fixtures are set up
 again.
 
-The report of a failed test shows the last records of its topics, the state of its groups and the
-last log lines of the brokers.
+``@pytest.mark.pabal_faults(rounds=…, seed=…, fatal=…)`` runs a test again and again under faults,
+and prints the shortest list of them that fails it.
+
+The report of a failed test shows the last records of its topics, the state of its groups, its
+faults, its last requests and the last log lines of the brokers.
 """
 
 from __future__ import annotations
@@ -154,7 +157,7 @@ _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the ini options, and the option of the command line."""
+    """Add the ini options, and the options of the command line."""
     parser.addini(
         "pabal_config",
         "broker properties of pabal's clusters, one name=value per line",
@@ -170,17 +173,23 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("pabal_port", "port of pabal_cluster; by default a free one", default="")
     fresh = "remove the topics, records and groups of earlier tests from pabal_cluster"
     parser.addini("pabal_fresh", fresh, type="bool", default=False)
-    parser.getgroup("pabal").addoption("--pabal-fresh", action="store_true", help=fresh)
+    group = parser.getgroup("pabal")
+    group.addoption("--pabal-fresh", action="store_true", help=fresh)
+    rounds = "rounds of the tests that are marked pabal_faults; 0 runs them once, without faults"
+    group.addoption("--pabal-rounds", type=int, metavar="COUNT", help=rounds)
+    group.addoption("--pabal-seed", type=int, metavar="NUMBER", help="seed of their faults")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the markers, and the plugin that keeps the shared clusters."""
+    """Register the markers, and the plugins that keep the shared clusters and search for faults."""
     from pabal.fixtures.options import MARKERS
+    from pabal.fixtures.searching import FaultSearch
     from pabal.fixtures.sharing import SharedClusters
 
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
     config.pluginmanager.register(SharedClusters(config), _SHARING)
+    config.pluginmanager.register(FaultSearch(config), "pabal-fault-search")
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -245,7 +254,7 @@ def _refuse_parameter(request: pytest.FixtureRequest, marker: str) -> None:
 
 def _unique_name(test: str) -> str:
     """A unique topic name that contains the name of the test."""
-    words = re.sub(r"[^a-zA-Z0-9._-]+", "-", test).strip("-.")[:60]
+    words = re.sub(r"[^a-zA-Z0-9._-]+", "-", test).strip("-.")[:70]
     return f"{words}-{uuid.uuid4().hex[:8]}"
 
 
@@ -274,6 +283,7 @@ def pabal_topic_factory(
     ``pabal_topic_factory("orders", partitions=3)``. By default the name is unique.
     """
     used = _used(request)
+    used.topics.clear()  # Of an earlier run of the same test.
 
     def create(
         name: str | None = None,
@@ -284,7 +294,7 @@ def pabal_topic_factory(
     ) -> Topic:
         defaults = {} if "pabal_topic" in request.fixturenames else _marked(request, "pabal_topic")
         topic = pabal_cluster.create_topic(
-            _unique_name(request.node.name) if name is None else name,
+            _unique_name(f"{request.node.name[:60]}-{len(used.topics)}") if name is None else name,
             **_overridden(
                 defaults,
                 partitions=partitions,

@@ -41,6 +41,7 @@ io::Task<wire::EnvelopeResponse> handle_envelope(Context* context, RequestContex
     client.address = client.host = metadata::ip_address_text(message.client_host_address.view());
     client.listener_name = request->peer->listener_name;
     client.role = ListenerRole::controller;
+    client.is_forwarded = true;
     client.principal = std::move(*principal);
     Dispatch::Call call;
     std::string close_because;

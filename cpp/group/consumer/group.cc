@@ -424,6 +424,13 @@ void ConsumerGroup::metadata_changed(const metadata::ClusterImage& image, Moment
     answer_delayed_heartbeats(moment, effects);
 }
 
+void ConsumerGroup::rebalance(const metadata::ClusterImage& image, Moment moment,
+                              Effects* effects) {
+    for (auto& [id, member] : members_) member->must_revoke_all = true;
+    refresh(true, image, moment, effects);
+    answer_delayed_heartbeats(moment, effects);
+}
+
 ConsumerGroup::Subscriptions ConsumerGroup::subscriptions(
     const metadata::ClusterImage& image) const {
     Subscriptions subscriptions;
@@ -578,8 +585,9 @@ bool ConsumerGroup::advance(Member* member, std::int32_t epoch,
     const Assignment& target = found == targets_.end() ? nothing : found->second;
     Assignment kept;
     Assignment revoked;
+    const bool revokes_all = std::exchange(member->must_revoke_all, false);
     for_each(member->assigned, [&](const TopicPartition& partition) {
-        add(contains(target, partition) ? &kept : &revoked, partition);
+        add(contains(target, partition) && !revokes_all ? &kept : &revoked, partition);
     });
     const std::int32_t old_epoch = member->epoch;
     if (!revoked.empty() && (!owned || overlap(*owned, revoked))) {

@@ -87,6 +87,8 @@ public:
                            bool* older_epoch) const;
     ErrorCode check_partition_commit(const std::string& member, std::int32_t epoch,
                                      const TopicPartition& partition) const;
+    // Makes all members revoke their partitions before they get their target assignment again.
+    void rebalance(const metadata::ClusterImage& image, Moment moment, Effects* effects);
     // Updates the target assignment after topics were created, deleted or extended, or ACLs
     // changed.
     void metadata_changed(const metadata::ClusterImage& image, Moment moment, Effects* effects);

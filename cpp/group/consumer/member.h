@@ -36,6 +36,8 @@ struct ConsumerMember {
     MemberState state = MemberState::stable;
     Assignment assigned;
     Assignment pending_revocation;  // Owned until the member confirms the revocation.
+    // Has to revoke even the partitions that it gets again. Not in the log.
+    bool must_revoke_all = false;
     // The epoch in which each partition was assigned to the member (KIP-1251).
     std::map<TopicPartition, std::int32_t> assignment_epochs;
 

@@ -101,6 +101,8 @@ public:
     // The groups that this broker coordinates.
     io::Task<wire::ListGroupsResponse> list();
     io::Task<ErrorCode> delete_group(std::string group);
+    // See group::Shard::rebalance.
+    io::Task<ErrorCode> rebalance(std::string group);
 
     const group::Settings& settings() const { return settings_; }
     std::size_t group_count() const { return topic_.id_count(); }

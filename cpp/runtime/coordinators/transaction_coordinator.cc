@@ -329,6 +329,19 @@ io::Task<wire::EndTxnResponse> TransactionCoordinator::end(wire::EndTxnRequest r
     }
 }
 
+io::Task<ErrorCode> TransactionCoordinator::time_out(std::string transactional_id) {
+    Result<ActivePointer> active = co_await serving(transactional_id);
+    if (!active.ok()) co_return active.error().code;
+    transaction::Effects effects;
+    const ErrorCode refusal = (*active)->machine.time_out(transactional_id, moment(), &effects);
+    if (refusal != ErrorCode::none) co_return refusal;
+    topic_.arm(*active);
+    const ErrorCode error = co_await written(*active, std::move(effects));
+    const Instant patience = ports_->clock.now() + end_patience;
+    if (error == ErrorCode::none) co_await ended_by(*active, transactional_id, patience);
+    co_return error;
+}
+
 io::Task<wire::DescribeTransactionsResponse::TransactionState> TransactionCoordinator::describe(
     std::string transactional_id) {
     wire::DescribeTransactionsResponse::TransactionState described;

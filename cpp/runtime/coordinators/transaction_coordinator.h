@@ -61,6 +61,8 @@ public:
                                              transaction::Partitions partitions, bool verify_only,
                                              std::int16_t client_transaction_version);
     io::Task<wire::EndTxnResponse> end(wire::EndTxnRequest request, int version);
+    // See transaction::Shard::time_out. Ends when the markers are written, or after `end_patience`.
+    io::Task<ErrorCode> time_out(std::string transactional_id);
     io::Task<wire::DescribeTransactionsResponse::TransactionState> describe(
         std::string transactional_id);
     io::Task<wire::ListTransactionsResponse> list(wire::ListTransactionsRequest request);

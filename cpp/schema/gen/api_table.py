@@ -1,4 +1,4 @@
-"""Generates wire/api_key.h, wire/api_table.cc and wire/served_apis.inc from the `api` lines."""
+"""Generates wire/api_key.h, wire/api_table.cc and wire/served_* from the `api` lines."""
 
 from text import generated_from, snake
 
@@ -75,6 +75,17 @@ def served(apis):
 """
 
 
+def served_messages(apis):
+    includes = sorted(f'#include "wire/{snake(api.name)}.h"' for api in apis if api.to != "none")
+    lines = "\n".join(includes)
+    return f"""// {generated_from("messages")}
+// The messages of all APIs that pabal serves.
+#pragma once
+
+{lines}
+"""
+
+
 def outputs(apis):
     for index, api in enumerate(apis):
         assert api.key == index, f"no API has the key {index}"
@@ -82,4 +93,5 @@ def outputs(apis):
         "wire/api_key.h": api_key(apis),
         "wire/api_table.cc": table(apis),
         "wire/served_apis.inc": served(apis),
+        "wire/served_messages.h": served_messages(apis),
     }

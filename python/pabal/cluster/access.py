@@ -16,6 +16,7 @@ from pabal.cluster.logins import ClusterLogins
 from pabal.cluster.security import OWN_USER
 from pabal.cluster.waiting import wait_for_brokers
 from pabal.duration import Duration, seconds
+from pabal.faults.target import OWN_CLIENT_ID
 from pabal.real_time import monotonic, since_1970, time_until
 
 if TYPE_CHECKING:
@@ -318,6 +319,7 @@ class ClusterAccess(ClusterLogins):
         brokers = [broker] if broker else self._network.best_connected()
         settings = {
             "bootstrap_servers": [one._internal_address for one in brokers],
+            "client_id": OWN_CLIENT_ID,
             "default_api_timeout_ms": min(max(1, time_until(deadline) * 1000), INT32),
         }
         return Admin(**self._arguments(None, settings))

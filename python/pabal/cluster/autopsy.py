@@ -1,4 +1,4 @@
-"""A report of a cluster's state for a failed test: brokers, topics, groups and logs."""
+"""A report of a cluster's state for a failed test: brokers, topics, groups, requests and logs."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from pabal.faults.requests import Requests, read_requests
+from pabal.faults.target import OWN_CLIENT_ID
 from pabal.plurals import counted
 from pabal.real_time import monotonic
 
@@ -22,6 +24,9 @@ _TOPICS_SHOWN = 10
 _PARTITIONS_SHOWN = 12
 _GROUPS_SHOWN = 10
 _LOG_LINES_SHOWN = 15
+_REQUESTS_SHOWN = 20
+_HITS_SHOWN = 5
+_ROUTINE = ("ApiVersions", "Metadata", "Fetch", "Heartbeat", "ConsumerGroupHeartbeat")
 _RECORDS_SHOWN = 3  # The last ones of each partition.
 _DATA_SHOWN = 100  # Characters of a key or value.
 
@@ -50,7 +55,7 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
     """
     parts = ["\n".join(_brokers(cluster))]
     if cluster.is_closed:
-        return parts[0]
+        return "\n\n".join(filter(None, [*parts, _faults(cluster), _requests(cluster)]))
     if cluster._timeline is not None:
         parts.append(_timeline(cluster._timeline))
     if all(broker.is_running for broker in cluster.brokers):
@@ -60,6 +65,7 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
             except Exception as error:  # noqa: BLE001 - must not hide the test's failure
                 parts.append(f"(the report is incomplete, a broker did not answer: {error})")
                 break
+    parts += [_faults(cluster), _requests(cluster)]
     parts.extend(_log(broker) for broker in cluster.brokers)
     return "\n\n".join(part for part in parts if part)
 
@@ -123,7 +129,7 @@ def _last_records(
     # The offsets are shown even if the records cannot be read.
     with (
         suppress(PabalError, TimeoutError),
-        cluster.consumer(client_id="pabal-autopsy") as consumer,
+        cluster.consumer(client_id=OWN_CLIENT_ID) as consumer,
     ):
         consumer.assign(list(places))
         for place, offset in places.items():
@@ -162,6 +168,24 @@ def _groups(cluster: Cluster) -> Iterator[str]:
         yield cluster.group(name).summary(timeout=_LONGEST_REQUEST)
     if len(listed) > _GROUPS_SHOWN:
         yield f"and {counted(len(listed) - _GROUPS_SHOWN, 'more group')}"
+
+
+def _faults(cluster: Cluster) -> str:
+    lines = [f"  {fault}" for fault in list(cluster._fault_table.recent)]
+    return "\n".join(["faults:", *lines]) if lines else ""
+
+
+def _requests(cluster: Cluster) -> str:
+    """The last requests that say something, and the last that faults have hit."""
+    file = cluster._fault_table.file
+    requests, _ = read_requests(file, file.log_start())
+    telling = [one for one in requests if one.name not in _ROUTINE or one.error or one.fault]
+    earlier, last = telling[:-_REQUESTS_SHOWN], telling[-_REQUESTS_SHOWN:]
+    shown = Requests([*[one for one in earlier if one.fault][-_HITS_SHOWN:], *last])
+    if not shown:
+        return ""
+    heading = f"{len(shown)} of {counted(len(requests), 'request')}, the latest last:"
+    return "\n  ".join([heading, *repr(shown).splitlines()])
 
 
 def _log(broker: Broker) -> str:

@@ -30,6 +30,7 @@ class BrokerRun(Protocol):
     def wait(self, timeout: float) -> None: ...
     def pause(self) -> None: ...
     def resume(self) -> None: ...
+    def apply_faults(self) -> None: ...
     def stop(self, timeout: float) -> None: ...
     def kill(self) -> None: ...
 
@@ -58,12 +59,14 @@ class Broker(Connected):
         before_outage: Callable[[], None],
         *,
         is_controller: bool,
+        after_kill: Callable[[int], None] = lambda _: None,
     ) -> None:
         self._id = broker_id
         self._directory = directory
         self._config = dict(config)
         self._start_run = start_run
         self._before_outage = before_outage
+        self._after_kill = after_kill
         self._is_controller = is_controller
         # With an empty directory the broker joins the existing quorum as an observer.
         self._joins = False
@@ -207,6 +210,7 @@ class Broker(Connected):
             self._before_outage()
             self._note("killed")
             run.kill()
+            self._after_kill(self._id)
 
     def pause(self) -> None:
         """Suspend the broker, as SIGSTOP does. Its connections stay open.
@@ -275,6 +279,10 @@ class Broker(Connected):
         if not self.is_running:
             return "not running"
         return "paused" if self._is_paused else "running"
+
+    def _apply_faults(self) -> None:
+        if run := self._run:
+            run.apply_faults()
 
     def _note(self, change: BrokerChange) -> None:
         self._changes.append((since_1970(), change))

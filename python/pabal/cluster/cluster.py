@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
@@ -27,7 +27,10 @@ from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
 from pabal.duration import Duration, seconds
-from pabal.local_clusters import open_clusters
+from pabal.faults.injection import FaultInjection
+from pabal.faults.table import FaultTable, nameless_file
+from pabal.faults.target import OWN_CLIENT_ID
+from pabal.local_clusters import open_clusters, start_watchers
 from pabal.properties import broker_properties, property_texts
 from pabal.real_time import monotonic, time_until
 
@@ -41,7 +44,7 @@ __all__ = ["Cluster"]
 T = TypeVar("T")
 
 
-class Cluster(ClusterClients, ClusterAccess):
+class Cluster(ClusterClients, ClusterAccess, FaultInjection):
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
     Parameters
@@ -134,12 +137,10 @@ class Cluster(ClusterClients, ClusterAccess):
         if brokers > 1 and self._stored_id is None:
             self._stored_id = new_cluster_id()
         self._world = _core.World()
-        self._network = BrokerNetwork(self._world, lambda: self._brokers, self.broker)
-        self._clock = Clock(
-            self._world,
-            lambda: self._brokers,
-            lambda: self._check_shared("their clock can be moved"),
-        )
+        self._fault_file = nameless_file()
+        self._fault_table = FaultTable(f"/dev/fd/{self._fault_file.fileno()}", lambda: self._brokers)
+        self._network = BrokerNetwork(self._fault_table, lambda: self._brokers)
+        self._clock = Clock(self._world, lambda: self._brokers, self._check_threads)
         self._admin_client: _core.Admin | None = None
         self._timeline: Timeline | None = None  # The latest one.
         self._closed = False
@@ -160,6 +161,8 @@ class Cluster(ClusterClients, ClusterAccess):
             self._abandon()
             raise
         open_clusters.add(self)
+        for watch in start_watchers:
+            watch(self)
 
     def _append_broker(self, *, is_controller: bool) -> Broker:
         index = len(self._brokers)
@@ -169,8 +172,9 @@ class Cluster(ClusterClients, ClusterAccess):
             self._layout.reserve(index),
             self._properties,
             self._start_run,
-            self._close_admin,
+            self._forget_admin,
             is_controller=is_controller,
+            after_kill=self._fault_table.file.forget_connections,
         )
         self._brokers = (*self._brokers, broker)
         self._network.place(broker)
@@ -181,10 +185,10 @@ class Cluster(ClusterClients, ClusterAccess):
         self._check_open()
         if self._isolation == "process":
             arguments = ("--no-initial-controllers",) if joins else ()
-            return ServerProcess(dict(properties), self._stored_id, arguments)
-        return _core.Broker(
-            dict(properties), self._world, self._directory.is_temporary, self._stored_id, joins
-        )
+            faults = self._fault_file.fileno()
+            return ServerProcess(dict(properties), self._stored_id, arguments, faults=faults)
+        is_temporary, file = self._directory.is_temporary, self._fault_table.file
+        return _core.Broker(dict(properties), self._world, is_temporary, self._stored_id, joins, file)
 
     def _start(self, timeout: float) -> None:
         started: list[Broker] = []
@@ -277,7 +281,7 @@ class Cluster(ClusterClients, ClusterAccess):
         added = self._append_broker(is_controller=is_controller)
         self._quorum.configure(self._brokers)
         added.start(timeout=timeout)
-        self._close_admin()  # The next one knows the new broker's address, too.
+        self._forget_admin()  # The next one knows the new broker's address, too.
         return added
 
     def controller(self, *, timeout: Duration = 30.0) -> Broker:
@@ -495,76 +499,10 @@ class Cluster(ClusterClients, ClusterAccess):
         )
         return self._timeline
 
-    def partition(
-        self, one: Collection[int], other: Collection[int], *, one_way: bool = False
-    ) -> None:
-        """Cut the network between two sets of brokers, until `heal`.
-
-        Packets are lost without an error, as behind a pulled cable. Clients still reach every
-        broker.
-
-        Parameters
-        ----------
-        one, other : collection of int
-            Ids of brokers.
-        one_way : bool
-            Lose only what ``one`` sends to ``other``.
-
-        Raises
-        ------
-        RuntimeError
-            If the brokers run in processes of their own.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     cluster.partition([0], [1, 2])
-        ...     cluster.heal()
-        """
-        self._check_shared("the network between brokers can be cut")
-        self._network.cut(one, other, one_way=one_way)
-
-    def delay(
-        self,
-        duration: Duration,
-        one: Collection[int] | None = None,
-        other: Collection[int] | None = None,
-        *,
-        one_way: bool = False,
-    ) -> None:
-        """Delay the traffic between brokers, until `heal`.
-
-        Parameters
-        ----------
-        duration : timedelta or float
-            The delay in each direction, in seconds.
-        one, other : collection of int, optional
-            Delay only the traffic between these brokers.
-        one_way : bool
-            Delay only what ``one`` sends to ``other``.
-
-        Raises
-        ------
-        RuntimeError
-            If the brokers run in processes of their own.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     cluster.delay(0.02)
-        ...     cluster.heal()
-        """
-        self._check_shared("the network between brokers can be slowed down")
-        self._network.delay(seconds(duration, "duration"), one, other, one_way=one_way)
-
-    def heal(self) -> None:
-        """Undo every `partition` and `delay`. Traffic that was held back arrives now."""
-        self._check_open()
-        self._network.heal()
-
     def _repair(self) -> None:
-        """Undo all faults: resume and start the brokers, and heal the network."""
-        self.heal()
+        """Undo all faults: end those that are set, and resume and start the brokers."""
+        self._check_open()
+        self._end_faults()
         for broker in self._brokers:
             if broker.is_paused:
                 broker.resume()
@@ -575,19 +513,16 @@ class Cluster(ClusterClients, ClusterAccess):
         for broker in self._brokers:
             broker.kill()
         self._world = _core.World()
-        self._network = BrokerNetwork(self._world, lambda: self._brokers, self.broker)
-        for broker in self._brokers:
-            self._network.place(broker)
         self._clock._set_back(self._world, advanced)
         self.start()
 
-    def _check_shared(self, benefit: str) -> None:
-        """Refuse what needs brokers in this process."""
+    def _check_threads(self) -> None:
+        """Refuse to move the clock of brokers in other processes."""
         self._check_open()
         if self._isolation == "process":
             raise RuntimeError(
                 "not possible with brokers in processes of their own: "
-                f'start the cluster with isolation="thread", where {benefit}'
+                'start the cluster with isolation="thread", where their clock can be moved'
             )
 
     def create_topic(
@@ -672,11 +607,11 @@ class Cluster(ClusterClients, ClusterAccess):
         """
         if self._closed or self._pid != os.getpid():
             return
+        self._end_faults()
         self._closed = True
         open_clusters.discard(self)
         self._clock._release_producers()
         self._close_admin()
-        self._network.heal()
         try:
             self._close_services()
             for broker in self._brokers:
@@ -686,6 +621,7 @@ class Cluster(ClusterClients, ClusterAccess):
                 broker._listeners.release()
             if self._timeline is not None:
                 self._timeline._close()  # It reads the directory.
+            self._fault_file.close()
             self._remove_client_files()
             self._directory.remove()
 
@@ -700,6 +636,8 @@ class Cluster(ClusterClients, ClusterAccess):
         for broker in self._brokers:
             broker.kill()
             broker._listeners.release()
+        self._end_faults()
+        self._fault_file.close()
         self._remove_client_files()
         self._directory.remove()
 
@@ -722,7 +660,11 @@ class Cluster(ClusterClients, ClusterAccess):
 
     def _connect(self, servers: str) -> _core.Admin:
         credentials = self._keyring.own_credentials if self._keyring else None
-        return _core.Admin(servers, credentials=credentials)
+        return _core.Admin(servers, OWN_CLIENT_ID, credentials=credentials)
+
+    def _forget_admin(self) -> None:
+        """Let the next call connect anew. Another thread may go on with the present client."""
+        self._admin_client = None
 
     def _close_admin(self) -> None:
         admin, self._admin_client = self._admin_client, None

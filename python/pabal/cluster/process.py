@@ -41,10 +41,12 @@ def start_server(
     cluster_id: str | None = None,
     arguments: Sequence[str] = (),
     launcher: Sequence[str] = (),
+    descriptors: Sequence[int] = (),
 ) -> tuple[subprocess.Popen[bytes], int]:
     """Start ``pabal-server`` in a session of its own, with its output in ``log``.
 
     It reads its properties from the file ``config``, or without one from a pipe, its ``stdin``.
+    It inherits ``descriptors``.
 
     Returns
     -------
@@ -61,7 +63,7 @@ def start_server(
             stdin=subprocess.DEVNULL if config else subprocess.PIPE,
             stdout=log,
             stderr=subprocess.STDOUT,
-            pass_fds=(writer,),
+            pass_fds=(writer, *descriptors),
             start_new_session=True,
         )
     except BaseException:
@@ -85,6 +87,8 @@ class ServerProcess:
         Further command-line arguments, such as ``--standalone``.
     launcher : sequence of str
         A command that runs the program, such as ``ip netns exec NAME``.
+    faults : int, optional
+        The descriptor of the file with the cluster's faults. Without it the server accepts none.
     """
 
     def __init__(
@@ -93,12 +97,17 @@ class ServerProcess:
         cluster_id: str | None = None,
         arguments: Sequence[str] = (),
         launcher: Sequence[str] = (),
+        faults: int | None = None,
     ) -> None:
         config = properties_text(properties).encode()
         self._log = tempfile.TemporaryFile("w+b")  # noqa: SIM115 - open until the server ends
         self._port = 0
         self._cluster_id = ""
-        self._process, reader = start_server(None, self._log, cluster_id, arguments, launcher)
+        inherited = [] if faults is None else [faults]
+        arguments = [*arguments, *(f"--faults=/dev/fd/{one}" for one in inherited)]
+        self._process, reader = start_server(
+            None, self._log, cluster_id, arguments, launcher, inherited
+        )
         self._ready_pipe = os.fdopen(reader, "rb", buffering=0)
         assert self._process.stdin is not None
         # A server that gets no properties exits, so none runs without being watched. If it has
@@ -156,6 +165,11 @@ class ServerProcess:
     def resume(self) -> None:
         """Send SIGCONT."""
         self._process.send_signal(signal.SIGCONT)
+
+    def apply_faults(self) -> None:
+        """Tell a server with ``faults`` that they have changed."""
+        if self._cluster_id:  # The signal would end a server that has only just begun.
+            self._process.send_signal(signal.SIGUSR1)
 
     def stop(self, timeout: float) -> None:
         """Send SIGTERM, and wait for the clean shutdown."""

@@ -81,6 +81,20 @@ class BackgroundBroker:
         """Whether its process is alive; the start time excludes a later process with its id."""
         return self.pid != 0 and start_time(self.pid) == self.born != ""
 
+    @property
+    def is_paused(self) -> bool:
+        """Always False: no command pauses a broker."""
+        return False
+
+    @property
+    def _internal_address(self) -> str:
+        return self.address
+
+    def _apply_faults(self) -> None:
+        if self.is_running:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid, signal.SIGUSR1)
+
 
 @dataclass
 class BackgroundCluster:
@@ -107,6 +121,23 @@ class BackgroundCluster:
     def folder(self) -> Path:
         """The folder of this cluster."""
         return state_directory() / self.name
+
+    @property
+    def fault_file(self) -> Path:
+        """The file through which ``pabal fault`` reaches the brokers."""
+        return self.folder / "faults"
+
+    @property
+    def accepts_faults(self) -> bool:
+        """Whether the brokers are started to accept faults."""
+        return self.fault_file.exists()
+
+    def accept_faults(self, wanted: bool) -> None:
+        """Decide this for the next start, without earlier faults. No broker may be running."""
+        self.fault_file.unlink(missing_ok=True)
+        if wanted:
+            self.folder.mkdir(parents=True, exist_ok=True)
+            self.fault_file.touch(0o600)
 
     @property
     def bootstrap_servers(self) -> str:
@@ -231,10 +262,24 @@ class BackgroundCluster:
         }
         path = self.folder / f"broker-{broker.id}.properties"
         path.write_text(properties_text(properties), encoding="utf-8")
+        arguments = self._prepare_faults(broker) if self.accepts_faults else []
         with open(self.log(broker), "ab") as log:
-            process, reader = start_server(str(path), log, self.cluster_id)
+            process, reader = start_server(str(path), log, self.cluster_id, arguments)
         broker.pid, broker.born = process.pid, start_time(process.pid)
         return process, reader
+
+    def _prepare_faults(self, broker: BackgroundBroker) -> list[str]:
+        """Enter a broker in the file of faults, and return the arguments of its server."""
+        from pabal import _core
+
+        file = _core.FaultFile(str(self.fault_file))
+        file.forget_connections(broker.id)
+        for port in (broker.port, broker.controller_port):
+            file.set_listener(port, broker.id)
+        if hasattr(os, "posix_fallocate"):  # On a full disk, a hole in the file would kill brokers.
+            with self.fault_file.open("r+b") as opened:
+                os.posix_fallocate(opened.fileno(), 0, self.fault_file.stat().st_size)
+        return [f"--faults={self.fault_file}"]
 
     def _await_ready(
         self,

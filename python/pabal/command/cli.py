@@ -29,6 +29,7 @@ _COMMANDS = {
     "acl": ("acls", "allow, deny, list and explain what users may do"),
     "quota": ("quotas", "limit users, clients and addresses"),
     "cluster": ("clusters", "inspect a cluster's brokers and disks; start and stop local ones"),
+    "fault": ("faults", "disturb the clients of a local cluster, and show their requests"),
     "quorum": ("quorum", "describe the metadata quorum, and add and remove its voters"),
     "feature": ("features", "describe, upgrade and downgrade the feature levels of a cluster"),
     "connect": ("connect", "run and control connectors to databases, files and services"),

@@ -49,6 +49,9 @@ def add_options(parser: CommandParser) -> None:
         metavar="NAME=VALUE",
         help="a property of the brokers, e.g. num.partitions=3; repeatable",
     )
+    up.add_argument(
+        "--faults", action="store_true", help="accept pabal fault, until the cluster is shut down"
+    )
 
     status = parser.add_command(
         "status", "print which background brokers are running; the exit status is 1 if one is not"
@@ -83,6 +86,13 @@ def _up(options: Namespace) -> int:
         else:
             cluster = BackgroundCluster.load(options.name)
             _reconfigure(cluster, options, config)
+        if not any(broker.is_running for broker in cluster.brokers):
+            cluster.accept_faults(options.faults)
+        elif options.faults and not cluster.accepts_faults:
+            raise PabalError(
+                f"cluster {cluster.name} is running without --faults: first run "
+                f"pabal cluster down {cluster.name}"
+            )
         try:
             cluster.start(options.timeout)
         except BaseException:

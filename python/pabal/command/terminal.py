@@ -8,6 +8,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, TextIO
 
+from pabal.display import printable
+
 __all__ = [
     "Progress",
     "coloured",
@@ -61,20 +63,6 @@ def size_text(size_bytes: int | None) -> str:
         if size_bytes >= 1024**power:
             return f"{size_bytes / 1024**power:.1f} {prefix}iB"
     return f"{size_bytes} B"
-
-
-def printable(value: object) -> str:
-    r"""A value as text, with escapes for line ends and for characters that control a terminal.
-
-    Examples
-    --------
-    >>> print(printable("Zoë\nroot"))
-    Zoë\nroot
-    """
-    text = str(value)
-    if text.isprintable():
-        return text
-    return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
 
 
 def confirmed(question: str, stream: TextIO) -> bool:

@@ -8,6 +8,7 @@
 
 #include "io/gate.h"
 #include "sim/machine.h"
+#include "temporary_fault_file.h"
 
 namespace pabal::embedded {
 namespace {
@@ -37,8 +38,23 @@ protected:
     };
 
     void SetUp() override {
-        wires_->place(BrokerId(0), port_of_0);
-        wires_->place(BrokerId(1), port_of_1);
+        file_->set_listener(port_of_0, 0);
+        file_->set_listener(port_of_1, 1);
+    }
+
+    void cut(std::int32_t from, std::int32_t to) { add(broker::FaultEffect::cut_brokers, from, to); }
+    void add(broker::FaultEffect effect, std::int32_t from, std::int32_t to, Duration delay = {}) {
+        broker::Fault fault;
+        fault.effect = effect;
+        fault.senders = {from};
+        fault.receivers = {to};
+        fault.is_one_way = true;
+        fault.delay = delay;
+        ASSERT_TRUE(file_->add({fault}).ok());
+    }
+    void heal() {
+        for (const broker::Fault& fault : file_->faults()) file_->remove(fault.id);
+        wires_->refresh();
     }
 
     // Accepts one connection of `server` and keeps what it reads.
@@ -81,7 +97,8 @@ protected:
 
     sim::Scheduler scheduler_{7};
     sim::Network network_{scheduler_};
-    std::shared_ptr<Wires> wires_ = std::make_shared<Wires>();
+    std::shared_ptr<FaultFile> file_ = temporary_fault_file();
+    std::shared_ptr<Wires> wires_ = std::make_shared<Wires>(file_);
     std::string read_;
     std::string refused_;
     bool reading_ended_ = false;
@@ -100,16 +117,16 @@ TEST_F(WiresTest, hold_back_data_until_a_partition_heals) {
     pass(Duration::milliseconds(100));
     EXPECT_EQ(read_, "before ");
 
-    wires_->cut(BrokerId(0), BrokerId(1));
+    cut(0, 1);
     run_on(zero, write(&zero, connected_.get(), "held"));
     pass(Duration::seconds(10));
     EXPECT_EQ(read_, "before ");
-    wires_->heal();
+    heal();
     pass(Duration::milliseconds(100));
     EXPECT_EQ(read_, "before held");
 
     // The other direction still works, and cutting it does not affect this one.
-    wires_->cut(BrokerId(1), BrokerId(0));
+    cut(1, 0);
     run_on(zero, write(&zero, connected_.get(), " on"));
     pass(Duration::milliseconds(100));
     EXPECT_EQ(read_, "before held on");
@@ -124,14 +141,14 @@ TEST_F(WiresTest, delay_new_connections_during_a_partition) {
     Host zero(this, "zero", BrokerId(0));
     Host one(this, "one", BrokerId(1));
     run_on(one, serve(&one, port_of_1, this));
-    wires_->cut(BrokerId(1), BrokerId(0));
+    cut(1, 0);
     run_on(zero, connect(&zero, "one", port_of_1, this));
     pass(Duration::seconds(5));
     EXPECT_FALSE(connected_);
     EXPECT_NE(refused_.find("timed out"), std::string::npos) << refused_;
     run_on(zero, connect(&zero, "one", port_of_1, this));
     pass(Duration::seconds(1));
-    wires_->heal();
+    heal();
     pass(Duration::milliseconds(100));
     EXPECT_TRUE(connected_);
     connected_->close();
@@ -147,7 +164,7 @@ TEST_F(WiresTest, delay_data) {
     run_on(zero, connect(&zero, "one", port_of_1, this));
     pass(Duration::milliseconds(100));
     // The reader is already waiting; data that arrives from now on is delayed as well.
-    wires_->delay(BrokerId(0), BrokerId(1), Duration::seconds(1));
+    add(broker::FaultEffect::delay_brokers, 0, 1, Duration::seconds(1));
     for (const char* text : {"a", "b"}) {
         read_.clear();
         run_on(zero, write(&zero, connected_.get(), text));
@@ -168,8 +185,8 @@ TEST_F(WiresTest, do_not_affect_clients) {
     run_on(zero, serve(&zero, port_of_0, this));
     run_on(client, connect(&client, "zero", port_of_0, this));
     pass(Duration::milliseconds(100));
-    wires_->cut(BrokerId(0), BrokerId(1));
-    wires_->cut(BrokerId(1), BrokerId(0));
+    cut(0, 1);
+    cut(1, 0);
     run_on(client, write(&client, connected_.get(), "hello"));
     pass(Duration::milliseconds(100));
     EXPECT_EQ(read_, "hello");
@@ -185,7 +202,7 @@ TEST_F(WiresTest, close_connections_of_a_killed_broker) {
     run_on(one, serve(&one, port_of_1, this));
     run_on(zero, connect(&zero, "one", port_of_1, this));
     pass(Duration::milliseconds(100));
-    wires_->cut(BrokerId(0), BrokerId(1));
+    cut(0, 1);
     run_on(zero, write(&zero, connected_.get(), "held"));
     pass(Duration::milliseconds(100));
     run_on(zero, write(&zero, connected_.get(), "held"));

@@ -1,0 +1,124 @@
+#include <pybind11/stl.h>
+
+#include "bindings/module.h"
+#include "bindings/released.h"
+#include "bindings/waiting.h"
+#include "embedded/fault_file.h"
+#include "embedded/producer.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+using broker::Fault;
+using broker::FaultEffect;
+using embedded::FaultFile;
+
+// In the order of FaultEffect.
+const std::vector<std::string> effect_names = {
+    "",           "fail",        "lose_response", "delay_response",
+    "hold",       "cut_clients", "delay_clients", "cut_brokers",
+    "delay_brokers", "disconnect", "rebalance",   "time_out_transaction"};
+
+const std::string& name_of(FaultEffect effect) {
+    return effect_names.at(static_cast<std::size_t>(effect));
+}
+
+double seconds_of(Duration time) {
+    return static_cast<double>(time.to_nanoseconds()) / 1e9;
+}
+
+Fault fault_of(const std::string& effect, const std::string& text, const py::dict& fields) {
+    Fault fault;
+    fault.effect = static_cast<FaultEffect>(std::ranges::find(effect_names, effect) -
+                                            effect_names.begin());
+    ASSERT(name_of(fault.effect) == effect, "the effect exists");
+    fault.text = text;
+    const auto read = [&]<class Field>(const char* name, Field* field) {
+        if (fields.contains(name) && !fields[name].is_none()) *field = fields[name].cast<Field>();
+    };
+    std::int16_t error = 0;
+    double delay = 0;
+    read("api", &fault.api);
+    read("topic", &fault.topic);
+    read("partition", &fault.partition);
+    read("group", &fault.group);
+    read("transactional_id", &fault.transactional_id);
+    read("client_id", &fault.client_id);
+    read("broker", &fault.broker);
+    read("selects_nodes", &fault.selects_nodes);
+    read("skip", &fault.skip);
+    read("times", &fault.times);
+    read("error", &error);
+    read("fails_whole_request", &fault.fails_whole_request);
+    read("is_carried_out", &fault.is_carried_out);
+    read("delay", &delay);
+    read("senders", &fault.senders);
+    read("receivers", &fault.receivers);
+    read("is_one_way", &fault.is_one_way);
+    fault.error = ErrorCode{error};
+    fault.delay = duration(delay);
+    return fault;
+}
+
+std::int32_t add_fault(FaultFile& file, const std::string& effect, const std::string& text,
+                       const std::vector<py::dict>& rows) {
+    std::vector<Fault> faults;
+    for (const py::dict& row : rows) faults.push_back(fault_of(effect, text, row));
+    const auto id = file.add(std::move(faults));
+    if (!id.ok()) raise_unusable(id.error().message.c_str());
+    return *id;
+}
+
+py::list list_faults(const FaultFile& file) {
+    py::list listed;
+    for (const Fault& one : file.faults())
+        listed.append(py::make_tuple(one.id, name_of(one.effect), one.text, one.skip, one.times));
+    return listed;
+}
+
+py::tuple logged_since(const FaultFile& file, std::uint64_t position) {
+    FaultFile::Logged logged;
+    {
+        const Released released;
+        logged = file.logged_since(position);
+    }
+    const Instant now = embedded::Producer::now();
+    py::list listed;
+    for (const broker::LoggedRequest& one : logged.requests) {
+        py::list partitions;
+        for (const auto& each : one.partitions)
+            partitions.append(py::make_tuple(each.topic, each.index, each.offset));
+        listed.append(py::make_tuple(
+            seconds_of(now - one.received), seconds_of(one.duration), one.broker, one.api,
+            one.client_id, one.groups, one.transactional_id, one.topics, partitions,
+            one.record_count, one.aborts, static_cast<int>(one.error),
+            one.was_dropped ? "dropped" : name_of(one.effect)));
+    }
+    return py::make_tuple(listed, logged.is_complete);
+}
+
+}  // namespace
+
+void bind_faults(py::module_& module) {
+    py::class_<FaultFile, std::shared_ptr<FaultFile>>(module, "FaultFile")
+        .def(py::init([](const std::string& path) {
+            auto file = FaultFile::open(path);
+            if (!file.ok()) raise(file.error());
+            return *file;
+        }))
+        .def("add", &add_fault)
+        .def("remove", &FaultFile::remove)
+        .def("faults", &list_faults)
+        .def("counted", &FaultFile::counted)
+        .def("confirmed", &FaultFile::confirmed)
+        .def("log_end", &FaultFile::log_end)
+        .def("log_start", &FaultFile::log_start)
+        .def("start_log", &FaultFile::start_log)
+        .def("logged_since", &logged_since)
+        .def("set_listener", &FaultFile::set_listener)
+        .def("forget_connections", &FaultFile::forget_connections);
+}
+
+}  // namespace pabal::bindings

@@ -1,0 +1,221 @@
+#include "broker/faults/fault_hook.h"
+
+#include <algorithm>
+
+#include "broker/connections.h"
+#include "broker/faults/logged_request.h"
+#include "broker/fenced_producer.h"
+#include "broker/fetch_sessions.h"
+#include "metadata/cluster_image.h"
+#include "runtime/coordinators/group_coordinator.h"
+#include "runtime/coordinators/transaction_coordinator.h"
+#include "wire/fetch.h"
+#include "wire/metadata.h"
+#include "wire/produce.h"
+
+namespace pabal::broker {
+namespace {
+
+// How often a request that a fault holds checks whether its connection has closed.
+constexpr Duration closing_check = Duration::milliseconds(10);
+
+// The client with which a test itself prepares and inspects the cluster.
+constexpr std::string_view cluster_client_id = "pabal-cluster";
+
+bool is_node_client(std::string_view id) {
+    return id.starts_with("pabal-node-") || id.starts_with("pabal-quorum-") ||
+           (id.starts_with("broker-") && id.find("-fetcher-") != id.npos);
+}
+
+}  // namespace
+
+const std::vector<Fault>& FaultHook::faults() {
+    if (auto newer = shared_->faults_after(&version_)) {
+        faults_ = std::move(*newer);
+        changed_.notify_all();
+    }
+    return faults_;
+}
+
+io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
+    const RequestContext& request = call->request;
+    // A forwarded request has passed the hook of the client's broker.
+    bool is_spared = request.peer->is_forwarded || request.client_id == cluster_client_id;
+    if (is_node_client(request.client_id)) {
+        is_spared = std::ranges::none_of(faults(), [&](const Fault& fault) {
+            return fault.selects_nodes && fault.api == request.api_key;
+        });
+    } else if (!is_spared && request.peer->application != request.client_id) {
+        request.peer->application = request.client_id;
+    }
+    return is_spared ? context_->dispatch->handle(call) : run_with_faults(call);
+}
+
+io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
+    const RequestContext* request = &call->request;
+    LoggedRequest logged = describe_request(*context_, *request, *call->exchange);
+    Plan plan;
+    if (!faults().empty()) {
+        bool arrived = co_await cross_line(request, request->received);
+        if (arrived) plan = plan_for(call);
+        for (const std::int32_t fault : plan.holds)
+            if (arrived) arrived = co_await wait_for_end(request, fault, Instant::never());
+        logged.was_dropped = !arrived;
+    }
+
+    Dispatch::Answer answer;
+    if (logged.was_dropped) {
+        answer.close_because = "its connection closed while a fault held the request";
+    } else if (plan.ending && plan.ending->effect == FaultEffect::fail) {
+        answer = co_await fail(call, &*plan.ending);
+    } else {
+        answer = co_await context_->dispatch->handle(call);
+    }
+    if (!plan.holds.empty()) logged.effect = FaultEffect::hold;
+    if (!plan.delays.empty()) logged.effect = FaultEffect::delay_response;
+    if (plan.ending) logged.effect = plan.ending->effect;
+    add_outcome(*context_, *call->exchange, &logged);
+    if (request->peer->application || logged.effect != FaultEffect::none) shared_->log(logged);
+
+    for (const auto& [fault, delay] : plan.delays) {
+        const Instant limit = context_->clock.now() + delay;
+        co_await wait_for_end(request, fault, limit);
+    }
+    if (!faults().empty()) {
+        const Instant sent = context_->clock.now();
+        const bool arrived = co_await cross_line(request, sent);
+        if (!arrived) answer.reply = Rope();
+    }
+    if (logged.effect == FaultEffect::lose_response)
+        answer = {Rope(), "a fault loses the response: " + plan.ending->text};
+    co_return answer;
+}
+
+// --- choosing faults
+
+FaultHook::Plan FaultHook::plan_for(Dispatch::Call* call) {
+    Plan plan;
+    auto* fetch = call->exchange->messages<wire::FetchRequest, wire::FetchResponse>();
+    for (const Fault& fault : faults()) {
+        if (fault.api != call->request.api_key || !selects_client(fault, *call->request.peer)) continue;
+        const bool ends =
+            fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
+        if (ends && plan.ending) continue;
+        if (fetch) {
+            context_->fetch_sessions.name_partitions(call->request.peer->principal.text,
+                                                     &std::exchange(fetch, nullptr)->request);
+        }
+        if (!selects_any(fault, call)) continue;
+        const std::int64_t hit_count = shared_->count(fault.id) - fault.skip;
+        if (hit_count < 0 || (fault.times >= 0 && hit_count >= fault.times)) continue;
+        if (ends) plan.ending = fault;
+        if (fault.effect == FaultEffect::hold) plan.holds.push_back(fault.id);
+        if (fault.effect == FaultEffect::delay_response)
+            plan.delays.emplace_back(fault.id, fault.delay);
+    }
+    return plan;
+}
+
+bool FaultHook::selects_client(const Fault& fault, const Peer& peer) const {
+    if (fault.broker >= 0 && fault.broker != context_->broker_id.value()) return false;
+    if (!peer.application) return fault.selects_nodes && fault.client_id.empty();
+    return matches(fault.client_id, *peer.application);
+}
+
+bool FaultHook::selects(const Fault& fault, const Subject& subject) const {
+    const auto names = [](std::string_view pattern, std::string_view name) {
+        return pattern.empty() || (!name.empty() && matches(pattern, name));
+    };
+    return names(fault.topic, topic_of(*context_, subject)) && names(fault.group, subject.group) &&
+           names(fault.transactional_id, subject.transactional_id) &&
+           (fault.partition < 0 || fault.partition == subject.partition);
+}
+
+bool FaultHook::selects_any(const Fault& fault, Dispatch::Call* call) const {
+    bool found = false;
+    const auto* metadata = call->exchange->messages<wire::MetadataRequest, wire::MetadataResponse>();
+    if (metadata && !metadata->request.topics) {
+        for (const auto& topic : context_->image()->topics())
+            found = found || matches(fault.topic, topic->name);
+    } else if (metadata && metadata->request.topics->empty() && !fault.fails_whole_request &&
+               fault.effect == FaultEffect::fail) {
+        return false;  // The response has no topic that could have the error.
+    }
+    Subjects::of(fault.api).visit_request(*call->exchange, [&](const Subject& subject) {
+        found = found || selects(fault, subject);
+    });
+    return found;
+}
+
+// --- applying faults
+
+io::Task<Dispatch::Answer> FaultHook::fail(Dispatch::Call* call, const Fault* fault) {
+    RequestContext* request = &call->request;
+    Dispatch* dispatch = context_->dispatch;
+    const ErrorCode code = fenced_error(*request, fault->error);
+    const Error error{code, std::string(error_message(code))};
+    const Subjects::Select select = [&](const Subject& one) { return selects(*fault, one); };
+    const auto add_error = Subjects::of(request->api_key)
+                               .fail(*call->exchange, request->version, *fault, select, error);
+    request->failed(code);
+    if (const auto* produce = call->exchange->messages<wire::ProduceRequest, wire::ProduceResponse>())
+        request->close_connection = produce->request.acks == 0;
+    if (!fault->fails_whole_request || fault->is_carried_out) {
+        Dispatch::Answer answer = co_await dispatch->handle(call);
+        if (!answer.close_because.empty()) co_return answer;
+    } else {
+        dispatch->account(*call, 0);
+    }
+    add_error();
+    co_return dispatch->answer(*call);
+}
+
+io::Task<void> FaultHook::carry_out(const Fault* fault, Connections* connections) {
+    const io::ShardId here = context_->siblings.here();
+    ErrorCode error = ErrorCode::not_coordinator;
+    if (fault->effect == FaultEffect::disconnect) {
+        connections->for_each([&](Connection& connection) {
+            const Peer& peer = connection.peer();
+            if (peer.is_closed() || !selects_client(*fault, peer)) return;
+            shared_->count(fault->id);
+            connection.reset();
+        });
+    } else if (fault->effect == FaultEffect::rebalance) {
+        if (shard_of_group(*context_, fault->group) == here)
+            error = co_await context_->groups.rebalance(fault->group);
+    } else if (shard_of_transaction(*context_, fault->transactional_id) == here) {
+        error = co_await context_->transactions->time_out(fault->transactional_id);
+    }
+    if (error == ErrorCode::none) shared_->count(fault->id);
+}
+
+io::Task<bool> FaultHook::cross_line(const RequestContext* request, Instant sent) {
+    while (true) {
+        Instant arrival = sent;
+        bool is_cut = false;
+        for (const Fault& fault : faults()) {
+            if (!selects_client(fault, *request->peer)) continue;
+            is_cut |= fault.effect == FaultEffect::cut_clients;
+            if (fault.effect == FaultEffect::delay_clients)
+                arrival = std::max(arrival, sent + fault.delay);
+        }
+        const Instant now = context_->clock.now();
+        // What a client sent before it closed a slow connection still arrives.
+        if (request->peer->is_closed() || (!is_cut && now >= arrival)) co_return !is_cut;
+        const Instant next = std::min(now + closing_check, is_cut ? Instant::never() : arrival);
+        co_await changed_.wait(&context_->clock, next);
+    }
+}
+
+io::Task<bool> FaultHook::wait_for_end(const RequestContext* request, std::int32_t fault,
+                                       Instant limit) {
+    while (!request->peer->is_closed()) {
+        const Instant now = context_->clock.now();
+        if (now >= limit || std::ranges::count(faults(), fault, &Fault::id) == 0) co_return true;
+        const Instant next = std::min(now + closing_check, limit);
+        co_await changed_.wait(&context_->clock, next);
+    }
+    co_return false;
+}
+
+}  // namespace pabal::broker

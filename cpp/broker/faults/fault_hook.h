@@ -1,0 +1,60 @@
+// Applies the faults of a cluster to the requests of one shard, and logs the requests of
+// applications. Dispatch passes each decoded request to it, and it calls Dispatch back, so handlers
+// do not know of faults. Exists only in a node that was started with SharedFaults.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "broker/dispatch.h"
+#include "broker/faults/shared_faults.h"
+#include "broker/faults/subjects.h"
+#include "io/condition.h"
+#include "io/task.h"
+
+namespace pabal::broker {
+
+class Connections;
+
+class FaultHook {
+public:
+    // Both arguments outlive the hook.
+    FaultHook(Context* context, SharedFaults* shared) : context_(context), shared_(shared) {}
+
+    io::Task<Dispatch::Answer> run(Dispatch::Call* call);
+    // Reads the table if it has changed, and wakes the requests that wait for a fault to end.
+    const std::vector<Fault>& faults();
+    // Does this shard's part of a fault that happens once, and counts what it has hit.
+    io::Task<void> carry_out(const Fault* fault, Connections* connections);
+
+private:
+    // What the faults do to one request.
+    struct Plan {
+        std::optional<Fault> ending;  // Fails the request or loses its response.
+        std::vector<std::int32_t> holds;
+        std::vector<std::pair<std::int32_t, Duration>> delays;
+    };
+
+    io::Task<Dispatch::Answer> run_with_faults(Dispatch::Call* call);
+    Plan plan_for(Dispatch::Call* call);
+    bool selects_client(const Fault& fault, const Peer& peer) const;
+    bool selects(const Fault& fault, const Subject& subject) const;
+    bool selects_any(const Fault& fault, Dispatch::Call* call) const;
+    io::Task<Dispatch::Answer> fail(Dispatch::Call* call, const Fault* fault);
+
+    // Waits while the line between the client and this broker is cut, and for its delay. Returns
+    // false if the connection closed during a cut.
+    io::Task<bool> cross_line(const RequestContext* request, Instant sent);
+    // Returns false if the connection closed first.
+    io::Task<bool> wait_for_end(const RequestContext* request, std::int32_t fault, Instant limit);
+
+    Context* context_;
+    SharedFaults* shared_;
+    std::uint64_t version_ = 0;
+    std::vector<Fault> faults_;
+    io::Condition changed_;
+};
+
+}  // namespace pabal::broker

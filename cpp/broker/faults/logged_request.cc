@@ -1,0 +1,74 @@
+#include "broker/faults/logged_request.h"
+
+#include <algorithm>
+
+#include "broker/faults/subjects.h"
+#include "record/record_batch.h"
+#include "wire/end_txn.h"
+#include "wire/produce.h"
+
+namespace pabal::broker {
+namespace {
+
+std::int32_t record_count_of(const wire::ProduceRequest& request) {
+    std::int64_t count = 0;
+    for (const auto& topic : request.topic_data) {
+        for (const auto& partition : topic.partition_data) {
+            const auto bytes = partition.records ? partition.records->flatten() : std::nullopt;
+            if (!bytes) continue;
+            const auto batch = record::RecordBatchView::parse(bytes->view());
+            if (batch.ok()) count += std::max(batch->record_count(), 0);
+        }
+    }
+    return static_cast<std::int32_t>(std::min<std::int64_t>(count, INT32_MAX));
+}
+
+// The subjects of one group or topic follow each other.
+void add_name(std::string_view name, std::vector<std::string>* names) {
+    if (!name.empty() && (names->empty() || names->back() != name)) names->emplace_back(name);
+}
+
+void add_subject(const Context& context, const Subject& subject, LoggedRequest* logged) {
+    const std::string_view topic = topic_of(context, subject);
+    add_name(subject.group, &logged->groups);
+    add_name(topic, &logged->topics);
+    if (logged->transactional_id.empty()) logged->transactional_id = subject.transactional_id;
+    if (topic.empty() || subject.partition < 0) return;
+    const auto position = static_cast<std::int32_t>(logged->topics.size() - 1);
+    logged->partitions.push_back({position, subject.partition, subject.offset});
+}
+
+}  // namespace
+
+LoggedRequest describe_request(const Context& context, const RequestContext& request,
+                               Exchange& exchange) {
+    LoggedRequest logged;
+    logged.received = request.received;
+    logged.broker = context.broker_id.value();
+    logged.api = request.api_key;
+    logged.client_id = request.client_id;
+    Subjects::of(logged.api).visit_request(exchange, [&](const Subject& subject) {
+        add_subject(context, subject, &logged);
+    });
+    if (const auto* produce = exchange.messages<wire::ProduceRequest, wire::ProduceResponse>())
+        logged.record_count = record_count_of(produce->request);
+    if (const auto* end = exchange.messages<wire::EndTxnRequest, wire::EndTxnResponse>())
+        logged.aborts = !end->request.committed;
+    return logged;
+}
+
+void add_outcome(const Context& context, Exchange& exchange, LoggedRequest* logged) {
+    const wire::ApiKey api{logged->api};
+    // Only the response has the offsets of a Produce, and the partitions of a fetch session.
+    const bool names_more = api == wire::ApiKey::produce ||
+                            (api == wire::ApiKey::fetch && logged->partitions.empty());
+    if (api == wire::ApiKey::produce && !logged->was_dropped) logged->partitions.clear();
+    const auto add = [&](const Subject& subject) {
+        if (logged->error == ErrorCode::none) logged->error = subject.error;
+        if (names_more) add_subject(context, subject, logged);
+    };
+    Subjects::of(logged->api).visit_response(exchange, std::ref(add));
+    logged->duration = context.clock.now() - logged->received;
+}
+
+}  // namespace pabal::broker

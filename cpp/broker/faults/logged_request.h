@@ -1,0 +1,46 @@
+// An entry of the log in which a test sees what its application asked of the brokers.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/error_code.h"
+#include "base/time.h"
+#include "broker/faults/fault.h"
+
+namespace pabal::broker {
+
+struct Context;
+class Exchange;
+struct RequestContext;
+
+struct LoggedRequest {
+    struct Partition {
+        std::int32_t topic = 0;  // Its position in `topics`.
+        std::int32_t index = 0;
+        std::int64_t offset = -1;  // Where it was appended, is fetched from or committed.
+    };
+
+    Instant received;
+    Duration duration;
+    std::int32_t broker = 0;
+    std::int16_t api = 0;
+    std::string client_id;
+    std::vector<std::string> groups;
+    std::string transactional_id;
+    std::vector<std::string> topics;
+    std::vector<Partition> partitions;
+    std::int32_t record_count = 0;  // Of Produce.
+    bool aborts = false;            // Of EndTxn.
+    ErrorCode error = ErrorCode::none;
+    FaultEffect effect = FaultEffect::none;  // Of a fault that hit it.
+    bool was_dropped = false;                // Its connection closed while a fault held it.
+};
+
+// Must be called before the request is handled.
+LoggedRequest describe_request(const Context& context, const RequestContext& request,
+                               Exchange& exchange);
+void add_outcome(const Context& context, Exchange& exchange, LoggedRequest* logged);
+
+}  // namespace pabal::broker

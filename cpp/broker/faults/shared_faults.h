@@ -1,0 +1,29 @@
+// What the brokers of a cluster share with the test that disturbs them: the table of faults, a
+// count for each, and a log of the requests of applications. A node has it only if it was started
+// with it. All functions may be called from any shard, and none of them waits.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "broker/faults/fault.h"
+#include "broker/faults/logged_request.h"
+
+namespace pabal::broker {
+
+class SharedFaults {
+public:
+    virtual ~SharedFaults() = default;
+
+    // Returns the faults in the order of their ids, and updates `*version`. Returns nothing if the
+    // table still has that version.
+    virtual std::optional<std::vector<Fault>> faults_after(std::uint64_t* version) const = 0;
+    // Counts something that the fault selected, and returns the count before it.
+    virtual std::int64_t count(std::int32_t fault) = 0;
+    // Says that this broker has carried out a fault that is carried out once.
+    virtual void confirm(std::int32_t fault) = 0;
+    virtual void log(const LoggedRequest& request) = 0;
+};
+
+}  // namespace pabal::broker

@@ -1,0 +1,75 @@
+// The file through which a test and its brokers share faults. Every process maps it into memory, so
+// threads and processes work alike, a paused or restarted broker needs no message, and a killed one
+// loses no entry of the log. Readers and brokers never take a lock that another process holds.
+// Only one process at a time may change the table. May be used from any thread.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "base/exported.h"
+#include "base/result.h"
+#include "broker/faults/shared_faults.h"
+
+namespace pabal::embedded {
+
+class PABAL_EXPORTED FaultFile final : public broker::SharedFaults {
+public:
+    // The file must exist. An empty one is prepared; any other must have been. Error:
+    // INVALID_CONFIG.
+    static Result<std::shared_ptr<FaultFile>> open(const std::string& path);
+    ~FaultFile() override;
+
+    // --- the table
+
+    std::optional<std::vector<broker::Fault>> faults_after(std::uint64_t* version) const override;
+    std::vector<broker::Fault> faults() const;
+    // Changes whenever the table does.
+    std::uint64_t version() const;
+    // Adds the rows of one fault, and returns their id. Error: POLICY_VIOLATION if the table is
+    // full.
+    Result<std::int32_t> add(std::vector<broker::Fault> rows);
+    void remove(std::int32_t fault);
+
+    // The counts of a fault stay for a while after it was removed.
+    std::int64_t count(std::int32_t fault) override;
+    void confirm(std::int32_t fault) override;
+    std::int64_t counted(std::int32_t fault) const;
+    std::int64_t confirmed(std::int32_t fault) const;
+
+    // --- the log, which overwrites its oldest entries
+
+    void log(const broker::LoggedRequest& request) override;
+    // The position behind the latest entry.
+    std::uint64_t log_end() const;
+    // The position from which readers are interested; `start_log` moves it to the end.
+    std::uint64_t log_start() const;
+    void start_log();
+    struct Logged {
+        std::vector<broker::LoggedRequest> requests;  // In the order in which they ended.
+        bool is_complete = true;                      // False if some were overwritten.
+    };
+    Logged logged_since(std::uint64_t position) const;
+
+    // --- the ports of the nodes, by which they recognize each other's connections
+
+    static constexpr std::int32_t no_node = -1;
+    void set_listener(std::uint16_t port, std::int32_t node);
+    void set_connection(std::uint16_t port, std::int32_t node);
+    std::int32_t node_at(std::uint16_t port) const;
+    // For a node whose process was killed.
+    void forget_connections(std::int32_t node);
+
+private:
+    struct Content;
+    explicit FaultFile(Content* content) : content_(content) {}
+    bool write(const std::vector<broker::Fault>& faults);
+
+    Content* content_;
+    std::mutex writing_;
+};
+
+}  // namespace pabal::embedded

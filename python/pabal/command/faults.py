@@ -1,0 +1,228 @@
+"""``pabal fault``: sets and ends faults on a cluster of ``pabal cluster up --faults``."""
+
+from __future__ import annotations
+
+from argparse import Namespace
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from typing import Any
+
+from pabal import _core
+from pabal.command.background import BackgroundBroker, BackgroundCluster, locked
+from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
+from pabal.command.terminal import print_json, print_table
+from pabal.errors import PabalError
+from pabal.faults import Fault, Request
+from pabal.faults.catalog import short_name
+from pabal.faults.injection import FaultInjection
+from pabal.faults.table import FaultTable
+from pabal.faults.target import OWN_CLIENT_ID
+from pabal.plurals import counted
+
+__all__ = ["add_options"]
+
+
+class _Target(FaultInjection):
+    """A cluster in the background, with the methods that a `pabal.Cluster` has for faults."""
+
+    def __init__(self, name: str) -> None:
+        self._cluster = BackgroundCluster.load(name)
+        if not self._cluster.accepts_faults:
+            raise PabalError(
+                f"cluster {name} was not started to accept faults: run pabal cluster down {name}, "
+                f"and then pabal cluster up {name} --faults"
+            )
+        if not any(broker.is_running for broker in self.brokers):
+            raise PabalError(f"cluster {name} is down: start it with pabal cluster up {name} --faults")
+        self._fault_table = FaultTable(str(self._cluster.fault_file), lambda: self.brokers)
+
+    @property
+    def brokers(self) -> Sequence[BackgroundBroker]:
+        return self._cluster.brokers
+
+    def _check_open(self) -> None:
+        pass
+
+    @cached_property
+    def _own_admin(self) -> _core.Admin:
+        return self._connect(self._cluster.bootstrap_servers)
+
+    def _admin(self) -> _core.Admin:
+        return self._own_admin
+
+    def _connect(self, servers: str) -> _core.Admin:
+        return _core.Admin(servers, OWN_CLIENT_ID)
+
+    def fault(self, number: int) -> Fault:
+        """The fault with this id."""
+        faults = {fault.id: fault for fault in self.faults()}
+        if number not in faults:
+            known = f", only {', '.join(map(str, faults))}" if faults else ""
+            raise PabalError(f"cluster {self._cluster.name} has no fault {number}{known}")
+        return faults[number]
+
+
+def _brokers(text: str) -> list[int]:
+    return [node_id(word) for word in text.split(",")]
+
+
+def _error(text: str) -> str | int:
+    return int(text) if text.removeprefix("-").isdecimal() else text
+
+
+# The options of the methods' arguments, and the arguments of each method. A name with dashes is an
+# option, any other is positional.
+_OPTIONS: dict[str, dict[str, Any]] = {
+    "request": {"metavar": "REQUEST", "help": "such as Produce, Fetch or OffsetCommit"},
+    "error": {"metavar": "ERROR", "type": _error, "help": "such as NotEnoughReplicas, or its code"},
+    "duration": {"metavar": "SECONDS", "type": seconds},
+    "group": {"metavar": "GROUP", "help": "a group; NAME* selects all that begin with NAME"},
+    "topic": {"metavar": "TOPIC", "help": "a topic; NAME* selects all that begin with NAME"},
+    "transactional_id": {"metavar": "ID", "help": "a producer's transactional.id, or NAME*"},
+    "client_id": {"metavar": "ID", "help": "a client.id, or NAME*"},
+    "partition": {"metavar": "NUMBER", "type": partition, "help": "a partition"},
+    "broker": {"metavar": "ID", "type": node_id, "help": "a broker"},
+    "times": {"metavar": "COUNT", "type": count, "help": "hit only this many requests"},
+    "skip": {"metavar": "COUNT", "type": offset, "help": "let this many pass first"},
+    "carried_out": {"action": "store_const", "const": True, "help": "the request takes effect"},
+    "one": {"metavar": "ID,…", "type": _brokers, "help": "brokers"},
+    "other": {"metavar": "ID,…", "type": _brokers, "help": "other brokers"},
+    "one_way": {"action": "store_true", "help": "only from the first brokers to the others"},
+}
+_CLIENTS = "--client_id --broker"
+_REQUESTS = f"--topic --partition --group --transactional_id {_CLIENTS} --times --skip"
+_METHODS = {
+    "fail": (f"request error {_REQUESTS} --carried_out", "answer requests with an error"),
+    "lose_response": (f"request {_REQUESTS}", "carry a request out, and close its connection"),
+    "delay_response": (f"request duration {_REQUESTS}", "carry requests out, and answer late"),
+    "fill_disk": ("--broker", "refuse records and commits, as with a full disk"),
+    "disconnect": (_CLIENTS, "reset the connections of clients"),
+    "cut_clients": (_CLIENTS, "cut the line between clients and brokers"),
+    "delay_clients": (f"duration {_CLIENTS}", "slow the line between clients and brokers"),
+    "partition": ("one other --one_way", "cut the network between brokers"),
+    "delay": ("duration --one --other --one_way", "slow the network between brokers"),
+    "rebalance": ("group", "start a rebalance of a group"),
+    "expel": ("group --client_id", "throw members out of a group"),
+    "move_coordinator": ("--group --transactional_id", "move a coordinator to another broker"),
+    "move_leader": ("topic partition", "move a partition's leader to another broker"),
+    "fence": ("transactional_id", "fence a transactional producer"),
+    "time_out_transaction": ("transactional_id", "abort a transaction as after its time-out"),
+}
+# What the number means that a method returns, in JSON and in words.
+_RESULTS: dict[str, tuple[str, Callable[[int], str]]] = {
+    "disconnect": ("connections", lambda number: f"{counted(number, 'connection')} reset"),
+    "expel": ("members", lambda number: f"{counted(number, 'member')} thrown out"),
+    "move_coordinator": ("broker", "moved to broker {}".format),
+    "move_leader": ("broker", "moved to broker {}".format),
+}
+_WAITING = (*_RESULTS, "rebalance", "fence", "time_out_transaction")
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the subcommands of ``pabal fault``."""
+
+    def add(name: str, text: str, arguments: str, run: Callable[..., int]) -> CommandParser:
+        command = parser.add_command(name.replace("_", "-"), text)
+        command.add_result_options(lambda options: _run(run, name, options))
+        command.add_argument(
+            "--cluster", default="default", metavar="CLUSTER", help="default: default"
+        )
+        for word in arguments.split():
+            spelled = word.replace("_", "-") if word.startswith("--") else word
+            command.add_argument(spelled, **_OPTIONS[word.removeprefix("--")])
+        return command
+
+    for method, (arguments, text) in _METHODS.items():
+        add(method, text, arguments, _call)
+    add("list", "print the faults that are set, and how often each has fired", "", _list)
+    end = add("end", "end faults; the exit status is 1 if one has never fired", "", _end)
+    end.add_argument("ids", nargs="+", type=count, metavar="ID", help="as pabal fault list has it")
+    add("heal", "end all faults", "", _heal)
+    filters = f"--topic --group --transactional_id {_CLIENTS}"
+    requests = add("requests", "print the requests of applications", filters, _requests)
+    requests.add_argument("names", nargs="*", metavar="REQUEST", help="default: all")
+    requests.add_argument("--clear", action="store_true", help="begin anew after printing them")
+
+
+def _run(run: Callable[..., int], name: str, options: Namespace) -> int:
+    given = {key: one for key, one in vars(options).items() if key in _OPTIONS and one is not None}
+    with locked():  # The table has one writer at a time, and no broker is starting.
+        try:
+            return run(_Target(options.cluster), name, options, given)
+        except (ValueError, TypeError, IndexError, RuntimeError) as error:
+            raise PabalError(str(error)) from error
+
+
+def _call(cluster: _Target, method: str, options: Namespace, given: dict[str, Any]) -> int:
+    limit = {"timeout": options.timeout} if method in _WAITING else {}
+    result = getattr(cluster, method)(**given, **limit)
+    if isinstance(result, Fault):
+        document, text = _document(result), f"fault {result.id} is set: {result._row.text}"
+    elif method in _RESULTS:
+        key, words = _RESULTS[method]
+        document, text = {key: result}, words(result)
+    else:
+        document, text = {}, "done"
+    if options.json:
+        return print_json(document)
+    print(text)
+    return 0
+
+
+def _document(fault: Fault) -> dict[str, Any]:
+    return {"id": fault.id, "fault": fault._row.text, "fired": fault.fired}
+
+
+def _print(faults: list[Fault], options: Namespace) -> None:
+    if options.json:
+        print_json([_document(fault) for fault in faults])
+    elif faults:
+        rows = [
+            (str(one.id), "–" if one.fired is None else str(one.fired), one._row.text)  # noqa: RUF001
+            for one in faults
+        ]
+        print_table(("ID", "FIRED", "FAULT"), rows)
+
+
+def _list(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
+    _print(cluster.faults(), options)
+    return 0
+
+
+def _end(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
+    faults = [cluster.fault(number) for number in options.ids]
+    for fault in faults:
+        fault.end()
+    _print(faults, options)
+    if idle := [str(fault.id) for fault in faults if fault.fired == 0]:
+        raise PabalError(f"fault {', '.join(idle)} has ended, but never fired")
+    return 0
+
+
+def _heal(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
+    faults = cluster.faults()
+    cluster.heal()
+    _print(faults, options)
+    return 0
+
+
+def _requests(cluster: _Target, _name: str, options: Namespace, given: dict[str, Any]) -> int:
+    requests = cluster.requests(*options.names, **given)
+    if options.clear:
+        cluster.clear_requests()
+    if options.json:
+        return print_json([_request_document(request) for request in requests])
+    print(requests)
+    return 0
+
+
+def _request_document(request: Request) -> dict[str, Any]:
+    return {
+        **request._asdict(),
+        "offsets": [
+            {"topic": topic, "partition": index, "offset": at}
+            for (topic, index), at in request.offsets.items()
+        ],
+        "error": request.error and short_name(request.error),
+        "outcome": request.outcome,
+    }

@@ -1,0 +1,9 @@
+"""Faults between an application and its brokers, and the log of the application's requests.
+
+The calls that set faults are methods of `pabal.Cluster`, such as `pabal.Cluster.fail`.
+"""
+
+from pabal.faults.fault import Fault, NeverFiredError
+from pabal.faults.requests import Request, Requests
+
+__all__ = ["Fault", "NeverFiredError", "Request", "Requests"]

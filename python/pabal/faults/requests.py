@@ -1,0 +1,189 @@
+"""The requests that applications have sent, as values and as a table."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from pabal import errors
+from pabal.display import html_table, printable
+from pabal.faults.catalog import REQUESTS, short_name
+from pabal.plurals import counted
+from pabal.real_time import since_1970
+
+if TYPE_CHECKING:
+    from pabal import _core
+
+__all__ = ["Request", "Requests", "read_requests"]
+
+_COLUMNS = ("TIME", "TOOK", "BROKER", "CLIENT", "REQUEST", "SUBJECT", "OUTCOME")
+_PARTITIONS_SHOWN = 4
+_ROWS_SHOWN = 200  # In a notebook.
+_FAULTS = {
+    "fail": "failed",
+    "lose_response": "response lost",
+    "delay_response": "response delayed",
+    "hold": "held",
+    "dropped": "dropped",
+}
+
+
+class Request(NamedTuple):
+    """A request that a broker has answered.
+
+    Attributes
+    ----------
+    name : str
+        Such as ``"Produce"`` or ``"OffsetCommit"``.
+    time, duration : float
+        When it arrived, in seconds since 1970, and how many seconds the broker took.
+    broker : int
+        The id of the broker.
+    client_id : str
+        The sender's ``client.id``.
+    topics, groups : tuple of str
+        Those that it names. A fetch in a session names only the topics that have changed.
+    transactional_id : str or None
+        That of its producer.
+    offsets : dict of (str, int) to int or None
+        Its partitions, each with the offset at which it was written, is fetched or is committed.
+    records : int
+        The number of records in a Produce request.
+    aborts : bool
+        Whether it is an EndTxn request that aborts its transaction.
+    error : class of `pabal.errors` or None
+        The first error in the response.
+    fault : str or None
+        What a fault did: ``"failed"``, ``"response lost"``, ``"response delayed"``, ``"held"``, or
+        ``"dropped"`` if the connection closed before the request could be handled.
+    """
+
+    name: str
+    time: float
+    duration: float
+    broker: int
+    client_id: str
+    topics: tuple[str, ...]
+    groups: tuple[str, ...]
+    transactional_id: str | None
+    offsets: dict[tuple[str, int], int | None]
+    records: int
+    aborts: bool
+    error: type[errors.KafkaError] | None
+    fault: str | None
+
+    @property
+    def topic(self) -> str | None:
+        """The first of its topics."""
+        return self.topics[0] if self.topics else None
+
+    @property
+    def group(self) -> str | None:
+        """The first of its groups."""
+        return self.groups[0] if self.groups else None
+
+    @property
+    def outcome(self) -> str:
+        """What the client got: ``"ok"``, an error's name, ``"response lost"`` or ``"dropped"``."""
+        if self.fault in ("response lost", "dropped"):
+            return self.fault
+        return "ok" if self.error is None else short_name(self.error)
+
+
+class Requests(list[Request]):
+    """A list of requests in the order of their arrival, which shows itself as a table.
+
+    Examples
+    --------
+    >>> _ = producer.send("orders", b"tea").result()
+    >>> print(cluster.requests("Produce"))
+    TIME   TOOK     BROKER  CLIENT  REQUEST  SUBJECT               OUTCOME
+    0.000  ... ms   0       pabal   Produce  orders-0@0, 1 record  ok
+    """
+
+    @property
+    def names(self) -> list[str]:
+        """The name of each request."""
+        return [request.name for request in self]
+
+    def _rows(self) -> list[list[str]]:
+        return [
+            [
+                f"{one.time - self[0].time:.3f}",
+                f"{one.duration * 1000:.1f} ms",
+                str(one.broker),
+                *map(printable, (one.client_id, one.name, _subject(one), _outcome(one))),
+            ]
+            for one in self
+        ]
+
+    def __repr__(self) -> str:
+        if not self:
+            return "no requests"
+        rows = [_COLUMNS, *self._rows()]
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+
+    def _repr_html_(self) -> str:
+        shown = Requests(self[-_ROWS_SHOWN:])
+        title = f"the last {len(shown)} of " if len(shown) < len(self) else ""
+        columns = [column.lower() for column in _COLUMNS]
+        return html_table(title + counted(len(self), "request"), columns, shown._rows())
+
+    def _repr_pretty_(self, printer: Any, _is_cycle: bool) -> None:
+        printer.text(repr(self))  # IPython would show it as a list.
+
+
+def _outcome(request: Request) -> str:
+    if request.fault is None or request.fault == request.outcome:
+        return request.outcome
+    return f"{request.outcome} ({'by a fault' if request.fault == 'failed' else request.fault})"
+
+
+def _subject(request: Request) -> str:
+    places = [
+        f"{topic}-{index}{'' if offset is None else f'@{offset}'}"
+        for (topic, index), offset in request.offsets.items()
+    ] or list(request.topics)
+    if len(places) > _PARTITIONS_SHOWN:
+        places[_PARTITIONS_SHOWN:] = [f"and {len(places) - _PARTITIONS_SHOWN} more"]
+    parts = [
+        *(f"group {group}" for group in request.groups),
+        f"transaction {request.transactional_id}" if request.transactional_id else "",
+        " ".join(places),
+        counted(request.records, "record") if request.name == "Produce" else "",
+        ("abort" if request.aborts else "commit") if request.name == "EndTxn" else "",
+    ]
+    return ", ".join(filter(None, parts))
+
+
+def read_requests(file: _core.FaultFile, start: int) -> tuple[Requests, bool]:
+    """The requests since a position of the log, and whether none of them was overwritten."""
+    now = since_1970()
+    entries, is_complete = file.logged_since(start)
+    requests = (
+        Request(
+            REQUESTS[api].name,
+            now - age,
+            duration,
+            broker,
+            client_id,
+            _distinct(topics),
+            _distinct(groups),
+            transactional_id or None,
+            {(topics[topic], index): None if at < 0 else at for topic, index, at in partitions},
+            records,
+            aborts,
+            errors.error_class(error) if error else None,
+            _FAULTS.get(effect),
+        )
+        for (
+            age, duration, broker, api, client_id, groups, transactional_id, topics, partitions,
+            records, aborts, error, effect,
+        ) in sorted(entries, key=lambda entry: -entry[0])
+    )  # fmt: skip
+    return Requests(requests), is_complete
+
+
+def _distinct(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(names))

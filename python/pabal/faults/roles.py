@@ -1,0 +1,155 @@
+"""Tells the requests of the application from those of its test, by two runs without faults.
+
+A test writes the application's input and reads its output, and seldom does so with care. A fault
+there would duplicate input or repeat output, and blame a correct application.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from pabal.faults.requests import Request
+from pabal.faults.target import is_selected
+
+__all__ = ["Roles", "roles_of"]
+
+_COMMITS = ("OffsetCommit", "TxnOffsetCommit")
+_OF_MEMBERS = ("JoinGroup", "ConsumerGroupHeartbeat")
+# Clients commit by themselves when they close, and every five seconds.
+_AUTO_COMMIT_SECONDS = 4.5
+_PABALS_OWN = "pabal"  # The client id of pabal's producer, with which a test may write input.
+
+
+@dataclass
+class Roles:
+    """What faults may hit. Each name is a `pattern` that holds in every run of the test.
+
+    Attributes
+    ----------
+    outputs : dict of str to int
+        The topics that the application writes, each with its number of Produce requests.
+    inputs : list of str
+        The topics that it reads.
+    groups : list of str
+        Its groups.
+    commits : dict of (str, str) to int
+        For each request and group, the number of commits that somebody waits for.
+    transactions : dict of str to int
+        The transactional ids, each with its number of transactions.
+    """
+
+    outputs: dict[str, int]
+    inputs: list[str]
+    groups: list[str]
+    commits: dict[tuple[str, str], int]
+    transactions: dict[str, int]
+
+
+def roles_of(first: Sequence[Request], second: Sequence[Request]) -> Roles:
+    """The roles in the first run, under names that fit the second, too."""
+    run = _Run(first)
+    groups = [group for group in run.groups if run.is_application(group)]
+    inputs = [topic for topic in run.fetched if run.is_input(topic, groups)]
+    outputs = [topic for topic in run.written if topic not in inputs or run.is_derived(topic)]
+
+    def topics(names: Iterable[str]) -> dict[str, str]:
+        return _patterns(names, [*run.written, *run.fetched], [*other.written, *other.fetched])
+
+    other = _Run(second)
+    committing = _patterns(run.committing, run.groups, other.groups)
+    ids = _patterns(run.transactions, run.transactions, other.transactions)
+    return Roles(
+        {name: run.count("Produce", topic=one) for one, name in topics(outputs).items()},
+        [*topics(inputs).values()],
+        [*_patterns(groups, run.groups, other.groups).values()],
+        {
+            (request, name): count
+            for group, name in committing.items()
+            for request in _COMMITS
+            if (count := run.count(request, group=group))
+        },
+        {name: run.count("EndTxn", transactional_id=one) for one, name in ids.items()},
+    )
+
+
+class _Run:
+    """The requests of one run. Its dicts have the position at which each name first occurs."""
+
+    def __init__(self, requests: Sequence[Request]) -> None:
+        self.requests = requests
+        self.written: dict[str, int] = {}
+        self.fetched: dict[str, int] = {}
+        self.groups: dict[str, int] = {}
+        self.transactions: dict[str, int] = {}
+        self.commits: dict[str, list[int]] = {}
+        self.read_by: dict[str, set[str]] = {}
+        for at, one in enumerate(requests):
+            for topic in one.topics if one.name in ("Produce", "Fetch") else ():
+                (self.written if one.name == "Produce" else self.fetched).setdefault(topic, at)
+            if one.name == "EndTxn" and one.transactional_id:
+                self.transactions.setdefault(one.transactional_id, at)
+            if one.group and one.name in (*_OF_MEMBERS, *_COMMITS, "OffsetFetch"):
+                self.groups.setdefault(one.group, at)
+                self.read_by.setdefault(one.group, set()).update(one.topics)
+            if one.group and one.name in _COMMITS:
+                self.commits.setdefault(one.group, []).append(at)
+        self.committing = [group for group in self.commits if not self._waits_to_commit(group)]
+
+    def count(self, name: str, **subject: str) -> int:
+        """The number of requests with this topic, group or transactional id."""
+        (value,) = subject.values()
+        return sum(
+            one.name == name and value in (*one.topics, *one.groups, one.transactional_id)
+            for one in self.requests
+        )
+
+    def _waits_to_commit(self, group: str) -> bool:
+        first = self.requests[self.commits[group][0]]
+        return first.time - self.requests[self.groups[group]].time > _AUTO_COMMIT_SECONDS
+
+    def is_application(self, group: str) -> bool:
+        """Whether a group does more than a test's check of the output would."""
+        commits = self.commits.get(group, []) if group in self.committing else []
+        return (
+            len(commits) > 1
+            or any(self.requests[at].name == "TxnOffsetCommit" for at in commits)
+            or any(map(self._is_surely_input, self.read_by[group]))
+        )
+
+    def _is_surely_input(self, topic: str) -> bool:
+        """Whether only a fixture or pabal's producer wrote it, or reading it leads to writing."""
+        produces = [one for one in self.requests if one.name == "Produce"]
+        writers = {one.client_id for one in produces if topic in one.topics}
+        start = self.fetched.get(topic, len(self.requests))
+        is_followed = any(at > start for other, at in self.written.items() if other != topic)
+        return is_followed or (writers <= {_PABALS_OWN} and not self.is_derived(topic))
+
+    def is_input(self, topic: str, groups: Sequence[str]) -> bool:
+        """Whether the application reads a topic."""
+        return self._is_surely_input(topic) or any(topic in self.read_by[one] for one in groups)
+
+    def is_derived(self, topic: str) -> bool:
+        """Whether a topic is first written after another one was read."""
+        start = self.written.get(topic, -1)
+        return any(at < start for other, at in self.fetched.items() if other != topic)
+
+
+def _patterns(names: Iterable[str], known: Iterable[str], later: Iterable[str]) -> dict[str, str]:
+    """For each name, itself or the prefix that its random successor has, too.
+
+    A name is left out if that prefix would also select one of the ``known`` that is not wanted.
+    """
+    wanted, known, later = list(names), list(known), list(later)
+    found = {}
+    for name in wanted:
+        if name in later:
+            found[name] = name
+            continue
+        shared = max((os.path.commonprefix([name, one]) for one in later), key=len, default="")
+        prefix = re.sub(r"[0-9a-fA-F]*$", "", shared) + "*"  # Random parts may begin alike.
+        if not any(is_selected(one, by=prefix) for one in known if one not in wanted):
+            found[name] = prefix
+    return found

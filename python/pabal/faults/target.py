@@ -1,0 +1,87 @@
+"""What the methods that set faults need of their cluster, and the checks of their arguments."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from pabal.arguments import INT32, text, whole
+
+if TYPE_CHECKING:
+    from pabal import _core
+    from pabal.faults.table import FaultBroker, FaultTable
+
+__all__ = ["OWN_CLIENT_ID", "FaultTarget", "is_selected", "pattern"]
+
+#: Brokers neither log the requests of this client nor apply faults to them.
+OWN_CLIENT_ID = "pabal-cluster"
+
+
+def pattern(value: str | None, name: str) -> str | None:
+    """Return a name that selects something, or a prefix that ends in ``*``, or None.
+
+    Examples
+    --------
+    >>> pattern("", "group")
+    Traceback (most recent call last):
+      ...
+    ValueError: group must not be empty; leave it out to select all
+    """
+    if value is not None and not text(value, name):
+        raise ValueError(f"{name} must not be empty; leave it out to select all")
+    return value
+
+
+def is_selected(name: str | None, by: str | None) -> bool:
+    """Whether a `pattern` selects a name.
+
+    Examples
+    --------
+    >>> is_selected("orders-eu", by="orders-*"), is_selected("orders-eu", by="orders")
+    (True, False)
+    """
+    if by is None or name is None:
+        return by is None
+    return name.startswith(by[:-1]) if by.endswith("*") else name == by
+
+
+class FaultTarget(ABC):
+    """A cluster whose brokers accept faults."""
+
+    _fault_table: FaultTable
+
+    @property
+    @abstractmethod
+    def brokers(self) -> Sequence[FaultBroker]:
+        """The brokers, in the order of their ids."""
+
+    @abstractmethod
+    def _check_open(self) -> None: ...
+
+    @abstractmethod
+    def _admin(self) -> _core.Admin: ...
+
+    @abstractmethod
+    def _connect(self, servers: str) -> _core.Admin: ...
+
+    @property
+    def _table(self) -> FaultTable:
+        self._check_open()
+        return self._fault_table
+
+    def _broker_id(self, broker: int) -> int:
+        """Return the id if the cluster has such a broker."""
+        wanted, ids = whole(broker, "a broker's id", -INT32, INT32), [one.id for one in self.brokers]
+        if wanted in ids:
+            return wanted
+        if wanted == 0:
+            return ids[0]  # A single broker, whatever its ``node.id``.
+        raise IndexError(f"the cluster has no broker {wanted}; its ids are {ids[0]} to {ids[-1]}")
+
+    def _clients(self, client_id: str | None, broker: int | None) -> dict[str, object]:
+        """The fields of a fault that select connections."""
+        return {
+            "client_id": pattern(client_id, "client_id"),
+            "broker": None if broker is None else self._broker_id(broker),
+        }
