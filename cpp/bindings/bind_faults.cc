@@ -4,7 +4,6 @@
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/fault_file.h"
-#include "embedded/producer.h"
 
 namespace py = pybind11;
 
@@ -78,20 +77,20 @@ py::list list_faults(const FaultFile& file) {
     return listed;
 }
 
-py::tuple logged_since(const FaultFile& file, std::uint64_t position) {
+py::tuple logged_since(const FaultFile& file, FaultFile::Mark start) {
     FaultFile::Logged logged;
     {
         const Released released;
-        logged = file.logged_since(position);
+        logged = file.logged_since(start);
     }
-    const Instant now = embedded::Producer::now();
+    const Instant now = file.log_end().time;
     py::list listed;
     for (const broker::LoggedRequest& one : logged.requests) {
         py::list partitions;
         for (const auto& each : one.partitions)
             partitions.append(py::make_tuple(each.topic, each.index, each.offset));
         listed.append(py::make_tuple(
-            seconds_of(now - one.received), seconds_of(one.duration), one.broker, one.api,
+            seconds_of(now - one.received), seconds_of(one.duration), one.broker, one.api, one.version,
             one.client_id, one.groups, one.transactional_id, one.topics, partitions,
             one.record_count, one.aborts, static_cast<int>(one.error),
             one.was_dropped ? "dropped" : name_of(one.effect)));
@@ -102,6 +101,7 @@ py::tuple logged_since(const FaultFile& file, std::uint64_t position) {
 }  // namespace
 
 void bind_faults(py::module_& module) {
+    const py::class_<FaultFile::Mark> mark(module, "LogMark");
     py::class_<FaultFile, std::shared_ptr<FaultFile>>(module, "FaultFile")
         .def(py::init([](const std::string& path) {
             auto file = FaultFile::open(path);

@@ -12,6 +12,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "broker/affinity.h"
+#include "broker/faults/refused_batches.h"
 #include "group/consumer/last_heartbeat.h"
 #include "io/gate.h"
 #include "security/principal.h"
@@ -43,6 +44,7 @@ struct Peer {
     std::function<bool()> is_closed = [] { return false; };
     // The client id of an application, which faults may select. Only FaultHook sets it.
     std::optional<std::string> application;
+    RefusedBatches refused_batches;
 
     // Returns whether the response to a group heartbeat may be held back without delaying the
     // client's other requests. Some clients wait for it: sarama sends a broker nothing while a

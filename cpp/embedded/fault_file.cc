@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "embedded/fault_codec.h"
+#include "os/shard.h"
 #include "os/system_error.h"
 
 namespace pabal::embedded {
@@ -59,7 +60,7 @@ struct FaultFile::Content {
     // Selects one of the two tables. The writer fills the other one, so that a writer that is
     // killed leaves a valid table behind.
     std::atomic<std::uint64_t> version;
-    std::atomic<std::uint64_t> log_start;
+    Mark log_start;
     alignas(64) std::atomic<std::uint64_t> log_end;
     Table tables[2];
     Counts counts[counts_size];
@@ -189,11 +190,11 @@ void FaultFile::log(const broker::LoggedRequest& request) {
     content_->log_word(position).store(seal_of(position), std::memory_order_release);
 }
 
-std::uint64_t FaultFile::log_end() const {
-    return content_->log_end;
+FaultFile::Mark FaultFile::log_end() const {
+    return {content_->log_end, os::Shard::steady_now()};
 }
 
-std::uint64_t FaultFile::log_start() const {
+FaultFile::Mark FaultFile::log_start() const {
     return content_->log_start;
 }
 
@@ -201,16 +202,17 @@ void FaultFile::start_log() {
     content_->log_start = log_end();
 }
 
-FaultFile::Logged FaultFile::logged_since(std::uint64_t position) const {
+FaultFile::Logged FaultFile::logged_since(Mark start) const {
+    std::uint64_t position = start.position;
     Logged logged;
     const auto is_overwritten = [&] {
-        const std::uint64_t end = log_end();
+        const std::uint64_t end = content_->log_end;
         if (end - position <= log_words) return false;
         logged.is_complete = false;
         position = end - log_words;
         return true;
     };
-    for (const std::uint64_t end = log_end(); position < end;) {
+    for (const std::uint64_t end = content_->log_end; position < end;) {
         if (is_overwritten()) continue;
         // Without a seal, this word is within an entry, or its broker has not finished it.
         const bool is_sealed = content_->log_word(position) == seal_of(position);
@@ -224,7 +226,8 @@ FaultFile::Logged FaultFile::logged_since(std::uint64_t position) const {
             words[index] = content_->log_word(position + 2 + index);
         if (is_overwritten()) continue;
         const ByteView bytes(reinterpret_cast<const std::uint8_t*>(words.data()), size_bytes);
-        logged.requests.push_back(decode_request(bytes));
+        broker::LoggedRequest request = decode_request(bytes);
+        if (request.received >= start.time) logged.requests.push_back(std::move(request));
         position += 2 + words.size();
     }
     return logged;

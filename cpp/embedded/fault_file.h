@@ -43,16 +43,21 @@ public:
     // --- the log, which overwrites its oldest entries
 
     void log(const broker::LoggedRequest& request) override;
-    // The position behind the latest entry.
-    std::uint64_t log_end() const;
-    // The position from which readers are interested; `start_log` moves it to the end.
-    std::uint64_t log_start() const;
+    // A place in the log. A request belongs behind it if it arrived later; a long poll that only
+    // ended later does not.
+    struct Mark {
+        std::uint64_t position = 0;
+        Instant time;
+    };
+    Mark log_end() const;
+    // The place from which readers are interested; `start_log` moves it to the end.
+    Mark log_start() const;
     void start_log();
     struct Logged {
         std::vector<broker::LoggedRequest> requests;  // In the order in which they ended.
         bool is_complete = true;                      // False if some were overwritten.
     };
-    Logged logged_since(std::uint64_t position) const;
+    Logged logged_since(Mark start) const;
 
     // --- the ports of the nodes, by which they recognize each other's connections
 

@@ -38,6 +38,7 @@ MODULES = (
     "pabal.connect",
     "pabal.streams",
     "pabal.explore",
+    "pabal.faults",
     "pabal.simulation",
     "pabal.cluster.timeline",
     "pabal.data_files",

@@ -27,8 +27,8 @@ fixtures of wider scope left them, and the open transactions of tests' producers
 well. A cluster that cannot be restored is replaced with a warning, and its fixtures are set up
 again.
 
-``@pytest.mark.pabal_faults(rounds=…, seed=…, fatal=…)`` runs a test again and again under faults,
-and prints the shortest list of them that fails it.
+``@pytest.mark.pabal_faults(rounds=…, seed=…, fatal=…, spare=…)`` runs a test again and again under
+faults, and prints the shortest list of them that fails it.
 
 The report of a failed test shows the last records of its topics, the state of its groups, its
 faults, its last requests and the last log lines of the brokers.

@@ -230,6 +230,9 @@ def _encoded(
         value = message.get(field.name, field.default)
         if field.array:
             yield _length(-1 if value is None else len(value), ">i", flexible)
+        elif field.type == "struct" and value is None:
+            yield b"\xff"
+            continue
         items: Any = (value or ()) if field.array else (value,)
         for item in items:
             if field.type == "struct":

@@ -83,12 +83,13 @@ BORDERS = {
 # import the top-level modules; of those, only the ones in ENTRY_MODULES import a subpackage. The
 # ones in SHARED count as top-level modules.
 SUBPACKAGES: dict[str, set[str]] = {
-    "cluster": {"connect", "files", "registry"},
-    "command": {"cluster", "connect", "files", "registry", "rows", "streams"},
+    "cluster": {"connect", "faults", "files", "registry"},
+    "command": {"cluster", "connect", "faults", "files", "registry", "rows", "streams"},
     "connect": {"internal_topics", "rows"},
     "explore": set(),
+    "faults": set(),
     "files": set(),
-    "fixtures": {"cluster"},
+    "fixtures": {"cluster", "faults"},
     "http": set(),
     "internal_topics": set(),
     "registry": {"internal_topics"},

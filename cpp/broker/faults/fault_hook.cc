@@ -1,6 +1,7 @@
 #include "broker/faults/fault_hook.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "broker/connections.h"
 #include "broker/faults/logged_request.h"
@@ -63,18 +64,23 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
         logged.was_dropped = !arrived;
     }
 
+    if (!request->peer->refused_batches.empty()) fail_batches_behind_refused(call, &plan);
+    if (plan.ending && plan.ending->effect == FaultEffect::fail) fail(*plan.ending, call, &plan);
+
     Dispatch::Answer answer;
     if (logged.was_dropped) {
         answer.close_because = "its connection closed while a fault held the request";
-    } else if (plan.ending && plan.ending->effect == FaultEffect::fail) {
-        answer = co_await fail(call, &*plan.ending);
+    } else if (!plan.errors.empty()) {
+        answer = co_await answer_with_errors(call, &plan);
     } else {
         answer = co_await context_->dispatch->handle(call);
     }
     if (!plan.holds.empty()) logged.effect = FaultEffect::hold;
     if (!plan.delays.empty()) logged.effect = FaultEffect::delay_response;
+    if (!plan.errors.empty()) logged.effect = FaultEffect::fail;
     if (plan.ending) logged.effect = plan.ending->effect;
     add_outcome(*context_, *call->exchange, &logged);
+    if (logged.error == ErrorCode::none) logged.error = request->first_error;
     if (request->peer->application || logged.effect != FaultEffect::none) shared_->log(logged);
 
     for (const auto& [fault, delay] : plan.delays) {
@@ -149,24 +155,51 @@ bool FaultHook::selects_any(const Fault& fault, Dispatch::Call* call) const {
 
 // --- applying faults
 
-io::Task<Dispatch::Answer> FaultHook::fail(Dispatch::Call* call, const Fault* fault) {
-    RequestContext* request = &call->request;
-    Dispatch* dispatch = context_->dispatch;
-    const ErrorCode code = fenced_error(*request, fault->error);
+void FaultHook::fail(const Fault& fault, Dispatch::Call* call, Plan* plan) {
+    const Subjects::Select select = [&](const Subject& one) { return selects(fault, one); };
+    RequestContext& request = call->request;
+    const Subjects& subjects = Subjects::of(request.api_key);
+    const ErrorCode code = fenced_error(request, fault.error);
+    request.failed(code);
+    if (auto* produce = call->exchange->messages<wire::ProduceRequest, wire::ProduceResponse>()) {
+        request.close_connection = produce->request.acks == 0;
+        subjects.visit_request(*call->exchange, [&](const Subject& one) {
+            if (!one.records || fault.is_carried_out) return;
+            if (!fault.fails_whole_request && !select(one)) return;
+            request.peer->refused_batches.add(topic_of(*context_, one), one.partition, *one.records,
+                                              code);
+        });
+    }
     const Error error{code, std::string(error_message(code))};
-    const Subjects::Select select = [&](const Subject& one) { return selects(*fault, one); };
-    const auto add_error = Subjects::of(request->api_key)
-                               .fail(*call->exchange, request->version, *fault, select, error);
-    request->failed(code);
-    if (const auto* produce = call->exchange->messages<wire::ProduceRequest, wire::ProduceResponse>())
-        request->close_connection = produce->request.acks == 0;
-    if (!fault->fails_whole_request || fault->is_carried_out) {
-        Dispatch::Answer answer = co_await dispatch->handle(call);
-        if (!answer.close_because.empty()) co_return answer;
+    plan->errors.push_back(subjects.fail(*call->exchange, request.version, fault, select, error));
+    plan->is_handled = !fault.fails_whole_request || fault.is_carried_out;
+}
+
+void FaultHook::fail_batches_behind_refused(Dispatch::Call* call, Plan* plan) {
+    if (wire::ApiKey{call->request.api_key} != wire::ApiKey::produce) return;
+    std::vector<Fault> behind;
+    Subjects::of(call->request.api_key).visit_request(*call->exchange, [&](const Subject& one) {
+        if (!one.records) return;
+        Fault fault;
+        fault.topic = topic_of(*context_, one);
+        fault.partition = one.partition;
+        fault.error =
+            call->request.peer->refused_batches.check(fault.topic, one.partition, *one.records);
+        if (fault.error != ErrorCode::none) behind.push_back(std::move(fault));
+    });
+    for (const Fault& fault : behind)
+        fail(fault, call, plan);
+}
+
+io::Task<Dispatch::Answer> FaultHook::answer_with_errors(Dispatch::Call* call, const Plan* plan) {
+    Dispatch* dispatch = context_->dispatch;
+    if (plan->is_handled) {
+        co_await dispatch->handle(call);
     } else {
         dispatch->account(*call, 0);
     }
-    add_error();
+    // An error of the whole request replaces the response, so it comes before those of parts.
+    for (const auto& add_error : plan->errors | std::views::reverse) add_error();
     co_return dispatch->answer(*call);
 }
 

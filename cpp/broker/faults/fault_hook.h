@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -33,6 +34,8 @@ private:
     // What the faults do to one request.
     struct Plan {
         std::optional<Fault> ending;  // Fails the request or loses its response.
+        std::vector<std::function<void()>> errors;  // Each adds its error to the response.
+        bool is_handled = true;
         std::vector<std::int32_t> holds;
         std::vector<std::pair<std::int32_t, Duration>> delays;
     };
@@ -42,7 +45,10 @@ private:
     bool selects_client(const Fault& fault, const Peer& peer) const;
     bool selects(const Fault& fault, const Subject& subject) const;
     bool selects_any(const Fault& fault, Dispatch::Call* call) const;
-    io::Task<Dispatch::Answer> fail(Dispatch::Call* call, const Fault* fault);
+    // The next two take subjects out of the request, and add to the plan what fails them.
+    void fail(const Fault& fault, Dispatch::Call* call, Plan* plan);
+    void fail_batches_behind_refused(Dispatch::Call* call, Plan* plan);
+    io::Task<Dispatch::Answer> answer_with_errors(Dispatch::Call* call, const Plan* plan);
 
     // Waits while the line between the client and this broker is cut, and for its delay. Returns
     // false if the connection closed during a cut.

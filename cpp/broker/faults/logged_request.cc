@@ -5,22 +5,14 @@
 #include "broker/faults/subjects.h"
 #include "record/record_batch.h"
 #include "wire/end_txn.h"
-#include "wire/produce.h"
 
 namespace pabal::broker {
 namespace {
 
-std::int32_t record_count_of(const wire::ProduceRequest& request) {
-    std::int64_t count = 0;
-    for (const auto& topic : request.topic_data) {
-        for (const auto& partition : topic.partition_data) {
-            const auto bytes = partition.records ? partition.records->flatten() : std::nullopt;
-            if (!bytes) continue;
-            const auto batch = record::RecordBatchView::parse(bytes->view());
-            if (batch.ok()) count += std::max(batch->record_count(), 0);
-        }
-    }
-    return static_cast<std::int32_t>(std::min<std::int64_t>(count, INT32_MAX));
+std::int64_t record_count_of(const Rope& records) {
+    const Bytes bytes = records.flatten().value_or(Bytes());
+    const auto batch = record::RecordBatchView::parse(bytes.view());
+    return batch.ok() ? std::max(batch->record_count(), 0) : 0;
 }
 
 // The subjects of one group or topic follow each other.
@@ -46,12 +38,12 @@ LoggedRequest describe_request(const Context& context, const RequestContext& req
     logged.received = request.received;
     logged.broker = context.broker_id.value();
     logged.api = request.api_key;
+    logged.version = static_cast<std::int16_t>(request.version);
     logged.client_id = request.client_id;
     Subjects::of(logged.api).visit_request(exchange, [&](const Subject& subject) {
         add_subject(context, subject, &logged);
+        if (subject.records) logged.record_count += record_count_of(*subject.records);
     });
-    if (const auto* produce = exchange.messages<wire::ProduceRequest, wire::ProduceResponse>())
-        logged.record_count = record_count_of(produce->request);
     if (const auto* end = exchange.messages<wire::EndTxnRequest, wire::EndTxnResponse>())
         logged.aborts = !end->request.committed;
     return logged;

@@ -26,12 +26,13 @@ struct LoggedRequest {
     Duration duration;
     std::int32_t broker = 0;
     std::int16_t api = 0;
+    std::int16_t version = 0;
     std::string client_id;
     std::vector<std::string> groups;
     std::string transactional_id;
     std::vector<std::string> topics;
     std::vector<Partition> partitions;
-    std::int32_t record_count = 0;  // Of Produce.
+    std::int64_t record_count = 0;  // Of Produce.
     bool aborts = false;            // Of EndTxn.
     ErrorCode error = ErrorCode::none;
     FaultEffect effect = FaultEffect::none;  // Of a fault that hit it.

@@ -22,6 +22,7 @@ struct Subject {
     TopicId topic_id;
     std::int32_t partition = -1;
     std::int64_t offset = -1;
+    const Rope* records = nullptr;
     ErrorCode error = ErrorCode::none;  // That of the outermost part that has one.
 };
 

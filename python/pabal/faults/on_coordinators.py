@@ -160,6 +160,7 @@ class CoordinatorFaults(FaultTarget):
 
         Examples
         --------
+        >>> import pabal
         >>> with pabal.Cluster(brokers=3) as cluster:
         ...     orders = cluster.create_topic("orders")
         ...     _ = cluster.group("kitchen").reset("orders", to="earliest")
@@ -189,6 +190,7 @@ class CoordinatorFaults(FaultTarget):
 
         Examples
         --------
+        >>> import pabal
         >>> with pabal.Cluster(brokers=3) as cluster:
         ...     orders = cluster.create_topic("orders")
         ...     orders.leader(0).id == cluster.move_leader("orders")
@@ -207,15 +209,16 @@ class CoordinatorFaults(FaultTarget):
         _, leader, _, replicas, isr = partitions[index]
         answering = [one for one in self.brokers if one.is_running and not one.is_paused]
         start = replicas.index(leader) + 1 if leader in replicas else 0
-        others = [one for one in replicas[start:] + replicas[:start] if one in isr and one != leader]
-        successor = next((one for one in others if one in {two.id for two in answering}), None)
+        in_turn = replicas[start:] + replicas[:start]
+        eligible = {one.id for one in answering}.intersection(isr) - {leader}
+        successor = next((one for one in in_turn if one in eligible), None)
         if successor is None:
             raise ValueError(
                 f"cannot move {topic}-{index}: no other broker has a replica in sync; start the "
                 "cluster with several brokers, or use fail() with NotCoordinator or "
                 "NotLeaderOrFollower"
             )
-        order = [successor, *(one for one in replicas if one != successor)]
+        order = [successor, *(one for one in in_turn if one != successor)]
         for _, _, code, message in (
             *admin.alter_reassignments([(topic, index, order)], time_until(deadline)),
             *admin.elect_leaders(False, [(topic, index)], time_until(deadline)),

@@ -47,10 +47,11 @@ class LineFaults(FaultTarget):
 
         Examples
         --------
+        >>> _ = producer.send("orders", b"tea").result()
         >>> with cluster.cut_clients(broker=0):
-        ...     sent = producer.send("orders", b"tea")
+        ...     sent = producer.send("orders", b"coffee")
         >>> sent.result().offset
-        0
+        1
         """
         text = call_text("cut_clients", client_id=client_id, broker=broker)
         return self._table.add("cut_clients", text, self._clients(client_id, broker))
@@ -88,6 +89,7 @@ class LineFaults(FaultTarget):
 
         Examples
         --------
+        >>> import pabal
         >>> with pabal.Cluster(brokers=3) as cluster, cluster.partition([0], [1, 2]):
         ...     cluster.faults()
         [<pabal.Fault partition([0], [1, 2])>]
@@ -125,6 +127,7 @@ class LineFaults(FaultTarget):
 
         Examples
         --------
+        >>> import pabal
         >>> with pabal.Cluster(brokers=3) as cluster, cluster.delay(0.02):
         ...     cluster.create_topic("orders").name
         'orders'

@@ -87,12 +87,11 @@ class RequestFaults(FaultTarget):
 
         Examples
         --------
-        >>> from pabal.errors import MessageTooLargeError
-        >>> with cluster.fail("Produce", topic="orders", error=MessageTooLargeError):
-        ...     producer.send("orders", b"tea").result()
-        Traceback (most recent call last):
-          ...
-        pabal.errors.MessageTooLargeError: ...
+        >>> from pabal.errors import NotEnoughReplicasError
+        >>> with cluster.fail("Produce", topic="orders", error=NotEnoughReplicasError, times=1):
+        ...     _ = producer.send("orders", b"tea").result()
+        >>> [one.outcome for one in cluster.requests("Produce")]
+        ['NotEnoughReplicas', 'ok']
         """
         kind = request_kind(request)
         chosen, is_whole = error_of(kind, error)

@@ -35,6 +35,8 @@ class Request(NamedTuple):
     ----------
     name : str
         Such as ``"Produce"`` or ``"OffsetCommit"``.
+    version : int
+        Its version in the protocol.
     time, duration : float
         When it arrived, in seconds since 1970, and how many seconds the broker took.
     broker : int
@@ -59,6 +61,7 @@ class Request(NamedTuple):
     """
 
     name: str
+    version: int
     time: float
     duration: float
     broker: int
@@ -97,8 +100,8 @@ class Requests(list[Request]):
     --------
     >>> _ = producer.send("orders", b"tea").result()
     >>> print(cluster.requests("Produce"))
-    TIME   TOOK     BROKER  CLIENT  REQUEST  SUBJECT               OUTCOME
-    0.000  ... ms   0       pabal   Produce  orders-0@0, 1 record  ok
+    TIME   TOOK ... BROKER  CLIENT  REQUEST  SUBJECT               OUTCOME
+    0.000  ... ms  0       pabal   Produce  orders-0@0, 1 record  ok
     """
 
     @property
@@ -157,13 +160,14 @@ def _subject(request: Request) -> str:
     return ", ".join(filter(None, parts))
 
 
-def read_requests(file: _core.FaultFile, start: int) -> tuple[Requests, bool]:
+def read_requests(file: _core.FaultFile, start: _core.LogMark) -> tuple[Requests, bool]:
     """The requests since a position of the log, and whether none of them was overwritten."""
     now = since_1970()
     entries, is_complete = file.logged_since(start)
     requests = (
         Request(
             REQUESTS[api].name,
+            version,
             now - age,
             duration,
             broker,
@@ -178,8 +182,8 @@ def read_requests(file: _core.FaultFile, start: int) -> tuple[Requests, bool]:
             _FAULTS.get(effect),
         )
         for (
-            age, duration, broker, api, client_id, groups, transactional_id, topics, partitions,
-            records, aborts, error, effect,
+            age, duration, broker, api, version, client_id, groups, transactional_id, topics,
+            partitions, records, aborts, error, effect,
         ) in sorted(entries, key=lambda entry: -entry[0])
     )  # fmt: skip
     return Requests(requests), is_complete

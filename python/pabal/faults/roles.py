@@ -10,17 +10,27 @@ import os
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from pabal.faults.requests import Request
 from pabal.faults.target import is_selected
 
-__all__ = ["Roles", "roles_of"]
+__all__ = ["Commits", "Roles", "roles_of"]
 
-_COMMITS = ("OffsetCommit", "TxnOffsetCommit")
+_WITH_MEMBER = {"OffsetCommit": 0, "TxnOffsetCommit": 3}  # From these versions on.
+_COMMITS = tuple(_WITH_MEMBER)
 _OF_MEMBERS = ("JoinGroup", "ConsumerGroupHeartbeat")
 # Clients commit by themselves when they close, and every five seconds.
 _AUTO_COMMIT_SECONDS = 4.5
+_HEARTBEAT_SECONDS = 2.5  # A little less than the default interval of classic members.
 _PABALS_OWN = "pabal"  # The client id of pabal's producer, with which a test may write input.
+
+
+class Commits(NamedTuple):
+    """How often a group commits, and whether the coordinator checks who does."""
+
+    number: int
+    names_member: bool
 
 
 @dataclass
@@ -33,24 +43,35 @@ class Roles:
         The topics that the application writes, each with its number of Produce requests.
     inputs : list of str
         The topics that it reads.
+    fetches : int
+        The number of its Fetch requests, as a measure of the time for which it reads.
     groups : list of str
         Its groups.
-    commits : dict of (str, str) to int
-        For each request and group, the number of commits that somebody waits for.
+    commits : dict of (str, str) to Commits
+        By the name of the request and the group.
     transactions : dict of str to int
         The transactional ids, each with its number of transactions.
     """
 
     outputs: dict[str, int]
     inputs: list[str]
+    fetches: int
     groups: list[str]
-    commits: dict[tuple[str, str], int]
+    commits: dict[tuple[str, str], Commits]
     transactions: dict[str, int]
 
 
-def roles_of(first: Sequence[Request], second: Sequence[Request]) -> Roles:
-    """The roles in the first run, under names that fit the second, too."""
-    run = _Run(first)
+def roles_of(first: Sequence[Request], second: Sequence[Request], spare: Sequence[str]) -> Roles:
+    """The roles in the first run, under names that fit the second, too.
+
+    ``spare`` has the patterns of topics that the test writes, and of groups in which it reads.
+    """
+
+    def is_spared(request: Request) -> bool:
+        names = request.topics if request.name == "Produce" else request.groups
+        return any(is_selected(name, by=one) for name in names for one in spare)
+
+    run, other = (_Run([one for one in each if not is_spared(one)]) for each in (first, second))
     groups = [group for group in run.groups if run.is_application(group)]
     inputs = [topic for topic in run.fetched if run.is_input(topic, groups)]
     outputs = [topic for topic in run.written if topic not in inputs or run.is_derived(topic)]
@@ -58,20 +79,20 @@ def roles_of(first: Sequence[Request], second: Sequence[Request]) -> Roles:
     def topics(names: Iterable[str]) -> dict[str, str]:
         return _patterns(names, [*run.written, *run.fetched], [*other.written, *other.fetched])
 
-    other = _Run(second)
-    committing = _patterns(run.committing, run.groups, other.groups)
     ids = _patterns(run.transactions, run.transactions, other.transactions)
     return Roles(
-        {name: run.count("Produce", topic=one) for one, name in topics(outputs).items()},
+        {name: len(run.named("Produce", one)) for one, name in topics(outputs).items()},
         [*topics(inputs).values()],
+        # In a session, a fetch names no topic.
+        sum(one.name == "Fetch" and one.topic in (None, *inputs) for one in run.requests),
         [*_patterns(groups, run.groups, other.groups).values()],
         {
-            (request, name): count
-            for group, name in committing.items()
+            (request, name): Commits(len(commits), commits[0].version >= _WITH_MEMBER[request])
+            for group, name in _patterns(run.committing, run.groups, other.groups).items()
             for request in _COMMITS
-            if (count := run.count(request, group=group))
+            if (commits := run.named(request, group))
         },
-        {name: run.count("EndTxn", transactional_id=one) for one, name in ids.items()},
+        {name: len(run.named("EndTxn", one)) for one, name in ids.items()},
     )
 
 
@@ -96,15 +117,25 @@ class _Run:
                 self.read_by.setdefault(one.group, set()).update(one.topics)
             if one.group and one.name in _COMMITS:
                 self.commits.setdefault(one.group, []).append(at)
+        for group, topics in self.read_by.items():
+            if not topics:  # Its members keep their offsets elsewhere.
+                clients = {one.client_id for one in requests if one.group == group}
+                fetches = (one for one in requests if one.name == "Fetch")
+                topics.update(*(one.topics for one in fetches if one.client_id in clients))
         self.committing = [group for group in self.commits if not self._waits_to_commit(group)]
 
-    def count(self, name: str, **subject: str) -> int:
-        """The number of requests with this topic, group or transactional id."""
-        (value,) = subject.values()
-        return sum(
-            one.name == name and value in (*one.topics, *one.groups, one.transactional_id)
+    def named(self, request: str, subject: str) -> list[Request]:
+        """The requests of one kind with this topic, group or transactional id."""
+        return [
+            one
             for one in self.requests
-        )
+            if one.name == request and subject in (*one.topics, *one.groups, one.transactional_id)
+        ]
+
+    def _has_fast_heartbeats(self, group: str) -> bool:
+        times = [one.time for one in self.named("Heartbeat", group)]
+        is_alone = len(self.named("SyncGroup", group)) == 1
+        return is_alone and len(times) > 1 and times[1] - times[0] < _HEARTBEAT_SECONDS
 
     def _waits_to_commit(self, group: str) -> bool:
         first = self.requests[self.commits[group][0]]
@@ -115,6 +146,7 @@ class _Run:
         commits = self.commits.get(group, []) if group in self.committing else []
         return (
             len(commits) > 1
+            or self._has_fast_heartbeats(group)
             or any(self.requests[at].name == "TxnOffsetCommit" for at in commits)
             or any(map(self._is_surely_input, self.read_by[group]))
         )

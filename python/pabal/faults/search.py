@@ -7,7 +7,8 @@ from itertools import chain, count, islice
 from random import Random
 from typing import Generic, TypeVar
 
-from pabal.faults.steps import Step, Trial
+from pabal.faults.mishaps import Mishap
+from pabal.faults.steps import Step
 
 __all__ = ["Finding", "plans", "search"]
 
@@ -25,15 +26,17 @@ class Finding(Generic[Failure]):
         self.failure = failure
 
 
-def plans(first: Sequence[Trial], others: Sequence[Trial], seed: int | str) -> Iterator[list[Step]]:
-    """The steps of each round: each mishap alone, and then two at a time. None comes twice."""
+def plans(mishaps: Sequence[Mishap], seed: int | str) -> Iterator[list[Step]]:
+    """The steps of each round: each mishap alone, and then one or two at a time. None repeats."""
     chance = Random(seed)
-    alone = chain(chance.sample(first, len(first)), chance.sample(others, len(others)))
-    pairs = ([chance.choice(first or others), chance.choice([*first, *others])] for _ in count())
+    alone = sorted(chance.sample(mishaps, len(mishaps)), key=lambda one: one.rank == "other")
+    quick = [one for one in mishaps if one.rank != "slow"]
+    weights = [3 if one.rank == "telling" else 1 for one in quick]
+    later = (chance.choices(quick, weights, k=chance.randint(1, 2)) for _ in count())
     seen: set[tuple[Step, ...]] = set()
     repeats = 0
-    for trials in chain(([trial] for trial in alone), pairs):
-        steps = tuple(dict.fromkeys(step for trial in trials for step in trial(chance)))
+    for chosen in chain(([one] for one in alone), later):
+        steps = tuple(dict.fromkeys(step for one in chosen for step in one.draw(chance)))
         repeats = repeats + 1 if steps in seen else 0
         if repeats == _MOST_REPEATS:
             return

@@ -1,0 +1,76 @@
+"""Faults that cut, slow and reset connections."""
+
+import pytest
+
+import pabal
+from conformance.wire import Closed
+from faults.raw import batches, ends, wire_to
+
+
+def test_disconnect_resets_only_the_selected_connections(three):
+    with wire_to(three, 0) as zero, wire_to(three, 1) as one:
+        for wire in (zero, one):
+            wire.ask("list_groups", 0)
+        assert three.disconnect(client_id="other") == 0
+        assert three.disconnect(broker=1) == 1
+        with pytest.raises(Closed):
+            one.receive_frame()
+        assert zero.ask("list_groups", 0)["error_code"] == "none"
+        three.broker(2).pause()
+        assert three.disconnect() == 1
+        three.broker(2).resume()
+
+
+def test_a_cut_holds_the_requests_of_one_broker_until_it_ends(three):
+    leader = three.topic("orders").leader(0).id
+    with wire_to(three, leader) as cut, wire_to(three, (leader + 1) % 3) as other:
+        with three.cut_clients(broker=leader):
+            cut.post("produce", 9, acks=-1, timeout=10_000, topic_data=batches(("orders", 0)))
+            other.ask("list_groups", 0)
+            assert not cut.has_answer(0.05)
+            assert ends(three) == [0, 0, 0]
+        cut.answer("produce", 9)
+    assert ends(three) == [1, 0, 0]
+
+
+def test_a_request_is_lost_if_its_connection_closes_during_a_cut(cluster):
+    with cluster.cut_clients():
+        with wire_to(cluster) as wire:
+            wire.post("produce", 9, acks=1, timeout=1000, topic_data=batches(("orders", 0)))
+        (request,) = cluster.wait_until(cluster.requests)
+    assert (request.outcome, request.offsets) == ("dropped", {("orders", 0): None})
+    assert ends(cluster) == [0, 0]
+
+
+def test_a_slow_line_delays_requests_but_loses_none(cluster):
+    with cluster.delay_clients(3600):
+        with wire_to(cluster) as wire:
+            wire.post("produce", 9, acks=0, timeout=1000, topic_data=batches(("orders", 0)))
+            assert not wire.has_answer(0.05)
+            assert ends(cluster) == [0, 0]
+        cluster.wait_until(lambda: ends(cluster) == [1, 0])
+
+
+def test_brokers_are_cut_off_and_slowed_in_processes_too(three):
+    orders = three.topic("orders")
+    leader = orders.leader(0).id
+    with three.producer() as producer:
+        with three.partition([leader], {0, 1, 2} - {leader}):
+            sent = producer.send("orders", b"tea", partition=0)
+            with pytest.raises(TimeoutError):
+                sent.result(timeout=0.2)
+        assert sent.result().offset == 0
+        with three.delay(3600):
+            sent = producer.send("orders", b"coffee", partition=0)
+            with pytest.raises(TimeoutError):
+                sent.result(timeout=0.2)
+        assert sent.result().offset == 1
+
+
+def test_a_cut_holds_for_a_broker_that_starts_during_it():
+    with pabal.Cluster(3, isolation="process") as cluster:
+        cluster.broker(2).kill()
+        with cluster.partition([2], [0, 1]), pytest.raises(TimeoutError):
+            cluster.broker(2).start(timeout=0.5)
+        cluster.start()
+        cluster.wait_until_in_sync()

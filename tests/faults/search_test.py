@@ -1,0 +1,255 @@
+"""``@pytest.mark.pabal_faults``, in projects of their own."""
+
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from pabal.faults.mishaps import Mishap
+from pabal.faults.search import plans, search
+from pabal.faults.steps import step
+
+pytest_plugins = ["pytester"]
+
+EXAMPLES = Path(__file__).parents[2] / "docs" / "examples" / "bugs"
+PRELUDE = """
+import uuid, pytest, pabal
+
+def publish(cluster, topic, idempotent=False):
+    settings = {"client_id": "shop", "enable_idempotence": idempotent, "retry_backoff_ms": 1}
+    with cluster.producer(**settings) as producer:
+        for _ in range(3):
+            producer.send(topic, b"tea").result()
+    assert cluster.topic(topic).offsets() == ((0, 3),)
+"""
+
+
+@pytest.fixture
+def run(pytester, monkeypatch):
+    """Runs tests, without the slow mishaps."""
+    from pabal.faults import mishaps
+
+    every = mishaps.mishaps_of
+    monkeypatch.setattr(
+        mishaps, "mishaps_of", lambda *a, **b: [one for one in every(*a, **b) if one.rank != "slow"]
+    )
+
+    def running(source, *arguments):
+        pytester.makepyfile(PRELUDE + re.sub(r"(?m)^ {8}", "", source))
+        return pytester.runpytest_inprocess("-p", "no:asyncio", *arguments)
+
+    return running
+
+
+def pasted(result):
+    return list(dict.fromkeys(re.findall(r"(?m)^    (\w*cluster\.(?:before|fail|lose).*)", str(result.stdout))))
+
+
+@pytest.mark.parametrize("name", ["payment", "order", "sale"])
+def test_the_search_finds_the_bugs_of_the_manual_and_passes_the_corrections(pytester, name):
+    shutil.copytree(EXAMPLES, pytester.path, dirs_exist_ok=True)
+    result = pytester.runpytest_subprocess("-k", name, "--pabal-rounds=12", "-rfp")
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["The test fails under * fault*", "FAILED *[[]wrong[]]*"])
+
+
+@pytest.mark.parametrize("topic", ["pabal_topic.name", "f'orders-{uuid.uuid4()}'", "'orders'"])
+def test_the_printed_lines_fail_the_test_without_the_marker(run, topic):
+    test = """
+        def test_it(pabal_cluster, pabal_topic):
+            {}
+            publish(pabal_cluster, {})
+        """
+    result = run("\n        @pytest.mark.pabal_faults" + test.format("", topic))
+    result.assert_outcomes(failed=1)
+    (line,) = pasted(result)
+    assert "skip" not in line
+    result.stdout.fnmatch_lines(["faults:", "* fired 1 time", "*OUTCOME", "*shop*Produce*"])
+    run(test.format("", topic)).assert_outcomes(passed=1)
+    run(test.format(line, topic)).assert_outcomes(failed=1)
+
+
+@pytest.mark.parametrize(
+    "start", ["pabal_cluster_factory(isolation='process')", "pabal.Cluster(brokers=3)"]
+)
+def test_clusters_that_the_test_starts_get_the_faults(run, start):
+    result = run(f"""
+        @pytest.mark.pabal_faults
+        def test_it(pabal_cluster_factory):
+            with {start} as cluster:
+                publish(cluster, "orders")
+        """)
+    result.assert_outcomes(failed=1)
+    assert pasted(result)[0].startswith("cluster.")
+
+
+def test_each_round_has_its_own_fixtures_and_a_fresh_cluster(run):
+    run("""
+        calls = []
+
+        @pytest.fixture(scope="module")
+        def menu(pabal_cluster):
+            calls.append("module")
+            pabal_cluster.create_topic("menu")
+            with pabal_cluster.producer() as producer:
+                producer.send("menu", b"tea")
+            yield
+            calls.append("end")
+
+        @pytest.fixture
+        def own(pabal_cluster):
+            calls.append("function")
+            yield
+            assert pabal_cluster.faults() == []
+
+        @pytest.mark.pabal_faults(rounds=4)
+        def test_it(pabal_cluster, menu, own):
+            assert list(pabal_cluster.topics()) == ["menu"]
+            assert pabal_cluster.topic("menu").offsets() == ((0, 1),)
+            publish(pabal_cluster, "orders", idempotent=True)
+
+        def test_after():
+            assert calls == ["module"] + ["function"] * (2 + 4 + 1)
+        """).assert_outcomes(passed=2)
+
+
+def test_a_seed_repeats_its_rounds_and_the_command_line_wins(run):
+    source = """
+        @pytest.mark.pabal_faults(rounds=5)
+        def test_it(pabal_cluster):
+            with open("rounds", "a") as file:
+                print(pabal_cluster.faults(), file=file)
+            publish(pabal_cluster, "orders", idempotent=True)
+        """
+
+    def rounds(*arguments):
+        run(source, *arguments).assert_outcomes(passed=1)
+        lines = Path("rounds").read_text().splitlines()
+        os.remove("rounds")
+        return lines
+
+    assert rounds() == rounds() != rounds("--pabal-seed=1")
+    assert rounds("--pabal-rounds=0") == ["[]"]
+
+
+def test_the_input_that_a_test_writes_carelessly_is_spared(run):
+    run("""
+        @pytest.mark.pabal_faults(rounds=8)
+        def test_it(pabal_cluster):
+            publish(pabal_cluster, "orders")
+            settings = {"auto_offset_reset": "earliest", "enable_auto_commit": False}
+            with pabal_cluster.consumer("orders", group="cooks", **settings) as consumer:
+                for record in consumer:
+                    try:
+                        consumer.commit({("orders", 0): record.offset + 1})
+                    except pabal.errors.PabalError:
+                        pass
+                    if record.offset == 2:
+                        break
+
+        @pytest.mark.pabal_faults(rounds=4, spare=["menu"])
+        def test_by_name(pabal_cluster):
+            publish(pabal_cluster, "menu")
+            publish(pabal_cluster, "orders", idempotent=True)
+        """).assert_outcomes(passed=2)
+
+
+@pytest.mark.parametrize(("fatal", "outcome"), [(False, "passed"), (True, "failed")])
+def test_an_application_may_stop_at_a_fatal_error_unless_it_promises_more(run, fatal, outcome):
+    run(f"""
+        @pytest.mark.pabal_faults(rounds=10, fatal={fatal})
+        def test_it(pabal_cluster):
+            with pabal_cluster.producer(transactional_id="bill", retry_backoff_ms=1) as producer:
+                with producer.transaction():
+                    producer.send("bills", b"3.50")
+        """).assert_outcomes(**{outcome: 1})
+
+
+@pytest.mark.parametrize(
+    ("body", "message"),
+    [
+        ("assert False", "The test fails without faults."),
+        ("runs.append(1); assert len(runs) == 1", "The test fails when it runs a second time*"),
+        ("pass", "*has nothing to disturb*"),
+        (
+            "runs.append(1); publish(pabal_cluster, 'a', True); assert len(runs) != 3",
+            "It passed when it ran once more*",
+        ),
+    ],
+)
+def test_a_search_that_proves_nothing_says_so(run, body, message):
+    result = run(f"""
+        runs = []
+
+        @pytest.mark.pabal_faults
+        def test_it(pabal_cluster):
+            {body}
+        """)
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines([message])
+
+
+def test_a_round_that_hangs_fails(run, monkeypatch):
+    monkeypatch.setattr("pabal.fixtures.searching._PATIENCE_SECONDS", 0)
+    monkeypatch.setattr("pabal.fixtures.searching._SHORTENING_SECONDS", 0)
+    result = run("""
+        import threading
+
+        @pytest.mark.pabal_faults
+        def test_it(pabal_cluster):
+            publish(pabal_cluster, "orders", idempotent=True)
+            if pabal_cluster.faults():
+                threading.Event().wait()
+        """)
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*the test still runs after*"])
+
+
+def test_skips_and_wrong_markers_are_reported_as_usual(run):
+    result = run("""
+        @pytest.mark.pabal_faults
+        @pytest.mark.skip
+        def test_skipped(pabal_cluster): ...
+
+        @pytest.mark.pabal_faults(round=3)
+        def test_misspelled(pabal_cluster): ...
+
+        @pytest.mark.pabal_faults(spare="orders")
+        def test_no_list(pabal_cluster): ...
+
+        @pytest.mark.pabal_faults
+        @pytest.mark.xfail(strict=True)
+        def test_known_bug(pabal_cluster):
+            publish(pabal_cluster, "orders")
+        """)
+    result.assert_outcomes(skipped=1, errors=2, xfailed=1)
+    result.stdout.fnmatch_lines(["*takes rounds=, seed=*not round", "*spare must be a list*"])
+
+
+def test_faults_and_requests_end_with_their_test(run):
+    run("""
+        def test_one(pabal_cluster):
+            publish(pabal_cluster, "orders")
+            pabal_cluster.cut_clients()
+            raise KeyError
+
+        def test_two(pabal_cluster):
+            assert (pabal_cluster.faults(), pabal_cluster.requests()) == ([], [])
+        """).assert_outcomes(failed=1, passed=1)
+
+
+def test_the_list_is_shortened_to_what_matters():
+    needed, idle = step("fail", "Produce", times=3, skip=2), step("lose_response", "Fetch")
+
+    def fails(steps):
+        return any(one.method == "fail" and one.option("skip") for one in steps) or None
+
+    found = search(iter([[idle], [idle, needed]]), 5, fails)
+    assert (found.round_number, found.steps) == (2, [step("fail", "Produce", times=1, skip=2)])
+
+
+def test_the_plans_end_when_none_is_left():
+    mishap = Mishap("telling", 2, [step("lose_response", "Produce")])
+    assert sorted(map(len, plans([mishap], 0))) == [1, 1, 2, 2]
