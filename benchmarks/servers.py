@@ -41,10 +41,14 @@ class Pabal:
     name = "pabal"
 
     def __init__(
-        self, config: Mapping[str, str] | None = None, launcher: Sequence[str] = ()
+        self,
+        config: Mapping[str, str] | None = None,
+        launcher: Sequence[str] = (),
+        arguments: Sequence[str] = (),
     ) -> None:
         self._directory = tempfile.mkdtemp(prefix="pabal-benchmark-")
         self._launcher = launcher
+        self._arguments = arguments
         self._config = dict(config or {})
         self._port = 0
         self._process: ServerProcess | None = None
@@ -71,7 +75,7 @@ class Pabal:
             "log.dirs": self._directory,
             **with_listeners(self._config, self._port, 0),
         }
-        self._process = ServerProcess(properties, launcher=self._launcher)
+        self._process = ServerProcess(properties, None, self._arguments, self._launcher)
         self._process.wait(60)
         self._port = self._process.port
 

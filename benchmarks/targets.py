@@ -149,7 +149,11 @@ def started(name: str, replicas: int = 1) -> Iterator[Brokers]:
 
 @contextmanager
 def pinned_pabal(
-    cores: Sequence[int], *, move: bool = True, program: Path | None = None
+    cores: Sequence[int],
+    *,
+    move: bool = True,
+    program: Path | None = None,
+    arguments: Sequence[str] = (),
 ) -> Iterator[Brokers]:
     """Runs a server with a shard on each of these cores."""
     config = {
@@ -161,5 +165,5 @@ def pinned_pabal(
     launcher = raw.pinned(cores)
     if program:  # The shell replaces the installed program, which is its first argument.
         launcher += ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())]
-    with closing(servers.Pabal(config, launcher)) as server:
+    with closing(servers.Pabal(config, launcher, arguments)) as server:
         yield Brokers.single(server)

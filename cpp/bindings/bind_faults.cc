@@ -15,10 +15,18 @@ using broker::FaultEffect;
 using embedded::FaultFile;
 
 // In the order of FaultEffect.
-const std::vector<std::string> effect_names = {
-    "",           "fail",        "lose_response", "delay_response",
-    "hold",       "cut_clients", "delay_clients", "cut_brokers",
-    "delay_brokers", "disconnect", "rebalance",   "time_out_transaction"};
+const std::vector<std::string> effect_names = {"",
+                                               "fail",
+                                               "lose_response",
+                                               "delay_response",
+                                               "hold",
+                                               "cut_clients",
+                                               "delay_clients",
+                                               "cut_brokers",
+                                               "delay_brokers",
+                                               "disconnect",
+                                               "rebalance",
+                                               "time_out_transaction"};
 
 const std::string& name_of(FaultEffect effect) {
     return effect_names.at(static_cast<std::size_t>(effect));
@@ -30,8 +38,8 @@ double seconds_of(Duration time) {
 
 Fault fault_of(const std::string& effect, const std::string& text, const py::dict& fields) {
     Fault fault;
-    fault.effect = static_cast<FaultEffect>(std::ranges::find(effect_names, effect) -
-                                            effect_names.begin());
+    fault.effect =
+        static_cast<FaultEffect>(std::ranges::find(effect_names, effect) - effect_names.begin());
     ASSERT(name_of(fault.effect) == effect, "the effect exists");
     fault.text = text;
     const auto read = [&]<class Field>(const char* name, Field* field) {
@@ -89,11 +97,11 @@ py::tuple logged_since(const FaultFile& file, FaultFile::Mark start) {
         py::list partitions;
         for (const auto& each : one.partitions)
             partitions.append(py::make_tuple(each.topic, each.index, each.offset));
-        listed.append(py::make_tuple(
-            seconds_of(now - one.received), seconds_of(one.duration), one.broker, one.api, one.version,
-            one.client_id, one.groups, one.transactional_id, one.topics, partitions,
-            one.record_count, one.aborts, static_cast<int>(one.error),
-            one.was_dropped ? "dropped" : name_of(one.effect)));
+        listed.append(py::make_tuple(seconds_of(now - one.received), seconds_of(one.duration),
+                                     one.broker, one.api, one.version, one.client_id, one.groups,
+                                     one.transactional_id, one.topics, partitions, one.record_count,
+                                     one.aborts, static_cast<int>(one.error),
+                                     one.was_dropped ? "dropped" : name_of(one.effect)));
     }
     return py::make_tuple(listed, logged.is_complete);
 }

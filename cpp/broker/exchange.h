@@ -111,7 +111,8 @@ public:
     }
     void refuse(const Error& error) override {
         request_->failed(error.code);
-        if constexpr (requires { this->request.acks; }) request_->suppress_reply = this->request.acks == 0;
+        if constexpr (requires { this->request.acks; })
+            request_->suppress_reply = this->request.acks == 0;
         this->response = broker::refuse<Response>(this->request, request_->version, error);
     }
 

@@ -20,9 +20,9 @@ auto fields_of(SameStruct<broker::Fault> auto& one) {
 }
 
 auto fields_of(SameStruct<broker::LoggedRequest> auto& one) {
-    return std::tie(one.received, one.duration, one.broker, one.api, one.version, one.client_id, one.groups,
-                    one.transactional_id, one.topics, one.partitions, one.record_count, one.aborts,
-                    one.error, one.effect, one.was_dropped);
+    return std::tie(one.received, one.duration, one.broker, one.api, one.version, one.client_id,
+                    one.groups, one.transactional_id, one.topics, one.partitions, one.record_count,
+                    one.aborts, one.error, one.effect, one.was_dropped);
 }
 
 // Passes the bytes of `value` to `take`. A string or vector has its size before its elements.

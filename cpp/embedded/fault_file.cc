@@ -76,10 +76,10 @@ Result<std::shared_ptr<FaultFile>> FaultFile::open(const std::string& path) {
     };
     const int descriptor = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
     if (descriptor < 0) return failure(os::describe(errno));
-    struct stat status {};
+    struct stat status{};
     const bool is_new = fstat(descriptor, &status) == 0 && status.st_size == 0;
-    const bool fits = is_new ? ftruncate(descriptor, sizeof(Content)) == 0
-                             : status.st_size == sizeof(Content);
+    const bool fits =
+        is_new ? ftruncate(descriptor, sizeof(Content)) == 0 : status.st_size == sizeof(Content);
     void* memory =
         fits ? mmap(nullptr, sizeof(Content), PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
              : MAP_FAILED;

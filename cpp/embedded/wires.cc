@@ -22,7 +22,8 @@ void Wires::refresh() {
     for (const broker::Fault& fault : *faults) {
         const auto disturb = [&](std::int32_t from, std::int32_t to) {
             if (fault.effect == broker::FaultEffect::cut_brokers) cuts_.emplace(from, to);
-            if (fault.effect == broker::FaultEffect::delay_brokers) delays_[{from, to}] = fault.delay;
+            if (fault.effect == broker::FaultEffect::delay_brokers)
+                delays_[{from, to}] = fault.delay;
         };
         for (const std::int32_t sender : fault.senders) {
             for (const std::int32_t receiver : fault.receivers) {

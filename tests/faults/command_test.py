@@ -84,7 +84,11 @@ def test_the_server_leaves_another_file_alone(tmp_path):
     path = tmp_path / "notes"
     path.write_text("my notes")
     done = subprocess.run(
-        [server_program(), "--faults", path], capture_output=True, text=True, check=False, timeout=30
+        [server_program(), "--faults", path],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=30,
     )
     assert (done.returncode, path.read_text()) == (2, "my notes")
     assert "neither empty nor a file of faults" in done.stderr

@@ -38,7 +38,9 @@ class Member:
         return lambda _, partitions: partitions and self.events.append(name)
 
     def expect(self, *events):
-        self._cluster.wait_until(lambda: self.consumer.poll(0.01) or len(self.events) >= len(events))
+        self._cluster.wait_until(
+            lambda: self.consumer.poll(0.01) or len(self.events) >= len(events)
+        )
         assert tuple(self.events) == events
         self.events.clear()
 
@@ -126,7 +128,9 @@ def test_leaders_move_round_without_losing_a_record(three):
 
 
 def open_transaction(cluster):
-    producer = Producer({"bootstrap.servers": cluster.bootstrap_servers, "transactional.id": "bill"})
+    producer = Producer(
+        {"bootstrap.servers": cluster.bootstrap_servers, "transactional.id": "bill"}
+    )
     producer.init_transactions(30)
     producer.begin_transaction()
     producer.produce("orders", b"tea", partition=0)

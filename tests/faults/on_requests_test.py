@@ -90,7 +90,9 @@ def test_a_failure_with_acks_0_closes_the_connection(cluster):
 @pytest.mark.parametrize("skip", [0, 3])
 def test_batches_in_flight_do_not_overtake_a_refused_one(cluster, skip):
     settings = {"enable.idempotence": True, "batch.num.messages": 1, "retry.backoff.ms": 1}
-    producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap_servers, **settings})
+    producer = confluent_kafka.Producer(
+        {"bootstrap.servers": cluster.bootstrap_servers, **settings}
+    )
     values = [b"%d" % number for number in range(20)]
     with cluster.fail("Produce", error="NotEnoughReplicas", times=1, skip=skip):
         for value in values:
@@ -123,10 +125,15 @@ def test_a_fetch_in_a_session_fails_for_a_topic_that_it_does_not_name(cluster):
 
 
 def test_metadata_of_all_topics_has_the_error_of_one(cluster):
-    with wire_to(cluster) as wire, cluster.fail("Metadata", topic="or*", error="LeaderNotAvailable"):
+    with (
+        wire_to(cluster) as wire,
+        cluster.fail("Metadata", topic="or*", error="LeaderNotAvailable"),
+    ):
         answer = wire.ask("metadata", 12, topics=None)
     assert len(answer["brokers"]) == 1
-    assert {one["name"]: (one["error_code"], len(one["partitions"])) for one in answer["topics"]} == {
+    assert {
+        one["name"]: (one["error_code"], len(one["partitions"])) for one in answer["topics"]
+    } == {
         "orders": ("leader_not_available", 0),
         "bills": ("none", 2),
     }
@@ -172,7 +179,10 @@ def test_a_request_between_nodes_can_fail(three):
 
 @pytest.mark.parametrize(("is_idempotent", "copies"), [(False, 2), (True, 1)])
 def test_a_lost_response_makes_duplicates_without_idempotence(three, is_idempotent, copies):
-    with three.producer(enable_idempotence=is_idempotent) as producer, three.lose_response("Produce"):
+    with (
+        three.producer(enable_idempotence=is_idempotent) as producer,
+        three.lose_response("Produce"),
+    ):
         producer.send("orders", b"tea", partition=0).result()
     assert ends(three) == [copies, 0, 0]
     assert [one.outcome for one in three.requests("Produce")] == ["response lost", "ok"]

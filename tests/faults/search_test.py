@@ -44,7 +44,11 @@ def run(pytester, monkeypatch):
 
 
 def pasted(result):
-    return list(dict.fromkeys(re.findall(r"(?m)^    (\w*cluster\.(?:before|fail|lose).*)", str(result.stdout))))
+    return list(
+        dict.fromkeys(
+            re.findall(r"(?m)^    (\w*cluster\.(?:before|fail|lose).*)", str(result.stdout))
+        )
+    )
 
 
 @pytest.mark.parametrize("name", ["payment", "order", "sale"])

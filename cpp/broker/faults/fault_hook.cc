@@ -103,7 +103,8 @@ FaultHook::Plan FaultHook::plan_for(Dispatch::Call* call) {
     Plan plan;
     auto* fetch = call->exchange->messages<wire::FetchRequest, wire::FetchResponse>();
     for (const Fault& fault : faults()) {
-        if (fault.api != call->request.api_key || !selects_client(fault, *call->request.peer)) continue;
+        if (fault.api != call->request.api_key || !selects_client(fault, *call->request.peer))
+            continue;
         const bool ends =
             fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
         if (ends && plan.ending) continue;
@@ -139,7 +140,8 @@ bool FaultHook::selects(const Fault& fault, const Subject& subject) const {
 
 bool FaultHook::selects_any(const Fault& fault, Dispatch::Call* call) const {
     bool found = false;
-    const auto* metadata = call->exchange->messages<wire::MetadataRequest, wire::MetadataResponse>();
+    const auto* metadata =
+        call->exchange->messages<wire::MetadataRequest, wire::MetadataResponse>();
     if (metadata && !metadata->request.topics) {
         for (const auto& topic : context_->image()->topics())
             found = found || matches(fault.topic, topic->name);
@@ -147,9 +149,8 @@ bool FaultHook::selects_any(const Fault& fault, Dispatch::Call* call) const {
                fault.effect == FaultEffect::fail) {
         return false;  // The response has no topic that could have the error.
     }
-    Subjects::of(fault.api).visit_request(*call->exchange, [&](const Subject& subject) {
-        found = found || selects(fault, subject);
-    });
+    Subjects::of(fault.api).visit_request(
+        *call->exchange, [&](const Subject& subject) { found = found || selects(fault, subject); });
     return found;
 }
 
@@ -187,8 +188,7 @@ void FaultHook::fail_batches_behind_refused(Dispatch::Call* call, Plan* plan) {
             call->request.peer->refused_batches.check(fault.topic, one.partition, *one.records);
         if (fault.error != ErrorCode::none) behind.push_back(std::move(fault));
     });
-    for (const Fault& fault : behind)
-        fail(fault, call, plan);
+    for (const Fault& fault : behind) fail(fault, call, plan);
 }
 
 io::Task<Dispatch::Answer> FaultHook::answer_with_errors(Dispatch::Call* call, const Plan* plan) {

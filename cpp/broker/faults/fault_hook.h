@@ -33,7 +33,7 @@ public:
 private:
     // What the faults do to one request.
     struct Plan {
-        std::optional<Fault> ending;  // Fails the request or loses its response.
+        std::optional<Fault> ending;                // Fails the request or loses its response.
         std::vector<std::function<void()>> errors;  // Each adds its error to the response.
         bool is_handled = true;
         std::vector<std::int32_t> holds;

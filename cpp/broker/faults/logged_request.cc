@@ -52,8 +52,8 @@ LoggedRequest describe_request(const Context& context, const RequestContext& req
 void add_outcome(const Context& context, Exchange& exchange, LoggedRequest* logged) {
     const wire::ApiKey api{logged->api};
     // Only the response has the offsets of a Produce, and the partitions of a fetch session.
-    const bool names_more = api == wire::ApiKey::produce ||
-                            (api == wire::ApiKey::fetch && logged->partitions.empty());
+    const bool names_more =
+        api == wire::ApiKey::produce || (api == wire::ApiKey::fetch && logged->partitions.empty());
     if (api == wire::ApiKey::produce && !logged->was_dropped) logged->partitions.clear();
     const auto add = [&](const Subject& subject) {
         if (logged->error == ErrorCode::none) logged->error = subject.error;

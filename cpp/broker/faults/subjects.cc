@@ -297,7 +297,8 @@ public:
                                const Select& select, const Error& error) const override {
         auto& messages = messages_of(exchange);
         if constexpr (lists_parts<Request>()) {
-            if (!fault.fails_whole_request) return fail_parts(messages, version, fault, select, error);
+            if (!fault.fails_whole_request)
+                return fail_parts(messages, version, fault, select, error);
         }
         return [&messages, refusal = refuse<Response>(messages.request, version, error)] {
             messages.response = refusal;

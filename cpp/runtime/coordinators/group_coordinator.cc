@@ -622,7 +622,9 @@ io::Task<ErrorCode> GroupCoordinator::delete_group(std::string group) {
 
 io::Task<ErrorCode> GroupCoordinator::rebalance(std::string group) {
     const auto work = [](group::Shard& machine, const std::string& id, group::Moment moment,
-                         group::Effects* effects) { return machine.rebalance(id, moment, effects); };
+                         group::Effects* effects) {
+        return machine.rebalance(id, moment, effects);
+    };
     const auto fail = [](const std::string&, ErrorCode error) { return error; };
     return ask(group, group, work, fail);
 }

@@ -33,7 +33,9 @@ class _Target(FaultInjection):
                 f"and then pabal cluster up {name} --faults"
             )
         if not any(broker.is_running for broker in self.brokers):
-            raise PabalError(f"cluster {name} is down: start it with pabal cluster up {name} --faults")
+            raise PabalError(
+                f"cluster {name} is down: start it with pabal cluster up {name} --faults"
+            )
         self._fault_table = FaultTable(str(self._cluster.fault_file), lambda: self.brokers)
 
     @property

@@ -187,7 +187,11 @@ _KINDS = [
         for key, name in ((69, "ConsumerGroupDescribe"), (89, "StreamsGroupDescribe"))
     ),
     RequestKind(
-        42, "DeleteGroups", "group", "", f"{_GROUP} GroupIdNotFound NonEmptyGroup GroupDeletionFailed"
+        42,
+        "DeleteGroups",
+        "group",
+        "",
+        f"{_GROUP} GroupIdNotFound NonEmptyGroup GroupDeletionFailed",
     ),
     # Transactions
     RequestKind(
@@ -196,7 +200,9 @@ _KINDS = [
         "transactional_id",
         f"{_PRODUCER} {_CLUSTER} InvalidTransactionTimeout RequestTimedOut",
     ),
-    RequestKind(24, "AddPartitionsToTxn", f"transactional_id {_PARTITION}", f"{_PRODUCER} {_TOPIC}"),
+    RequestKind(
+        24, "AddPartitionsToTxn", f"transactional_id {_PARTITION}", f"{_PRODUCER} {_TOPIC}"
+    ),
     RequestKind(
         25, "AddOffsetsToTxn", "transactional_id group", f"{_PRODUCER} GroupAuthorizationFailed"
     ),
@@ -303,7 +309,9 @@ _BETWEEN_NODES = [
     RequestKind(82, "UpdateRaftVoter", "", _VOTERS),
     RequestKind(56, "AlterPartition", "", _OF_BROKER),
     RequestKind(58, "Envelope", "", f"{_CLUSTER} NotController"),
-    RequestKind(62, "BrokerRegistration", "", f"{_QUORUM} NotController DuplicateBrokerRegistration"),
+    RequestKind(
+        62, "BrokerRegistration", "", f"{_QUORUM} NotController DuplicateBrokerRegistration"
+    ),
     RequestKind(63, "BrokerHeartbeat", "", _OF_BROKER),
     RequestKind(67, "AllocateProducerIds", "", _OF_BROKER),
     RequestKind(70, "ControllerRegistration", "", f"{_CLUSTER} NotController"),
@@ -375,7 +383,9 @@ def error_of(kind: RequestKind, error: ErrorChoice) -> tuple[type[errors.KafkaEr
     (<class 'pabal.errors.NotEnoughReplicasError'>, False)
     """
     # The errors of kafka-python and aiokafka have their code as errno.
-    code = getattr(error, "code", getattr(error, "errno", None)) if isinstance(error, type) else error
+    code = (
+        getattr(error, "code", getattr(error, "errno", None)) if isinstance(error, type) else error
+    )
     if isinstance(code, str):
         found = _ERRORS.get(_plain(code))
     elif isinstance(code, int) and not isinstance(code, bool):

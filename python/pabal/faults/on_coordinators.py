@@ -31,7 +31,7 @@ class CoordinatorFaults(FaultTarget):
         """Start a rebalance: the members give up their partitions, and are assigned them again.
 
         Each member learns of it by its next heartbeat, which a classic one may send only after
-        ``heartbeat.interval.ms``. Classic members with a cooperative assignor keep their partitions.
+        ``heartbeat.interval.ms``. Those with a cooperative assignor keep their partitions.
 
         Raises
         ------
@@ -177,7 +177,9 @@ class CoordinatorFaults(FaultTarget):
         count = len(self._admin().describe_topic(topic, time_until(deadline)).partitions)
         indexes = sorted({_coordinating_partition(name, count) for name in names})
         leaders = [self._move(topic, index, deadline) for index in indexes]
-        self._table.note(call_text("move_coordinator", group=group, transactional_id=transactional_id))
+        self._table.note(
+            call_text("move_coordinator", group=group, transactional_id=transactional_id)
+        )
         return leaders[0]
 
     def move_leader(self, topic: str, partition: int = 0, *, timeout: Duration = 30.0) -> int:
@@ -235,7 +237,9 @@ class CoordinatorFaults(FaultTarget):
                 raise TimeoutError(f"broker {broker.id} has not learned of the new leader in time")
         return successor
 
-    def _groups(self, name: str, deadline: float, *, is_live: bool = True) -> list[GroupDescription]:
+    def _groups(
+        self, name: str, deadline: float, *, is_live: bool = True
+    ) -> list[GroupDescription]:
         """The groups that a pattern selects; with ``is_live``, those with members."""
         admin, wanted = self._admin(), pattern(text(name, "group"), "group")
         listed = admin.list_groups(time_until(deadline))
@@ -258,12 +262,16 @@ class CoordinatorFaults(FaultTarget):
             one["transactionalId"]: broker.id
             for broker in self.brokers
             if broker.is_running and not broker.is_paused
-            for one in self._send(broker.id, "ListTransactions", request, deadline)["transactionStates"]
+            for one in self._send(broker.id, "ListTransactions", request, deadline)[
+                "transactionStates"
+            ]
         }
         found = {one: broker for one, broker in known.items() if is_selected(one, by=wanted)}
         if not found:
             what = "has an open transaction" if state else "is known"
-            raise ValueError(f"no producer with the transactional id {name} {what}{_only([*known])}")
+            raise ValueError(
+                f"no producer with the transactional id {name} {what}{_only([*known])}"
+            )
         return found
 
     def _send(

@@ -99,7 +99,9 @@ class RequestFaults(FaultTarget):
         effect = {
             "error": chosen.code,
             "fails_whole_request": is_whole,
-            "is_carried_out": by_default if carried_out is None else flag(carried_out, "carried_out"),
+            "is_carried_out": by_default
+            if carried_out is None
+            else flag(carried_out, "carried_out"),
         }
         options = {"error": short_name(chosen), "times": times, "carried_out": carried_out}
         text = call_text("fail", kind.name, **options, **selection)
@@ -151,7 +153,7 @@ class RequestFaults(FaultTarget):
     def before(
         self, request: str, *, do: Callable[[], object], **selection: Unpack[Selection]
     ) -> Fault:
-        """Hold the next such request, call ``do`` in another thread, and then let the request go on.
+        """Hold the next such request, call ``do`` in another thread, and let the request go on.
 
         This puts any other fault at an exact place in the application's work. The selection is that
         of `fail`. An exception of ``do`` is raised when the fault ends.
@@ -164,7 +166,7 @@ class RequestFaults(FaultTarget):
         """
         if not callable(do):
             raise TypeError(
-                f"do must be callable, not {type(do).__name__}: write do=lambda: cluster.rebalance(…)"
+                f"do must be callable, not {type(do).__name__}: write do=lambda: …"
             )
         kind = request_kind(request)
         text = call_text("before", kind.name, **selection)
@@ -207,7 +209,12 @@ class RequestFaults(FaultTarget):
         """
         clients = self._clients(None, broker)
         rows = [
-            {"api": request_kind(name).key, "error": error.code, "fails_whole_request": True, **clients}
+            {
+                "api": request_kind(name).key,
+                "error": error.code,
+                "fails_whole_request": True,
+                **clients,
+            }
             for name, error in _OF_FULL_DISK.items()
         ]
         return self._table.add("fail", call_text("fill_disk", broker=broker), *rows)
@@ -236,7 +243,9 @@ class RequestFaults(FaultTarget):
             requests, _ = read_requests(table.file, start)
             if same := [one for one in requests if one.name == kind.name]:
                 shown = Requests(same[-_REQUESTS_SHOWN:])
-                return f"; it selects none of the {kind.name} requests, of which the last are\n{shown}"
+                return (
+                    f"; it selects none of the {kind.name} requests, of which the last are\n{shown}"
+                )
             others = ", ".join(dict.fromkeys(requests.names)) or "no request"
             return f"; the brokers have answered {others}"
 

@@ -6,7 +6,6 @@ there would duplicate input or repeat output, and blame a correct application.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -180,7 +179,8 @@ def _patterns(names: Iterable[str], known: Iterable[str], later: Iterable[str]) 
         if name in later:
             found[name] = name
             continue
-        shared = max((os.path.commonprefix([name, one]) for one in later), key=len, default="")
+        ends = range(len(name), -1, -1)
+        shared = next((name[:at] for at in ends for one in later if one.startswith(name[:at])), "")
         prefix = re.sub(r"[0-9a-fA-F]*$", "", shared) + "*"  # Random parts may begin alike.
         if not any(is_selected(one, by=prefix) for one in known if one not in wanted):
             found[name] = prefix

@@ -72,7 +72,10 @@ class FaultTarget(ABC):
 
     def _broker_id(self, broker: int) -> int:
         """Return the id if the cluster has such a broker."""
-        wanted, ids = whole(broker, "a broker's id", -INT32, INT32), [one.id for one in self.brokers]
+        wanted, ids = (
+            whole(broker, "a broker's id", -INT32, INT32),
+            [one.id for one in self.brokers],
+        )
         if wanted in ids:
             return wanted
         if wanted == 0:

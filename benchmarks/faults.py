@@ -1,0 +1,86 @@
+"""What faults cost: setting one, a round of the search, and a produce request beside them.
+
+The requests are small, so that the hook weighs most, and come from a client on the
+server's core. The servers take turns, and each figure is divided by that of the same turn.
+"""
+
+from __future__ import annotations
+
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import ExitStack
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pabal
+from benchmarks.load import loading
+from benchmarks.raw import CORES
+from benchmarks.report import Report
+from benchmarks.request_cost import WORKLOADS
+from benchmarks.targets import Brokers, pinned_pabal
+from benchmarks.workload import Workload
+
+EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
+ROUNDS = 20
+RUNS_WITHOUT_FAULTS = 3  # Of a test under the search.
+TURNS = 5
+
+
+def setting(report: Report) -> None:
+    """Measures a block that is empty, on three brokers."""
+    for isolation in ("thread", "process"):
+        with pabal.Cluster(3, isolation=isolation) as cluster:
+            taken = []
+            for _ in range(1000):
+                began = time.perf_counter()
+                cluster.fail("Produce", topic="orders", error="NotEnoughReplicas").end()
+                taken.append((time.perf_counter() - began) * 1000)
+        report.add(f"set and end a fault, {isolation}, ms", "pabal", statistics.mean(taken), "≤ 1")
+
+
+def searching(report: Report) -> None:
+    """Measures the corrected applications of the manual."""
+    for name in ("payment", "order", "sale"):
+        with tempfile.NamedTemporaryFile() as results:
+            options = ["-k", f"{name} and corrected", f"--junitxml={results.name}"]
+            command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *options]
+            environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}
+            subprocess.run(command, cwd=EXAMPLES, env=environment, capture_output=True, check=True)
+            seconds = float(ElementTree.parse(results.name).getroot()[0].attrib["time"])
+        report.add(f"a round, {name}s, s", "pabal", seconds / (ROUNDS + RUNS_WITHOUT_FAULTS), "≤ 1")
+
+
+def microseconds(server: Brokers, workload: Workload) -> float:
+    """The server's processor time for a request."""
+    with loading(server, workload, CORES[:1]) as clients:
+        clients.measure(0.1)
+        figures = clients.measure(0.5).throughput()
+    return figures["server_cores"] * 1e6 / figures["requests"]
+
+
+def requests(report: Report) -> None:
+    """Compares a server that accepts faults, and so logs requests, with one that does not."""
+    with ExitStack() as stack:
+        file = stack.enter_context(tempfile.NamedTemporaryFile())
+        plain = stack.enter_context(pinned_pabal(CORES[:1]))
+        hooked = stack.enter_context(pinned_pabal(CORES[:1], arguments=[f"--faults={file.name}"]))
+        for name in ("one record", "one record, 64 in flight", "16 KB batch"):
+            for _ in range(TURNS):
+                without = microseconds(plain, WORKLOADS[name])
+                ratio = microseconds(hooked, WORKLOADS[name]) / without
+                report.add(f"{name}: µs without --faults", "pabal", without)
+                report.add(f"{name}: times that, with --faults", "pabal", ratio)
+
+
+def run(runs: int) -> None:
+    """Prints the table."""
+    report = Report("Faults")
+    for _ in range(runs):
+        setting(report)
+        searching(report)
+        requests(report)
+    report.print()
