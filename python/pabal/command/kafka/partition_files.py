@@ -1,4 +1,4 @@
-"""The JSON files in which Kafka's tools take a list of partitions."""
+"""The JSON files in which Kafka's tools take a list of partitions or topics."""
 
 from __future__ import annotations
 
@@ -10,46 +10,72 @@ from pabal.arguments import INT32, text, whole
 from pabal.errors import PabalError
 from pabal.properties import read_text
 
-__all__ = ["read_partitions"]
+__all__ = ["read_partitions", "read_topics"]
 
+_Entry = dict[str, Any]
+_Key = TypeVar("_Key", bound=tuple[object, ...])
 _Value = TypeVar("_Value")
 
 
 def read_partitions(
-    path: str, example: str, value_of: Callable[[dict[str, Any]], _Value]
+    path: str, example: str, value_of: Callable[[_Entry], _Value]
 ) -> dict[tuple[str, int], _Value]:
     """The partitions of a file, each with what ``value_of`` takes from its entry.
 
     The message for an invalid file ends with ``example``.
     """
+    return _read(path, example, "partitions", _partition_of, value_of)
+
+
+def read_topics(path: str, example: str) -> list[str]:
+    """The topics of a file. The message for an invalid file ends with ``example``."""
+    return [topic for (topic,) in _read(path, example, "topics", _topic_of, lambda _entry: None)]
+
+
+def _topic_of(entry: _Entry) -> tuple[str]:
+    return (text(entry["topic"], "topic"),)
+
+
+def _partition_of(entry: _Entry) -> tuple[str, int]:
+    return *_topic_of(entry), whole(entry["partition"], "partition", 0, INT32)
+
+
+def _read(
+    path: str,
+    example: str,
+    field: str,
+    key_of: Callable[[_Entry], _Key],
+    value_of: Callable[[_Entry], _Value],
+) -> dict[_Key, _Value]:
     content = read_text(path)
     try:
-        return _partitions_in(json.loads(content), value_of)
+        return _values_in(_entries_in(json.loads(content), field), key_of, value_of)
     except (ValueError, RecursionError) as error:
         raise PabalError(f"{path}: {error}; expected {example}") from error
 
 
-def _partitions_in(
-    document: object, value_of: Callable[[dict[str, Any]], _Value]
-) -> dict[tuple[str, int], _Value]:
+def _entries_in(document: object, field: str) -> list[_Entry]:
     match document:
         case {"version": version} if version != 1:
             raise ValueError(f"version {version!r} is not supported")
-        case {"partitions": list(entries)}:
-            pass
+        case dict() if isinstance(entries := document.get(field), list):
+            return entries
         case _:
-            raise ValueError('no list of "partitions"')
+            raise ValueError(f'no list of "{field}"')
+
+
+def _values_in(
+    entries: list[_Entry], key_of: Callable[[_Entry], _Key], value_of: Callable[[_Entry], _Value]
+) -> dict[_Key, _Value]:
     values = {}
     for number, entry in enumerate(entries, 1):
         try:
-            topic = text(entry["topic"], "topic")
-            index = whole(entry["partition"], "partition", 0, INT32)
-            value = value_of(entry)
+            key, value = key_of(entry), value_of(entry)
         except KeyError as missing:
             raise ValueError(f"entry {number} has no {missing}") from None
         except (TypeError, ValueError) as error:
             raise ValueError(f"entry {number}: {error}") from error
-        if (topic, index) in values:
-            raise ValueError(f"entry {number} repeats {topic}-{index}")
-        values[topic, index] = value
+        if key in values:
+            raise ValueError(f"entry {number} repeats {'-'.join(map(str, key))}")
+        values[key] = value
     return values

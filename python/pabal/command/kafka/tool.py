@@ -62,6 +62,7 @@ _TOOLS = (
     "kafka-log-dirs",
     "kafka-metadata-quorum",
     "kafka-producer-perf-test",
+    "kafka-reassign-partitions",
     "kafka-server-start",
     "kafka-storage",
     "kafka-streams-application-reset",
@@ -73,7 +74,6 @@ _INSTEAD = {
     "kafka-broker-api-versions": "pabal cluster describe",
     "kafka-groups": "pabal group list",
     "kafka-metadata-shell": "pabal dump",
-    "kafka-reassign-partitions": "pabal.Admin.alter_partition_reassignments",
     "kafka-server-stop": "SIGTERM",
 }
 CONFIG_SOURCES = {
