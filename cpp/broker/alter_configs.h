@@ -12,6 +12,7 @@
 #include "broker/control_calls.h"
 #include "broker/security.h"
 #include "controller/configs.h"
+#include "metadata/cordon.h"
 #include "metadata/record.h"
 
 namespace pabal::broker {
@@ -62,6 +63,14 @@ auto changes_of_broker(const Context& context, const std::string& id, Request me
     return changes;
 }
 
+inline Status check_cordon(const Context& context,
+                           const std::map<std::string, std::optional<std::string>>& changes) {
+    const auto change = changes.find(std::string(metadata::cordon_setting));
+    if (change == changes.end() || !change->second) return Status();
+    PABAL_TRY(metadata::cordoned_paths(context.config, *change->second));
+    return Status();
+}
+
 template <class Response, class Request>
 io::Task<Response> alter_configs(Context* context, RequestContext* request, Request message) {
     const Access access(context, request);
@@ -72,8 +81,10 @@ io::Task<Response> alter_configs(Context* context, RequestContext* request, Requ
     });
     reject_other_brokers(*context, *request, &message, &response);
     auto changes = changes_of_broker(*context, own, message);
-    if (context->security && !changes.empty()) {
-        const Status valid = co_await context->security->validate(std::move(changes));
+    if (!changes.empty()) {
+        Status valid = check_cordon(*context, changes);
+        if (valid.ok() && context->security)
+            valid = co_await context->security->validate(std::move(changes));
         reject_resources(&message, &response, [&](std::int8_t type, const std::string& name) {
             return is_one_broker(type, name) && name == own ? valid : Status();
         });

@@ -5,6 +5,7 @@
 
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
+#include "metadata/cordon.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "runtime/membership/controller_link.h"
@@ -16,10 +17,8 @@ namespace {
 std::vector<BrokerId> brokers_for_new_replicas(const metadata::ClusterImage& image) {
     std::vector<BrokerId> brokers;
     for (const auto& [id, broker] : image.brokers()) {
-        const auto& cordoned = broker.cordoned_directories;
-        const bool closed =
-            cordoned && !cordoned->empty() && cordoned->size() >= broker.directories.size();
-        if (!broker.fenced && !broker.in_controlled_shutdown && !closed) brokers.push_back(id);
+        if (broker.fenced || broker.in_controlled_shutdown) continue;
+        if (!metadata::is_cordoned(image, id)) brokers.push_back(id);
     }
     return brokers;
 }

@@ -6,6 +6,7 @@
 
 #include "base/probe.h"
 #include "controller/leadership.h"
+#include "metadata/cordon.h"
 
 namespace pabal::controller {
 namespace {
@@ -180,6 +181,15 @@ Outcome<wire::BrokerHeartbeatResponse> heartbeat(const wire::BrokerHeartbeatRequ
     // one.
     if (outcome.records.empty())
         lose_directories(broker, request.offline_log_dirs, config, image, outcome.records);
+    const auto& cordoned = request.cordoned_log_dirs;
+    if (cordoned && image.metadata_version() >= metadata::cordoned_directories_level &&
+        *cordoned != broker.cordoned_directories.value_or(std::vector<DirectoryId>())) {
+        wire::BrokerRegistrationChangeRecord change;
+        change.broker_id = broker.id;
+        change.broker_epoch = broker.epoch;
+        change.cordoned_log_dirs = cordoned;
+        outcome.records.emplace_back(std::move(change));
+    }
     return outcome;
 }
 

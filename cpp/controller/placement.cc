@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/shuffle.h"
+#include "metadata/cordon.h"
 
 namespace pabal::controller {
 namespace {
@@ -37,7 +38,12 @@ Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image
                                              int replication_factor, Prng& random) {
     std::map<std::optional<std::string>, Rack> by_name;
     std::size_t active_count = 0;
+    std::size_t cordoned_count = 0;
     for (const auto& [id, broker] : image.brokers()) {
+        if (metadata::is_cordoned(image, id)) {
+            ++cordoned_count;
+            continue;
+        }
         Rack& rack = by_name[broker.rack];
         if (is_active(image, id)) {
             rack.active.push_back(id);
@@ -48,12 +54,17 @@ Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image
     }
     if (active_count == 0)
         return Error{ErrorCode::invalid_replication_factor,
-                     "No broker can take replicas now: all are fenced or shutting down."};
+                     "No broker can take replicas now: all are fenced, cordoned or shutting down."};
     if (static_cast<std::size_t>(replication_factor) > image.brokers().size())
         return Error{ErrorCode::invalid_replication_factor,
                      "Replication factor " + std::to_string(replication_factor) +
                          " is larger than the number of registered brokers, " +
                          std::to_string(image.brokers().size()) + "."};
+    if (static_cast<std::size_t>(replication_factor) > image.brokers().size() - cordoned_count)
+        return Error{ErrorCode::invalid_replication_factor,
+                     "Replication factor " + std::to_string(replication_factor) +
+                         " is larger than the number of brokers that are not cordoned, " +
+                         std::to_string(image.brokers().size() - cordoned_count) + "."};
     std::vector<Rack> racks;
     for (auto& [name, rack] : by_name) {
         shuffle(rack.active, random);
@@ -77,6 +88,13 @@ Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image
         first_rack = (first_rack + 1) % racks.size();
     }
     return placed;
+}
+
+Status check_not_cordoned(const metadata::ClusterImage& image, BrokerId broker) {
+    if (!metadata::is_cordoned(image, broker)) return {};
+    return Error{ErrorCode::invalid_replica_assignment,
+                 "An assignment names broker " + std::to_string(broker.value()) +
+                     ", whose log directories are all cordoned (cordoned.log.dirs)."};
 }
 
 DirectoryId place_directory(const metadata::ClusterImage& image, BrokerId broker, Prng& random) {

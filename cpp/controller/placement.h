@@ -1,6 +1,6 @@
 // Assigns the replicas of new partitions to racks in turn, and within a rack to its brokers in
 // turn, from a random start, so that leaders and replicas are spread evenly. Fenced brokers come
-// last and never lead.
+// last and never lead; cordoned ones get nothing.
 #pragma once
 
 #include <vector>
@@ -22,6 +22,9 @@ bool is_active(const metadata::ClusterImage& image, BrokerId broker);
 // INVALID_REPLICATION_FACTOR if there are too few brokers or none is active.
 Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image, std::size_t count,
                                              int replication_factor, Prng& random);
+
+// Checks whether a registered broker may be named for a new replica.
+Status check_not_cordoned(const metadata::ClusterImage& image, BrokerId broker);
 
 // Returns the log directory of a new replica on `broker`: a random one of those that are not
 // cordoned. All zero if the broker has not registered any; it then chooses itself.

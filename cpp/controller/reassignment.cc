@@ -68,6 +68,8 @@ Result<Change> start(const TopicImage& topic, PartitionIndex index, const Replic
             return invalid("An assignment names " + broker + ", which is not registered.");
         if (std::count(target.begin(), target.end(), target[i]) > 1)
             return invalid("An assignment names " + broker + " more than once.");
+        if (std::ranges::count(partition.replicas, target[i]) == 0)
+            PABAL_TRY(check_not_cordoned(image, target[i]));
     }
     // The number of replicas after an ongoing reassignment.
     const std::size_t size = is_reassigned(partition)

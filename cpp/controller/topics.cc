@@ -60,6 +60,7 @@ Status check_manual_replicas(const ClusterImage& image, const Replicas& replicas
         if (!seen.insert(broker).second)
             return invalid("An assignment names broker " + std::to_string(broker.value()) +
                            " more than once.");
+        PABAL_TRY(check_not_cordoned(image, broker));
     }
     if (replication_factor && replicas.size() != *replication_factor)
         return invalid("An assignment names " + counted(replicas.size(), "replica") +

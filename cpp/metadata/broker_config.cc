@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/assert.h"
+#include "metadata/cordon.h"
 #include "metadata/ip_address.h"
 #include "security/text.h"
 #include "wire/config_table.h"
@@ -418,6 +419,7 @@ Status BrokerConfig::settle_directories() {
     if (log_directories_.empty()) return invalid("log.dirs names no directory");
     metadata_log_directory_ = text("metadata.log.dir");
     if (metadata_log_directory_.empty()) metadata_log_directory_ = log_directories_.front();
+    PABAL_TRY(cordoned_paths(*this, text(cordon_setting)));
     return {};
 }
 

@@ -5,6 +5,7 @@
 #include <type_traits>
 
 #include "base/varint.h"
+#include "metadata/cordon.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -18,7 +19,6 @@ constexpr std::int16_t controlled_shutdown_level = 7;    // 3.3-IV3
 constexpr std::int16_t migration_level = 8;              // 3.4-IV0
 constexpr std::int16_t directory_assignment_level = 17;  // 3.7-IV2
 constexpr std::int16_t eligible_replicas_level = 23;     // 4.0-IV1
-constexpr std::int16_t cordoned_directories_level = 30;  // 4.3-IV0
 
 template <class Kind>
 int version_of(const Kind&, std::int16_t) {

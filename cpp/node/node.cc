@@ -14,6 +14,7 @@
 #include "io/gate.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
+#include "metadata/cordon.h"
 #include "node/broker_shard.h"
 #include "node/health.h"
 #include "node/log_directories.h"
@@ -361,6 +362,14 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     broker_options.endpoints = std::move(endpoints);
     for (const auto& directory : first->partitions->log_directories())
         if (directory->online()) broker_options.directories.push_back(directory->id);
+    broker_options.cordoned = [this] {
+        std::vector<DirectoryId> cordoned;
+        for (const auto& directory : first->partitions->log_directories()) {
+            if (metadata::is_cordoned(config, *publisher->image(), directory->path))
+                cordoned.push_back(directory->id);
+        }
+        return cordoned;
+    };
     broker_options.previous_epoch = first->partitions->previous_broker_epoch();
     lifecycle = std::make_unique<runtime::BrokerLifecycle>(&ports.clock, &config, controller.get(),
                                                            link.get(), publisher.get(), &log,

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pabal import (
         aio,
+        balancing,
         connect,
         errors,
         explore,
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     )
     from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
-    from pabal.cluster import Broker, Clock, Cluster, PartitionState, Security, Topic
+    from pabal.cluster import Broker, Clock, Cluster, PartitionState, Rack, Security, Topic
     from pabal.consumer import Consumer
     from pabal.faults import Fault
     from pabal.group import Group
@@ -52,6 +53,7 @@ __all__ = [
     "InvariantViolated",
     "PartitionState",
     "Producer",
+    "Rack",
     "Record",
     "RecordMetadata",
     "Security",
@@ -62,6 +64,7 @@ __all__ = [
     "TopicPartition",
     "__version__",
     "aio",
+    "balancing",
     "connect",
     "errors",
     "explore",
@@ -88,6 +91,7 @@ _ORIGINS = {
     "InvariantViolated": "pabal.simulation",
     "PartitionState": "pabal.cluster",
     "Producer": "pabal.producer",
+    "Rack": "pabal.cluster",
     "Record": "pabal.records",
     "RecordMetadata": "pabal.producer",
     "Security": "pabal.cluster",

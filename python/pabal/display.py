@@ -19,6 +19,8 @@ __all__ = [
     "plot_axes",
     "printable",
     "rich_table",
+    "size_text",
+    "text_table",
 ]
 
 # Okabe and Ito's colors, which color-blind people can tell apart.
@@ -88,6 +90,36 @@ def printable(value: object) -> str:
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
+
+
+def size_text(size_bytes: int | None) -> str:
+    """A size in the largest unit that fits; a dash if it is unknown.
+
+    Examples
+    --------
+    >>> size_text(900), size_text(3 * 2**29), size_text(None)
+    ('900 B', '1.5 GiB', '-')
+    """
+    if size_bytes is None:
+        return "-"
+    for power, prefix in reversed(list(enumerate("KMGTPE", 1))):
+        if size_bytes >= 1024**power:
+            return f"{size_bytes / 1024**power:.1f} {prefix}iB"
+    return f"{size_bytes} B"
+
+
+def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """A table as text, with headings in capitals.
+
+    Examples
+    --------
+    >>> print(text_table(["topic", "records"], [["payments", "7"]]))
+    TOPIC     RECORDS
+    payments  7
+    """
+    lines = [[column.upper() for column in columns], *([*map(printable, row)] for row in rows)]
+    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+    return "\n".join("  ".join(map(str.ljust, line, widths)).rstrip() for line in lines)
 
 
 def percent(share: float) -> str:

@@ -14,8 +14,8 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests
 ================================  ==========================================================
 
-``@pytest.mark.pabal(config=…, isolation=…, brokers=…, port=…, fresh=…)`` sets the options of a
-test's clusters; tests with equal options share ``pabal_cluster``. The ini options ``pabal_config``,
+``@pytest.mark.pabal(config=…, isolation=…, brokers=…, racks=…, port=…, fresh=…)`` sets the options
+of a test's clusters; tests with equal options share ``pabal_cluster``. The ini options ``pabal_config``,
 ``pabal_isolation``, ``pabal_brokers``, ``pabal_port`` and ``pabal_fresh`` set the defaults.
 ``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the options of ``pabal_topic``, and
 ``@pytest.mark.pabal_security(…)`` the `pabal.Security` of ``pabal_secure_cluster``. In a test
@@ -38,7 +38,7 @@ from __future__ import annotations
 
 import re
 import uuid
-from collections.abc import Generator, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, cast
 from weakref import WeakKeyDictionary
@@ -97,6 +97,7 @@ class ClusterFactory(Protocol):
         brokers: int | None = None,
         *,
         port: Ports = None,
+        racks: Iterable[str] | None = None,
         config: Mapping[str, object] | None = None,
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
@@ -133,6 +134,7 @@ class AsyncClusterFactory(Protocol):
         brokers: int | None = None,
         *,
         port: Ports = None,
+        racks: Iterable[str] | None = None,
         config: Mapping[str, object] | None = None,
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
@@ -355,6 +357,7 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         brokers: int | None = None,
         *,
         port: Ports = None,
+        racks: Iterable[str] | None = None,
         config: Mapping[str, object] | None = None,
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
@@ -367,7 +370,9 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
             security = _security(request)
         if port is None:
             port = defaults.pop("port", None)
-        arguments = _overridden(defaults, brokers=brokers, config=config, isolation=isolation)
+        arguments = _overridden(
+            defaults, brokers=brokers, racks=racks, config=config, isolation=isolation
+        )
         arguments.update(port=port, data_dir=data_dir, security=security)
         cluster = Cluster(**arguments)
         used.clusters.append(cluster)
@@ -422,6 +427,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
         brokers: int | None = None,
         *,
         port: Ports = None,
+        racks: Iterable[str] | None = None,
         config: Mapping[str, object] | None = None,
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
@@ -433,6 +439,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
             pabal_cluster_factory,
             brokers,
             port=port,
+            racks=racks,
             config=config,
             isolation=isolation,
             data_dir=data_dir,

@@ -83,8 +83,12 @@ BORDERS = {
 # import the top-level modules; of those, only the ones in ENTRY_MODULES import a subpackage. The
 # ones in SHARED count as top-level modules.
 SUBPACKAGES: dict[str, set[str]] = {
-    "cluster": {"connect", "faults", "files", "registry"},
-    "command": {"cluster", "connect", "faults", "files", "registry", "rows", "streams"},
+    "balancing": set(),
+    "cluster": {"balancing", "connect", "faults", "files", "registry"},
+    "command": {
+        *("balancing", "cluster", "connect", "faults"),
+        *("files", "registry", "rows", "streams"),
+    },
     "connect": {"internal_topics", "rows"},
     "explore": set(),
     "faults": set(),

@@ -2,12 +2,13 @@
 // topics are null, returns all partitions.
 //
 // 3     a top-level error · 4 total and usable bytes (KIP-827)
-// 5     cordoned directories (KIP-1066), which are not supported
+// 5     cordoned directories (KIP-1066)
 #include <map>
 #include <set>
 
 #include "broker/dispatch.h"
 #include "io/ports.h"
+#include "metadata/cordon.h"
 #include "runtime/partitions/partitions.h"
 #include "wire/describe_log_dirs.h"
 
@@ -96,6 +97,8 @@ io::Task<wire::DescribeLogDirsResponse> handle_describe_log_dirs(
             request->failed(result.error_code);
             continue;
         }
+        result.is_cordoned =
+            metadata::is_cordoned(context->config, *context->image(), directory->path);
         result.total_bytes = space.total;
         result.usable_bytes = space.usable;
         for (const auto& [name, partitions] : described[directory->index]) {

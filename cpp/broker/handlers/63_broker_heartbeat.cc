@@ -2,7 +2,7 @@
 // it wants to shut down (KIP-631). When the heartbeats' connection ends, the active controller
 // checks at once whether the broker is still alive.
 //
-// 1     failed directories (KIP-858) · 2 cordoned directories, which are not supported
+// 1     failed directories (KIP-858) · 2 cordoned directories (KIP-1066)
 #include "broker/control_calls.h"
 #include "broker/dispatch.h"
 #include "wire/broker_heartbeat.h"

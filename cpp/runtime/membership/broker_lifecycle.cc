@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "metadata/cordon.h"
 #include "wire/broker_registration.h"
 
 namespace pabal::runtime {
@@ -41,6 +42,18 @@ bool BrokerLifecycle::serves() const {
     return registered_ && self && self->epoch == epoch_ && !self->fenced;
 }
 
+std::optional<std::vector<DirectoryId>> BrokerLifecycle::cordon_to_report() const {
+    const metadata::ClusterImage& image = *publisher_->image();
+    const metadata::BrokerImage* self = image.broker(config_->node_id());
+    if (!options_.cordoned || !self ||
+        image.metadata_version() < metadata::cordoned_directories_level)
+        return std::nullopt;
+    std::vector<DirectoryId> cordoned = options_.cordoned();
+    if (cordoned == self->cordoned_directories.value_or(std::vector<DirectoryId>()))
+        return std::nullopt;
+    return cordoned;
+}
+
 bool BrokerLifecycle::is_alone() const {
     for (const auto& [id, broker] : publisher_->image()->brokers())
         if (id != config_->node_id() && !broker.fenced) return false;
@@ -57,6 +70,7 @@ void BrokerLifecycle::published() {
     // A fenced broker reports at once that it has caught up, and one in shutdown that it has
     // applied the change.
     if (registered_ && (!self || self->fenced || want_shut_down_)) heartbeat_due_ = true;
+    if (registered_ && cordon_to_report()) heartbeat_due_ = true;
     // Brokers in controlled shutdown wait until all others have applied that.
     std::set<BrokerId> leaving;
     for (const auto& [id, broker] : image->brokers())
@@ -162,6 +176,7 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
     request.current_metadata_offset = publisher_->image()->offset();
     request.want_shut_down = want_shut_down_;
     request.want_fence = want_fence_;
+    request.cordoned_log_dirs = cordon_to_report();
     const std::size_t reported = failed_directories_.size();
     for (DirectoryId directory : failed_directories_) request.offline_log_dirs.push_back(directory);
     heartbeat_due_ = false;
@@ -192,7 +207,7 @@ io::Task<void> BrokerLifecycle::send_heartbeats() {
         }
         // A single-node cluster skips heartbeats.
         const bool skips_heartbeats = controller_->active() && is_alone() && serves();
-        if (!skips_heartbeats || want_shut_down_ || !failures_reported_) {
+        if (!skips_heartbeats || want_shut_down_ || !failures_reported_ || cordon_to_report()) {
             auto end = co_await send_heartbeat();
             if (end) may_end_ = true;
         } else {

@@ -17,6 +17,8 @@
 
 #include <functional>
 #include <memory>
+#include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -48,6 +50,8 @@ public:
         std::vector<metadata::Endpoint> endpoints;  // With the ports in use.
         std::vector<DirectoryId> directories;
         BrokerEpoch previous_epoch{-1};  // Of the last run, if it ended with a clean shutdown.
+        // Returns the directories that are cordoned now.
+        std::function<std::vector<DirectoryId>()> cordoned;
     };
     // All arguments outlive this object.
     BrokerLifecycle(io::Clock* clock, const metadata::BrokerConfig* config, Controller* controller,
@@ -80,6 +84,8 @@ private:
     io::Task<void> send_heartbeats();
     io::Task<void> pause(Duration time);
     void published();
+    // Returns the cordoned directories, if the controller has others.
+    std::optional<std::vector<DirectoryId>> cordon_to_report() const;
     bool serves() const;
     bool is_alone() const;
     void wake();

@@ -3,7 +3,8 @@
 from pabal.cluster.broker import Broker
 from pabal.cluster.clock import Clock
 from pabal.cluster.cluster import Cluster
+from pabal.cluster.racks import Rack
 from pabal.cluster.security import Security
 from pabal.cluster.topic import PartitionState, Topic
 
-__all__ = ["Broker", "Clock", "Cluster", "PartitionState", "Security", "Topic"]
+__all__ = ["Broker", "Clock", "Cluster", "PartitionState", "Rack", "Security", "Topic"]

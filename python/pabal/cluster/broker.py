@@ -82,6 +82,11 @@ class Broker(Connected):
         return self._id
 
     @property
+    def rack(self) -> str | None:
+        """The broker's rack (``broker.rack``)."""
+        return self._config.get("broker.rack")
+
+    @property
     def address(self) -> str:
         """``host:port`` of the listener for clients. Restarts do not change it."""
         return self._listeners.main.address

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Callable, Iterable, Mapping
+import shutil
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
-from pabal import _core, ending
-from pabal.arguments import INT32, items, mapping_of, text, topic_count, whole
+from pabal import _core, admin_requests, ending
+from pabal.arguments import flag, items, mapping_of, text, topic_count
+from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
 from pabal.cluster.access import ClusterAccess
 from pabal.cluster.broker import Broker, BrokerRun, Isolation
 from pabal.cluster.clients import ClusterClients
@@ -22,6 +24,8 @@ from pabal.cluster.network import BrokerNetwork
 from pabal.cluster.overview import overview_html
 from pabal.cluster.process import ServerProcess
 from pabal.cluster.quorum import MetadataQuorum
+from pabal.cluster.racks import Rack, rack_name, rack_names
+from pabal.cluster.roster import Roster
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
@@ -43,6 +47,8 @@ __all__ = ["Cluster"]
 
 T = TypeVar("T")
 
+_TIMEOUT = 30.0
+
 
 class Cluster(ClusterClients, ClusterAccess, FaultInjection):
     """A cluster of brokers on loopback ports, which runs until it is closed.
@@ -55,13 +61,16 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
     port : int or list of int, optional
         The port for clients, for programs with a built-in address. Further brokers take the
         following ports, unless a list has one for each. By default, free ports are chosen.
+    racks : list of str, optional
+        The names of racks or data centres, which the brokers take in turn. The replicas of each
+        partition are spread over them.
     isolation : {"thread", "process"}
         Whether brokers are threads of this process, or server processes of their own, which
         `Broker.kill` ends by SIGKILL.
     data_dir : path, optional
         Where the brokers keep their data. A cluster that is opened there later finds everything
-        again, including brokers that were added to the quorum. Without it, a temporary directory is
-        used and removed at the end.
+        again, and has the brokers that were added and lacks those that were removed. Without it, a
+        temporary directory is used and removed at the end.
     config : mapping, optional
         Broker properties under Kafka's names, e.g. ``{"num.partitions": 3}``. With several brokers,
         topics have up to three replicas by default (``default.replication.factor``,
@@ -97,6 +106,7 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         brokers: int = 1,
         *,
         port: Ports = None,
+        racks: Iterable[str] | None = None,
         isolation: Isolation = "thread",
         data_dir: str | os.PathLike[str] | None = None,
         config: Mapping[str, object] | None = None,
@@ -112,6 +122,9 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         properties = broker_properties(
             {} if config is None else mapping_of(config, "config by Kafka's names")
         )
+        if racks is not None and "broker.rack" in properties:
+            raise ValueError("config cannot have broker.rack together with racks=: use one of them")
+        first_racks = {} if racks is None else dict(enumerate(rack_names(racks, brokers)))
         if data_dir is not None and not isinstance(data_dir, str | os.PathLike):
             raise TypeError(f"data_dir must be a path, got {type(data_dir).__name__}")
         if data_dir is not None and "\0" in os.fspath(data_dir):
@@ -123,6 +136,7 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         deadline = monotonic() + seconds(timeout, "timeout")
         super().__init__()
         self._pid = os.getpid()
+        self._has_chosen_id = self._layout.first_id != 0
         self._isolation = isolation
         self._directory = ClusterDirectory(data_dir)
         if security is not None:
@@ -133,6 +147,7 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
                 f"the cluster in {self.data_dir} is secured: pass security=pabal.Security(...), "
                 f"or remove {self._directory.of_keys()} to open it to all clients"
             )
+        self._roster = Roster(self._directory.path)
         self._stored_id = self._directory.cluster_id()
         if brokers > 1 and self._stored_id is None:
             self._stored_id = new_cluster_id()
@@ -151,11 +166,14 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
             brokers = max(brokers, self._directory.broker_count())
         self._brokers = ()
         try:
-            self._layout.check_size(brokers)
-            for _ in range(brokers):
-                self._append_broker(is_controller=True)
+            indexes = sorted({*range(brokers), *self._roster.added} - self._roster.removed)
+            self._layout.check_size(len(indexes))
+            for index in indexes:
+                rack = self._roster.added.get(index, first_racks.get(index))
+                is_voter = has_dynamic_voters or index not in self._roster.added
+                self._append_broker(index, rack, is_controller=is_voter)
             self._quorum.configure(self._brokers)
-            self._start(time_until(deadline))
+            self._start(time_until(deadline), self._brokers)
             self._add_first_users(deadline)
         except BaseException:
             self._abandon()
@@ -164,13 +182,12 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         for watch in start_watchers:
             watch(self)
 
-    def _append_broker(self, *, is_controller: bool) -> Broker:
-        index = len(self._brokers)
+    def _append_broker(self, index: int, rack: str | None, *, is_controller: bool) -> Broker:
         broker = Broker(
             self._layout.first_id + index,
             self._layout.directory or self._directory.of_broker(index),
             self._layout.reserve(index),
-            self._properties,
+            self._properties if rack is None else {**self._properties, "broker.rack": rack},
             self._start_run,
             self._forget_admin,
             is_controller=is_controller,
@@ -190,10 +207,10 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         is_temporary, file = self._directory.is_temporary, self._fault_table.file
         return _core.Broker(dict(properties), self._world, is_temporary, self._stored_id, joins, file)
 
-    def _start(self, timeout: float) -> None:
+    def _start(self, timeout: float, brokers: Sequence[Broker]) -> None:
         started: list[Broker] = []
         deadline = monotonic() + timeout
-        for broker in self._brokers:
+        for broker in brokers:
             if not broker.is_running:
                 broker._begin()
                 started.append(broker)
@@ -238,14 +255,27 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         IndexError
             If the cluster has no such broker.
         """
-        wanted = whole(broker_id, "a broker's id", -INT32, INT32)
-        for broker in self._brokers:
-            if broker.id == wanted:
-                return broker
-        if wanted == 0:
-            return self._brokers[0]  # A single broker, whatever its ``node.id``.
-        first, last = self._brokers[0].id, self._brokers[-1].id
-        raise IndexError(f"the cluster has no broker {wanted}; its ids are {first} to {last}")
+        wanted = self._broker_id(broker_id)
+        return next(broker for broker in self._brokers if broker.id == wanted)
+
+    @property
+    def racks(self) -> dict[str, Rack]:
+        """The racks by name; none unless the brokers have ``racks``."""
+        return {one.rack: Rack(self, one.rack) for one in self._brokers if one.rack is not None}
+
+    def rack(self, name: str) -> Rack:
+        """The rack with this name.
+
+        Raises
+        ------
+        KeyError
+            If the cluster has no such rack.
+        """
+        racks = self.racks
+        if text(name, "name") not in racks:
+            others = f"only {', '.join(racks)}" if racks else "start it with racks=[...]"
+            raise KeyError(f"the cluster has no rack {name}; {others}")
+        return racks[name]
 
     def start(self, *, timeout: Duration = 30.0) -> None:
         """Start all brokers that are not running, and return when they serve clients.
@@ -258,13 +288,14 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         ...     cluster.start()
         """
         self._check_open()
-        self._start(seconds(timeout, "timeout"))
+        self._start(seconds(timeout, "timeout"), self._brokers)
 
-    def add_broker(self, *, timeout: Duration = 30.0) -> Broker:
+    def add_broker(self, *, rack: str | None = None, timeout: Duration = 30.0) -> Broker:
         """Start another broker under the next free id, and return when it serves clients.
 
         It is not a controller, so the metadata quorum stays as it is. New topics use it at once,
-        existing partitions only after a reassignment.
+        existing partitions only after `balance`. In a cluster with racks it goes to the one with
+        the fewest brokers, unless ``rack`` names another or a new one.
 
         Examples
         --------
@@ -273,16 +304,129 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         3
         """
         self._check_open()
-        return self._add(is_controller=False, timeout=seconds(timeout, "timeout"))
+        chosen = None if rack is None else rack_name(rack)
+        return self._add(chosen, is_controller=False, timeout=seconds(timeout, "timeout"))
 
-    def _add(self, *, is_controller: bool, timeout: float) -> Broker:
+    def _add(self, rack: str | None, *, is_controller: bool, timeout: float) -> Broker:
         self._layout.check_size(len(self._brokers) + 1)
         self._stored_id = self.cluster_id  # A single broker chose the id itself.
-        added = self._append_broker(is_controller=is_controller)
+        if rack is None and self.racks:
+            rack = min(self.racks.values(), key=lambda one: len(one.brokers)).name
+        index = max([self._brokers[-1].id, *self._roster.removed]) + 1
+        added = self._append_broker(index, rack, is_controller=is_controller)
+        self._roster.added[index] = rack
+        self._roster.save()
         self._quorum.configure(self._brokers)
         added.start(timeout=timeout)
         self._forget_admin()  # The next one knows the new broker's address, too.
         return added
+
+    def balance(
+        self,
+        *,
+        replication_factors: Mapping[str, int] | None = None,
+        throttle: int | None = DEFAULT_THROTTLE,
+        dry_run: bool = False,
+        timeout: Duration | None = None,
+    ) -> Plan:
+        """Spread replicas, bytes and leaders evenly over brokers and racks, with few moves.
+
+        Parameters
+        ----------
+        replication_factors : mapping of str to int, optional
+            The topics that are to get more or fewer replicas.
+        dry_run : bool
+            Only return the plan, which shows the moves and has a method ``run``.
+        throttle, timeout
+            As in `pabal.balancing.Plan.run`.
+
+        Raises
+        ------
+        ValueError
+            If a topic is unknown, or there are too few brokers for it.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders", partitions=2)
+        >>> _ = cluster.add_broker()
+        >>> len(cluster.balance().moves)
+        1
+        >>> [partition.leader for partition in orders.describe()]
+        [1, 0]
+        """
+        plan = self._plan((), replication_factors)
+        if not flag(dry_run, "dry_run"):
+            plan.run(throttle=throttle, timeout=timeout)
+        return plan
+
+    def remove_broker(
+        self,
+        broker_id: int,
+        *,
+        throttle: int | None = DEFAULT_THROTTLE,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Move a broker's replicas to the others, stop it, and delete it with its directory.
+
+        It may be down. If it votes, it leaves the metadata quorum. Its id is not used again.
+
+        Parameters
+        ----------
+        throttle, timeout
+            For the moves, as in `pabal.balancing.Plan.run`.
+
+        Raises
+        ------
+        ValueError
+            If a topic has more replicas than brokers would be left. Nothing has changed then.
+        pabal.errors.InvalidUpdateVersionError
+            As `add_controller`. Nothing has moved then.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> _ = cluster.add_broker()
+        >>> cluster.remove_broker(0)
+        >>> orders.leader(0).id
+        1
+        """
+        broker = self.broker(broker_id)
+        plan = self._plan([broker.id], None)
+        voters = self.controllers()
+        if broker in voters:
+            self._make_voters_dynamic(monotonic() + _TIMEOUT)
+        plan.run(throttle=throttle, timeout=timeout)
+        if voters == (broker,):
+            self.add_controller(next(one.id for one in self._brokers if one.is_running and one is not broker))
+        if broker in voters:
+            self.remove_controller(broker.id)
+        self._roster.removed.add(broker.id)
+        self._discard([broker])
+
+    def _plan(self, leaving: Sequence[int], factors: Mapping[str, int] | None) -> Plan:
+        """Plan once the controller knows which brokers run."""
+        self._check_open()
+        running = {one.id for one in self._brokers if one.is_running and not one.is_paused}
+        if not self._network.is_cut:
+            self.wait_until(
+                lambda: {node[0] for node in self._admin().describe_cluster()[2]} == running,
+                what="the controller's list of running brokers",
+            )
+        return Plan(lambda: self._own_admin(monotonic() + _TIMEOUT), leaving, factors)
+
+    def _discard(self, brokers: Sequence[Broker]) -> None:
+        """Stop brokers that have neither replicas nor votes, and delete them."""
+        for broker in brokers:
+            broker.stop()
+            broker._listeners.release()
+            self._roster.added.pop(broker.id, None)
+        self._roster.save()
+        self._brokers = tuple(one for one in self._brokers if one not in brokers)
+        self._quorum.configure(self._brokers)
+        self._forget_admin()
+        for broker in brokers:
+            shutil.rmtree(broker.directory)
+            admin_requests.send(self._admin(), "UnregisterBroker", {"brokerId": broker.id}, _TIMEOUT)
 
     def controller(self, *, timeout: Duration = 30.0) -> Broker:
         """The broker that is the active controller.
@@ -358,7 +502,7 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         self._layout.check_size(len(self._brokers) + (broker is None))
         self._make_voters_dynamic(deadline)
         if broker is None:
-            broker = self._add(is_controller=True, timeout=time_until(deadline))
+            broker = self._add(None, is_controller=True, timeout=time_until(deadline))
         elif broker.id in self._quorum.describe(deadline).voters:
             raise DuplicateVoterError(f"broker {broker.id} is a voter already")
         elif not broker._is_controller:

@@ -13,11 +13,18 @@ def overview_html(
     brokers: Sequence[Broker], controller: int, topics: Sequence[_core.TopicDescription]
 ) -> str:
     """Return a table of the brokers, and one of the partitions."""
+    has_racks = any(broker.rack for broker in brokers)
     shown = html_table(
         "pabal cluster",
-        ("broker", "address", "state", "controller"),
+        ("broker", "address", *("rack",) * has_racks, "state", "controller"),
         [
-            (one.id, one.address, one._state(), "active" if one.id == controller else "")
+            (
+                one.id,
+                one.address,
+                *(one.rack or "",) * has_racks,
+                one._state(),
+                "active" if one.id == controller else "",
+            )
             for one in brokers
         ],
     )

@@ -62,6 +62,8 @@ class BackgroundBroker:
         Its log directory.
     pid, born : int, str
         Its last process, and the start time of that, as the system reports it.
+    rack : str or None
+        Its ``broker.rack``.
     """
 
     id: int
@@ -70,6 +72,7 @@ class BackgroundBroker:
     directory: str
     pid: int = 0
     born: str = ""
+    rack: str | None = None
 
     @property
     def address(self) -> str:
@@ -259,6 +262,7 @@ class BackgroundCluster:
             "controller.listener.names": "CONTROLLER",
             "controller.quorum.voters": voters,
             **self.config,
+            **({} if broker.rack is None else {"broker.rack": broker.rack}),
         }
         path = self.folder / f"broker-{broker.id}.properties"
         path.write_text(properties_text(properties), encoding="utf-8")

@@ -29,6 +29,7 @@ _COMMANDS = {
     "acl": ("acls", "allow, deny, list and explain what users may do"),
     "quota": ("quotas", "limit users, clients and addresses"),
     "cluster": ("clusters", "inspect a cluster's brokers and disks; start and stop local ones"),
+    "balance": ("balance", "spread replicas and leaders evenly, or empty brokers"),
     "fault": ("faults", "disturb the clients of a local cluster, and show their requests"),
     "quorum": ("quorum", "describe the metadata quorum, and add and remove its voters"),
     "feature": ("features", "describe, upgrade and downgrade the feature levels of a cluster"),
@@ -113,7 +114,8 @@ def _parser(command: str | None) -> CommandParser:
         "kafka-get-offsets, kafka-delete-records, kafka-dump-log, kafka-producer-perf-test, "
         "kafka-consumer-perf-test, kafka-acls, kafka-delegation-tokens, kafka-streams-groups, "
         "kafka-streams-application-reset, kafka-cluster, kafka-features, kafka-leader-election, "
-        "kafka-log-dirs, kafka-metadata-quorum, kafka-server-start, kafka-storage.",
+        "kafka-log-dirs, kafka-metadata-quorum, kafka-reassign-partitions, kafka-server-start, "
+        "kafka-storage.",
     )
     parser.add_argument("--version", action="store_true", help="print the version and exit")
     for name, (module, text) in _COMMANDS.items():

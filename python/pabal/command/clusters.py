@@ -29,6 +29,7 @@ def add_options(parser: CommandParser) -> None:
         "name", nargs="?", default="default", metavar="CLUSTER", help="default: default"
     )
     up.add_argument("-n", "--brokers", type=broker_count, metavar="COUNT", help="default: 1")
+    up.add_argument("--racks", metavar="NAME,…", help="racks, which the brokers take in turn")
     up.add_argument(
         "-p",
         "--port",
@@ -83,6 +84,8 @@ def _up(options: Namespace) -> int:
                 options.data_dir,
                 config,
             )
+            if options.racks is not None:
+                _assign_racks(cluster, options.racks)
         else:
             cluster = BackgroundCluster.load(options.name)
             _reconfigure(cluster, options, config)
@@ -105,6 +108,17 @@ def _up(options: Namespace) -> int:
     return 0
 
 
+def _assign_racks(cluster: BackgroundCluster, names: str) -> None:
+    from pabal.cluster.racks import rack_names
+
+    try:
+        racks = rack_names([name.strip() for name in names.split(",")], len(cluster.brokers))
+    except ValueError as error:
+        raise PabalError(str(error)) from error
+    for broker, rack in zip(cluster.brokers, racks, strict=True):
+        broker.rack = rack
+
+
 def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[str, str]) -> None:
     """Apply the options of ``up`` to a cluster that exists, as far as that is possible."""
     name, brokers = cluster.name, len(cluster.brokers)
@@ -117,6 +131,8 @@ def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[st
         raise PabalError(
             f"cluster {name} exists: --port and --data-dir can only be set for a new cluster"
         )
+    if options.racks is not None:
+        raise PabalError(f"cluster {name} exists: --racks can only be set for a new cluster")
     if config.items() - cluster.config.items():
         if any(broker.is_running for broker in cluster.brokers):
             raise PabalError(

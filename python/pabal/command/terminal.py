@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, TextIO
 
-from pabal.display import printable
+from pabal.display import printable, size_text
 
 __all__ = [
     "Progress",
@@ -47,22 +47,6 @@ def coloured(text: str, colour: str, stream: TextIO | None = None) -> str:
     if not colour or not _wants_colour(sys.stdout if stream is None else stream):
         return text
     return f"\x1b[{_CODES[colour]}m{text}\x1b[0m"
-
-
-def size_text(size_bytes: int | None) -> str:
-    """A size in the largest unit that fits; a dash if it is unknown.
-
-    Examples
-    --------
-    >>> size_text(900), size_text(3 * 2**29), size_text(None)
-    ('900 B', '1.5 GiB', '-')
-    """
-    if size_bytes is None:
-        return "-"
-    for power, prefix in reversed(list(enumerate("KMGTPE", 1))):
-        if size_bytes >= 1024**power:
-            return f"{size_bytes / 1024**power:.1f} {prefix}iB"
-    return f"{size_bytes} B"
 
 
 def confirmed(question: str, stream: TextIO) -> bool:

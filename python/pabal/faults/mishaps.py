@@ -92,22 +92,24 @@ def _of_outputs(roles: Roles) -> Iterator[Mishap]:
 
 
 def _of_commits(roles: Roles) -> Iterator[Mishap]:
-    for (request, group), (count, names_member) in roles.commits.items():
+    for (request, group), (count, protocol) in roles.commits.items():
         before = partial(step, "before", request, group=group)
         fail = partial(step, "fail", request, group=group, times=1)
         lose, expel = step("lose_response", request, group=group), step("expel", group)
-        yield from [Mishap("telling", count, [before(do=expel)])] * 2
-        if request == "TxnOffsetCommit" and names_member:
+        if protocol:
+            yield from [Mishap("telling", count, [before(do=expel)])] * 2
+            yield Mishap("other", count, [before(do=step("rebalance", group))])
+        if protocol and request == "TxnOffsetCommit":
             yield Mishap("telling", count, [fail(error="IllegalGeneration")])  # It has to abort.
+        # A commit counts, but its response is lost and its retry fails.
+        if protocol == "classic" and request == "OffsetCommit":
+            yield Mishap("telling", count, [fail(error="RebalanceInProgress", carried_out=True)])
         # The last commit may be that of close(), where aiokafka hangs without its coordinator.
         if not (earlier := count - 1):
             continue
-        # The commit counts, but its retry fails.
-        yield Mishap("telling", earlier, [lose, before(skip=1, do=expel)])
-        yield Mishap("other", earlier, [lose])
-        yield Mishap("other", earlier, [fail(error="NotCoordinator")])
+        yield Mishap("slow", earlier, [lose, before(skip=1, do=expel)] if protocol else [lose])
+        yield Mishap("other", earlier, [fail(error="CoordinatorLoadInProgress")])
         yield Mishap("other", earlier, [step("delay_response", request, 0.3, group=group, times=1)])
-        yield Mishap("other", earlier, [before(do=step("rebalance", group))])
         yield Mishap("other", earlier, [before(do=step("move_coordinator", group))])
 
 

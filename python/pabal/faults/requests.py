@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import errors
-from pabal.display import html_table, printable
+from pabal.display import html_table, printable, text_table
 from pabal.faults.catalog import REQUESTS, short_name
 from pabal.plurals import counted
 from pabal.real_time import since_1970
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Request", "Requests", "read_requests"]
 
-_COLUMNS = ("TIME", "TOOK", "BROKER", "CLIENT", "REQUEST", "SUBJECT", "OUTCOME")
+_COLUMNS = ("time", "took", "broker", "client", "request", "subject", "outcome")
 _PARTITIONS_SHOWN = 4
 _ROWS_SHOWN = 200  # In a notebook.
 _FAULTS = {
@@ -121,17 +121,12 @@ class Requests(list[Request]):
         ]
 
     def __repr__(self) -> str:
-        if not self:
-            return "no requests"
-        rows = [_COLUMNS, *self._rows()]
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+        return text_table(_COLUMNS, self._rows()) if self else "no requests"
 
     def _repr_html_(self) -> str:
         shown = Requests(self[-_ROWS_SHOWN:])
         title = f"the last {len(shown)} of " if len(shown) < len(self) else ""
-        columns = [column.lower() for column in _COLUMNS]
-        return html_table(title + counted(len(self), "request"), columns, shown._rows())
+        return html_table(title + counted(len(self), "request"), _COLUMNS, shown._rows())
 
     def _repr_pretty_(self, printer: Any, _is_cycle: bool) -> None:
         printer.text(repr(self))  # IPython would show it as a list.

@@ -7,17 +7,17 @@ there would duplicate input or repeat output, and blame a correct application.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from pabal.faults.requests import Request
 from pabal.faults.target import is_selected
 
 __all__ = ["Commits", "Roles", "roles_of"]
 
-_WITH_MEMBER = {"OffsetCommit": 0, "TxnOffsetCommit": 3}  # From these versions on.
-_COMMITS = tuple(_WITH_MEMBER)
+_COMMITS = ("OffsetCommit", "TxnOffsetCommit")
+_FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
 _OF_MEMBERS = ("JoinGroup", "ConsumerGroupHeartbeat")
 # Clients commit by themselves when they close, and every five seconds.
 _AUTO_COMMIT_SECONDS = 4.5
@@ -26,10 +26,10 @@ _PABALS_OWN = "pabal"  # The client id of pabal's producer, with which a test ma
 
 
 class Commits(NamedTuple):
-    """How often a group commits, and whether the coordinator checks who does."""
+    """How often a group commits, and the protocol of the member that the commits name, if any."""
 
     number: int
-    names_member: bool
+    protocol: Literal["classic", "consumer"] | None
 
 
 @dataclass
@@ -60,10 +60,16 @@ class Roles:
     transactions: dict[str, int]
 
 
-def roles_of(first: Sequence[Request], second: Sequence[Request], spare: Sequence[str]) -> Roles:
+def roles_of(
+    first: Sequence[Request],
+    second: Sequence[Request],
+    spare: Sequence[str],
+    manages_offsets: Callable[[], bool],
+) -> Roles:
     """The roles in the first run, under names that fit the second, too.
 
     ``spare`` has the patterns of topics that the test writes, and of groups in which it reads.
+    ``manages_offsets`` is asked if the requests leave open whether the only group is the test's.
     """
 
     def is_spared(request: Request) -> bool:
@@ -72,8 +78,12 @@ def roles_of(first: Sequence[Request], second: Sequence[Request], spare: Sequenc
 
     run, other = (_Run([one for one in each if not is_spared(one)]) for each in (first, second))
     groups = [group for group in run.groups if run.is_application(group)]
+    if not groups and len(run.groups) == 1 and manages_offsets():
+        groups = list(run.groups)
     inputs = [topic for topic in run.fetched if run.is_input(topic, groups)]
     outputs = [topic for topic in run.written if topic not in inputs or run.is_derived(topic)]
+    if not outputs and not groups:
+        outputs = [topic for topic in run.written if run.is_written_by_pabal(topic)]
 
     def topics(names: Iterable[str]) -> dict[str, str]:
         return _patterns(names, [*run.written, *run.fetched], [*other.written, *other.fetched])
@@ -86,7 +96,7 @@ def roles_of(first: Sequence[Request], second: Sequence[Request], spare: Sequenc
         sum(one.name == "Fetch" and one.topic in (None, *inputs) for one in run.requests),
         [*_patterns(groups, run.groups, other.groups).values()],
         {
-            (request, name): Commits(len(commits), commits[0].version >= _WITH_MEMBER[request])
+            (request, name): Commits(len(commits), run.protocol_of(commits[0]))
             for group, name in _patterns(run.committing, run.groups, other.groups).items()
             for request in _COMMITS
             if (commits := run.named(request, group))
@@ -131,6 +141,19 @@ class _Run:
             if one.name == request and subject in (*one.topics, *one.groups, one.transactional_id)
         ]
 
+    def protocol_of(self, commit: Request) -> Literal["classic", "consumer"] | None:
+        """The protocol of the member that a commit names."""
+        if commit.name == "TxnOffsetCommit" and commit.version < _FIRST_VERSION_WITH_MEMBER:
+            return None
+        joins = {one.name for one in self.requests if one.group == commit.group}
+        if "JoinGroup" in joins:
+            return "classic"
+        return "consumer" if "ConsumerGroupHeartbeat" in joins else None
+
+    def _chooses_its_position(self, group: str) -> bool:
+        topics = self.read_by[group] & self.fetched.keys()
+        return bool(topics) and not any(self.named("ListOffsets", topic) for topic in topics)
+
     def _has_fast_heartbeats(self, group: str) -> bool:
         times = [one.time for one in self.named("Heartbeat", group)]
         is_alone = len(self.named("SyncGroup", group)) == 1
@@ -146,17 +169,22 @@ class _Run:
         return (
             len(commits) > 1
             or self._has_fast_heartbeats(group)
+            or self._chooses_its_position(group)
             or any(self.requests[at].name == "TxnOffsetCommit" for at in commits)
             or any(map(self._is_surely_input, self.read_by[group]))
         )
 
+    def is_written_by_pabal(self, topic: str) -> bool:
+        """Whether only pabal's idempotent producer has written a topic, if anybody has."""
+        writers = {one.client_id for one in self.named("Produce", topic)}
+        idempotent = {one.client_id for one in self.requests if one.name == "InitProducerId"}
+        return writers <= {_PABALS_OWN} & idempotent
+
     def _is_surely_input(self, topic: str) -> bool:
         """Whether only a fixture or pabal's producer wrote it, or reading it leads to writing."""
-        produces = [one for one in self.requests if one.name == "Produce"]
-        writers = {one.client_id for one in produces if topic in one.topics}
         start = self.fetched.get(topic, len(self.requests))
         is_followed = any(at > start for other, at in self.written.items() if other != topic)
-        return is_followed or (writers <= {_PABALS_OWN} and not self.is_derived(topic))
+        return is_followed or (self.is_written_by_pabal(topic) and not self.is_derived(topic))
 
     def is_input(self, topic: str, groups: Sequence[str]) -> bool:
         """Whether the application reads a topic."""

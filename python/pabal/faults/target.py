@@ -50,6 +50,7 @@ class FaultTarget(ABC):
     """A cluster whose brokers accept faults."""
 
     _fault_table: FaultTable
+    _has_chosen_id = False  # Then its single broker is also broker 0, whatever its ``node.id``.
 
     @property
     @abstractmethod
@@ -78,9 +79,11 @@ class FaultTarget(ABC):
         )
         if wanted in ids:
             return wanted
-        if wanted == 0:
-            return ids[0]  # A single broker, whatever its ``node.id``.
-        raise IndexError(f"the cluster has no broker {wanted}; its ids are {ids[0]} to {ids[-1]}")
+        if wanted == 0 and self._has_chosen_id:
+            return ids[0]
+        has_gaps = len(ids) <= ids[-1] - ids[0]
+        known = ", ".join(map(str, ids)) if has_gaps else f"{ids[0]} to {ids[-1]}"
+        raise IndexError(f"the cluster has no broker {wanted}; its ids are {known}")
 
     def _clients(self, client_id: str | None, broker: int | None) -> dict[str, object]:
         """The fields of a fault that select connections."""

@@ -1,0 +1,121 @@
+"""The replicas of all partitions while a plan is made, with the counts that its goals need."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection
+
+from pabal.balancing.state import ClusterState
+from pabal.descriptions import TopicPartition
+
+__all__ = ["FULLEST", "Placement", "Tally"]
+
+FULLEST = 0.85  # The share of a disk that moves may fill.
+
+
+class Tally:
+    """The partitions that each broker has in one role, such as replica or leader."""
+
+    def __init__(self) -> None:
+        self.totals: Counter[int] = Counter()
+        # By broker and topic. The inner dicts are sets that keep their order.
+        self.held: dict[int, dict[str, dict[TopicPartition, None]]] = defaultdict(dict)
+
+    def count(self, broker: int, topic: str) -> int:
+        """The number of a topic's partitions on a broker."""
+        return len(self.held[broker].get(topic, ()))
+
+    def add(self, broker: int, name: TopicPartition) -> None:
+        """Count a partition."""
+        self.held[broker].setdefault(name.topic, {})[name] = None
+        self.totals[broker] += 1
+
+    def remove(self, broker: int, name: TopicPartition) -> None:
+        """Stop counting a partition."""
+        topics = self.held[broker]
+        del topics[name.topic][name]
+        if not topics[name.topic]:
+            del topics[name.topic]
+        self.totals[broker] -= 1
+
+
+class Placement:
+    """Which brokers have each partition.
+
+    Attributes
+    ----------
+    receivers : list of int
+        The brokers that may get replicas: those that are up, stay, and are not cordoned.
+    stuck : set of TopicPartition
+        The partitions without a leader, from which nothing can be copied.
+    """
+
+    def __init__(self, state: ClusterState, leaving: Collection[int]) -> None:
+        self.state = state
+        self.receivers = [
+            one.id
+            for one in state.brokers.values()
+            if one.is_up and not one.is_cordoned and one.id not in leaving
+        ]
+        self.stuck = {name for name, place in state.partitions.items() if place.leader < 0}
+        # A broker without a rack is one of its own.
+        self.racks = {one.id: one.rack or one.id for one in state.brokers.values()}
+        self.replicas: dict[TopicPartition, list[int]] = {}
+        self.tally = Tally()
+        self.bytes: Counter[int] = Counter()
+        for name, place in state.partitions.items():
+            self.replicas[name] = []
+            for broker in place.replicas:
+                self.add(name, broker)
+        self._other_bytes = {
+            one.id: one.used_bytes - self.bytes[one.id] for one in state.brokers.values()
+        }
+
+    def size(self, name: TopicPartition) -> int:
+        """The bytes of one replica."""
+        return self.state.partitions[name].size_bytes
+
+    def add(self, name: TopicPartition, broker: int, position: int | None = None) -> None:
+        """Give a broker a replica, by default the last one."""
+        replicas = self.replicas[name]
+        replicas.insert(len(replicas) if position is None else position, broker)
+        self.tally.add(broker, name)
+        self.bytes[broker] += self.size(name)
+
+    def remove(self, name: TopicPartition, broker: int) -> None:
+        """Take a replica from a broker."""
+        self.replicas[name].remove(broker)
+        self.tally.remove(broker, name)
+        self.bytes[broker] -= self.size(name)
+
+    def move(self, name: TopicPartition, source: int, target: int) -> None:
+        """Put a replica on another broker."""
+        position = self.replicas[name].index(source)
+        self.remove(name, source)
+        self.add(name, target, position)
+
+    def room(self, broker: int) -> float:
+        """The bytes that a broker can still take; negative if it is too full."""
+        disk_bytes = self.state.brokers[broker].disk_bytes
+        if not disk_bytes:
+            return float("inf")
+        return disk_bytes * FULLEST - self._other_bytes[broker] - self.bytes[broker]
+
+    def neighbours(self, name: TopicPartition, broker: int, without: int | None = None) -> int:
+        """The number of a partition's other replicas in a broker's rack."""
+        rack = self.racks[broker]
+        return sum(
+            self.racks[one] == rack for one in self.replicas[name] if one not in (broker, without)
+        )
+
+    def may_move(self, name: TopicPartition, source: int, target: int) -> bool:
+        """Whether a move keeps the partition spread over racks, and the disk below its limit."""
+        return (
+            target not in self.replicas[name]
+            and name not in self.stuck
+            and self.size(name) <= self.room(target)
+            and (
+                self.racks[source] == self.racks[target]
+                or self.neighbours(name, target, source) <= self.neighbours(name, source)
+            )
+        )

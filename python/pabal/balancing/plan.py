@@ -1,0 +1,338 @@
+"""A plan to balance a cluster, which can be looked at and then run."""
+
+from __future__ import annotations
+
+import math
+import sys
+import warnings
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from typing import TYPE_CHECKING, NamedTuple
+
+from pabal.admin_cluster import broker_ids
+from pabal.arguments import mapping_of, topic_name, whole
+from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
+from pabal.balancing.planner import plan_replicas
+from pabal.balancing.state import CORDON, ClusterState, read_state
+from pabal.balancing.throttles import Throttles
+from pabal.descriptions import TopicPartition
+from pabal.display import html_table, size_text, text_table
+from pabal.duration import Duration, seconds
+from pabal.errors import PabalError
+from pabal.plurals import counted
+from pabal.real_time import attempts, monotonic
+
+if TYPE_CHECKING:
+    from pabal.admin import Admin
+
+__all__ = ["DEFAULT_THROTTLE", "Load", "Plan", "cancel_moves", "plan_balance"]
+
+DEFAULT_THROTTLE = 50_000_000
+_MOVES_SHOWN = 20
+_MOST_REPLICAS = 32_767
+_BAR_WIDTH = 30
+_SETTLING_SECONDS = 10.0
+_BROKER_COLUMNS = ("broker", "rack", "replicas", "leaders", "size")
+_MOVE_COLUMNS = ("partition", "from", "to", "copies")
+
+Connect = Callable[[], AbstractContextManager["Admin"]]
+
+
+class Load(NamedTuple):
+    """What a broker holds. Leaders are the preferred ones."""
+
+    replicas: int
+    leaders: int
+    size_bytes: int
+
+
+class Plan:
+    """The moves that balance a cluster. It shows itself as a table.
+
+    Attributes
+    ----------
+    moves : tuple of Move
+        The partitions that change; none in a balanced cluster.
+    before, after : dict of int to Load
+        By the id of each broker.
+    warnings : tuple of str
+        The goals that the plan cannot reach.
+
+    Examples
+    --------
+    >>> orders = cluster.create_topic("orders", partitions=4)
+    >>> _ = cluster.add_broker()
+    >>> plan = cluster.balance(dry_run=True)
+    >>> plan.after[1].replicas
+    2
+    >>> plan.run()
+    >>> cluster.balance().moves
+    ()
+    """
+
+    def __init__(
+        self, connect: Connect, remove: Iterable[int], factors: Mapping[str, int] | None
+    ) -> None:
+        self._connect = connect
+        self._leaving = broker_ids(remove)
+        given = {} if factors is None else mapping_of(factors, "replication factors by topic")
+        self._factors = {
+            topic_name(topic): whole(factor, "a replication factor", 1, _MOST_REPLICAS)
+            for topic, factor in given.items()
+        }
+        with connect() as admin:
+            self._state = read_state(admin)
+        target = plan_replicas(self._state, self._leaving, self._factors)
+        self.moves = _moves(self._state, target.replicas)
+        self.warnings = tuple(target.warnings)
+        self.before = _loads(self._state, _replicas_of(self._state))
+        self.after = _loads(self._state, target.replicas)
+
+    @property
+    def copied_bytes(self) -> int:
+        """The bytes that the moves copy."""
+        return sum(move.copied_bytes for move in self.moves)
+
+    def run(
+        self,
+        *,
+        throttle: int | None = DEFAULT_THROTTLE,
+        progress: Callable[[Progress], object] | None = None,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Carry the moves out, and return when the preferred replicas lead.
+
+        Brokers that are to be removed get cordoned, and stay so. After an error or Ctrl-C, the moves
+        under way are cancelled, and those that have ended stay. The earlier throttles come back in
+        any case.
+
+        Parameters
+        ----------
+        throttle : int or None
+            The bytes per second that each broker may send for the moves, and receive.
+        progress : callable, optional
+            Is called with a `Progress` now and then. By default a terminal or notebook shows a bar.
+        timeout : timedelta or float, optional
+            How long the moves may take, in seconds.
+
+        Raises
+        ------
+        pabal.errors.PabalError
+            If a partition has changed since the plan was made. Nothing has moved then.
+        TimeoutError
+            If the moves do not end in time.
+        """
+        rate = None if throttle is None else whole(throttle, "throttle", 1)
+        deadline = math.inf if timeout is None else monotonic() + seconds(timeout, "timeout")
+        with (
+            self._connect() as admin,
+            _bar() if progress is None else nullcontext(progress) as show,
+        ):
+            moves = self._still_due(read_state(admin))
+            for warning in self.warnings:
+                warnings.warn(warning, RuntimeWarning, stacklevel=2)
+            with ExitStack() as undo:
+                for broker in self._leaving:
+                    if self._state.brokers[broker].is_up:
+                        _cordon(admin, broker, undo)
+                while True:
+                    Mover(admin, moves, rate).run(deadline, show)
+                    state = _settled(admin, moves)
+                    # A topic may have been created on a leaving broker before its cordon.
+                    if not any(
+                        one in self._leaving
+                        for place in state.partitions.values()
+                        for one in place.replicas
+                    ):
+                        break
+                    moves = _moves(state, plan_replicas(state, self._leaving).replicas)
+                undo.pop_all()
+            elect_preferred(admin)
+
+    def _still_due(self, state: ClusterState) -> Sequence[Move]:
+        now = _replicas_of(state)
+        due = []
+        for move in self.moves:
+            found = now.get(TopicPartition(move.topic, move.partition))
+            if found == move.before:
+                due.append(move)
+            elif found != move.after:
+                raise PabalError(
+                    f"{move.topic}-{move.partition} has changed since the plan was made: plan again"
+                )
+        return due
+
+    def _summary(self) -> str:
+        copies = sum(len(move.adding) for move in self.moves)
+        if not self.moves:
+            return "nothing has to move"
+        return (
+            f"{counted(len(self.moves), 'partition')} to change: {counted(copies, 'replica')} "
+            f"to copy, with {size_text(self.copied_bytes)}"
+        )
+
+    def _broker_rows(self) -> list[list[str]]:
+        def change(before: str, after: str) -> str:
+            return before if before == after else f"{before} → {after}"
+
+        return [
+            [
+                str(broker.id),
+                broker.rack or "",
+                *(
+                    change(show(before), show(after))
+                    for show, before, after in zip(
+                        (str, str, size_text),
+                        self.before[broker.id],
+                        self.after[broker.id],
+                        strict=True,
+                    )
+                ),
+            ]
+            for broker in self._state.brokers.values()
+        ]
+
+    def _move_rows(self) -> list[list[str]]:
+        rows = [
+            [
+                f"{move.topic}-{move.partition}",
+                *(",".join(map(str, brokers)) for brokers in (move.before, move.after)),
+                size_text(move.copied_bytes) if move.adding else "",
+            ]
+            for move in self.moves[:_MOVES_SHOWN]
+        ]
+        more = len(self.moves) - len(rows)
+        return [*rows, [f"and {more} more", "", "", ""]] if more else rows
+
+    def __repr__(self) -> str:
+        parts = [self._summary(), text_table(_BROKER_COLUMNS, self._broker_rows())]
+        if self.moves:
+            parts.append(text_table(_MOVE_COLUMNS, self._move_rows()))
+        return "\n\n".join([*parts, *(f"warning: {warning}" for warning in self.warnings)])
+
+    def _repr_html_(self) -> str:
+        most = max((load.replicas for load in self.after.values()), default=0) or 1
+        bars = [load.replicas / most for load in self.after.values()]
+        shown = html_table(self._summary(), _BROKER_COLUMNS, self._broker_rows(), bars)
+        if self.moves:
+            shown += html_table("", _MOVE_COLUMNS, self._move_rows())
+        if self.warnings:
+            shown += html_table("", ["warning"], [[warning] for warning in self.warnings])
+        return shown
+
+
+def plan_balance(
+    admin: Admin,
+    *,
+    remove: Iterable[int] = (),
+    replication_factors: Mapping[str, int] | None = None,
+) -> Plan:
+    """Plan how to balance the cluster of an admin client, which has to stay open for `Plan.run`.
+
+    Parameters
+    ----------
+    remove : iterable of int
+        The brokers that are to be emptied, running or not.
+    replication_factors : mapping of str to int, optional
+        The topics that are to get more or fewer replicas.
+
+    Raises
+    ------
+    ValueError
+        If a broker or topic is unknown, or too few brokers are left for a topic.
+
+    Examples
+    --------
+    >>> plan_balance(admin).moves
+    ()
+    """
+    return Plan(lambda: nullcontext(admin), remove, replication_factors)
+
+
+def cancel_moves(admin: Admin) -> int:
+    """Cancel all moves that are under way, end the throttles of a killed run, and return how many.
+
+    Examples
+    --------
+    >>> cancel_moves(admin)
+    0
+    """
+    throttles = Throttles(admin)
+    throttles.take_over()
+    cancelled = cancel_running(admin)
+    throttles.restore()
+    return cancelled
+
+
+def _replicas_of(state: ClusterState) -> dict[TopicPartition, tuple[int, ...]]:
+    return {name: place.replicas for name, place in state.partitions.items()}
+
+
+def _moves(
+    state: ClusterState, target: Mapping[TopicPartition, tuple[int, ...]]
+) -> tuple[Move, ...]:
+    return tuple(
+        Move(*name, place.replicas, target[name], place.size_bytes)
+        for name, place in state.partitions.items()
+        if target[name] != place.replicas
+    )
+
+
+def _loads(
+    state: ClusterState, replicas: Mapping[TopicPartition, tuple[int, ...]]
+) -> dict[int, Load]:
+    counts = Counter(broker for brokers in replicas.values() for broker in brokers)
+    leaders = Counter(brokers[0] for brokers in replicas.values())
+    sizes: Counter[int] = Counter()
+    for name, brokers in replicas.items():
+        for broker in brokers:
+            sizes[broker] += state.partitions[name].size_bytes
+    return {one: Load(counts[one], leaders[one], sizes[one]) for one in state.brokers}
+
+
+def _settled(admin: Admin, moves: Sequence[Move]) -> ClusterState:
+    """The state, once the brokers know where the moves have ended."""
+    for _ in attempts(monotonic() + _SETTLING_SECONDS, 0.005, 0.25):
+        state = read_state(admin)
+        now = _replicas_of(state)
+        other = [one for one in moves if now.get(TopicPartition(*one[:2]), one.after) != one.after]
+        if not other:
+            return state
+    raise PabalError(
+        f"{other[0].topic}-{other[0].partition} is not on its new brokers: somebody else has "
+        "cancelled or changed its move"
+    )
+
+
+def _cordon(admin: Admin, broker: int, undo: ExitStack) -> None:
+    """Keep new partitions off a broker, if it has the setting: Kafka does from 4.3 on."""
+    if entry := admin.describe_configs("broker", broker).get(CORDON):
+        earlier = entry.value if entry.source == "broker" else None
+        admin.alter_configs("broker", broker, {CORDON: "*"})
+        undo.callback(admin.alter_configs, "broker", broker, {CORDON: earlier})
+
+
+@contextmanager
+def _bar() -> Iterator[Callable[[Progress], None]]:
+    """Show progress in one line of a terminal or notebook, once the moves take a moment."""
+    is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
+    due, width = monotonic() + 0.5, 0
+
+    def show(progress: Progress) -> None:
+        nonlocal due, width
+        if is_watched and monotonic() >= due:
+            moved, moves, copied, total = progress
+            done = round(_BAR_WIDTH * (copied / total if total else moved / max(moves, 1)))
+            line = (
+                f"{'█' * done:░<{_BAR_WIDTH}} {moved} of {counted(moves, 'partition')}, "
+                f"{size_text(copied)} of {size_text(total)}"
+            )
+            print(f"\r{line:{width}}", end="", file=sys.stderr, flush=True)
+            due, width = monotonic() + 0.25, max(width, len(line))
+
+    try:
+        yield show
+    finally:
+        if width:
+            print(f"\r{'':{width}}\r", end="", file=sys.stderr, flush=True)

@@ -1,0 +1,99 @@
+"""Where the replicas of a cluster are, as plain values, and how that is read from its brokers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, NamedTuple
+
+from pabal.descriptions import LogDir, TopicPartition
+
+if TYPE_CHECKING:
+    from pabal.admin import Admin
+
+__all__ = ["BrokerState", "ClusterState", "PartitionPlace", "read_state", "replica_sizes"]
+
+CORDON = "cordoned.log.dirs"
+
+
+class BrokerState(NamedTuple):
+    """A broker. ``disk_bytes`` is 0 if its disk does not limit the moves."""
+
+    id: int
+    rack: str | None = None
+    is_up: bool = True
+    is_cordoned: bool = False
+    disk_bytes: int = 0
+    used_bytes: int = 0
+
+
+class PartitionPlace(NamedTuple):
+    """A partition. While it moves, ``replicas`` are those that it will have."""
+
+    replicas: tuple[int, ...]
+    leader: int
+    size_bytes: int = 0
+
+
+class ClusterState(NamedTuple):
+    """The brokers by id, and all partitions, including those of internal topics."""
+
+    brokers: dict[int, BrokerState]
+    partitions: dict[TopicPartition, PartitionPlace]
+
+
+def read_state(admin: Admin) -> ClusterState:
+    """Ask the brokers."""
+    # In this order, a move that ends in between is seen as running.
+    moving = admin.list_partition_reassignments()
+    topics = admin._core.describe_topics(admin._limit(None))
+    nodes = {node.id: node for node in admin.describe_cluster(fenced=True).brokers}
+    up = [node.id for node in nodes.values() if not node.is_fenced]
+    directories = admin.describe_log_dirs(up)
+    sizes = replica_sizes(directories)
+    partitions = {}
+    for topic in topics:
+        for index, leader, _, replicas, _ in topic.partitions:
+            name = TopicPartition(topic.name, index)
+            removed = moving[name].removing if name in moving else ()
+            kept = tuple(one for one in replicas if one not in removed)
+            partitions[name] = PartitionPlace(
+                kept, leader, max(sizes.get(name, {}).values(), default=0)
+            )
+    disks = {broker: _disk(found) for broker, found in directories.items()}
+    # Brokers on one machine with equal disks share one, where a move frees what it takes.
+    is_shared = len({(nodes[broker].host, total) for broker, (total, _) in disks.items()}) == 1
+    brokers = {
+        one: BrokerState(one, is_up=False)
+        for place in partitions.values()
+        for one in place.replicas
+    }
+    for broker, node in nodes.items():
+        disk = (0, 0) if is_shared else disks.get(broker, (0, 0))
+        is_cordoned = broker in directories and _is_cordoned(admin, broker, directories[broker])
+        brokers[broker] = BrokerState(broker, node.rack, broker in up, is_cordoned, *disk)
+    return ClusterState(dict(sorted(brokers.items())), dict(sorted(partitions.items())))
+
+
+def replica_sizes(
+    directories: Mapping[int, tuple[LogDir, ...]],
+) -> dict[TopicPartition, dict[int, int]]:
+    """The bytes of each partition on each broker."""
+    sizes: dict[TopicPartition, dict[int, int]] = {}
+    for broker, found in directories.items():
+        for directory in found:
+            for name, replica in directory.replicas.items():
+                if not replica.is_future:
+                    sizes.setdefault(name, {})[broker] = replica.size
+    return sizes
+
+
+def _disk(directories: tuple[LogDir, ...]) -> tuple[int, int]:
+    """The size of a broker's volumes, and what is used. Equal figures stand for one volume."""
+    volumes = {(one.total_bytes or 0, one.usable_bytes or 0) for one in directories}
+    return sum(total for total, _ in volumes), sum(total - free for total, free in volumes)
+
+
+def _is_cordoned(admin: Admin, broker: int, directories: tuple[LogDir, ...]) -> bool:
+    entry = admin.describe_configs("broker", broker).get(CORDON)
+    paths = {path.strip() for path in (entry and entry.value or "").split(",")}
+    return "*" in paths or paths >= {directory.path for directory in directories}

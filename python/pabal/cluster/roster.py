@@ -1,0 +1,46 @@
+"""What the arguments of a cluster do not say: the brokers that were added and removed later.
+
+It is kept in the cluster's directory, so that a cluster that is opened again has the same brokers.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+__all__ = ["Roster"]
+
+
+class Roster:
+    """The file ``pabal-brokers.json``, which exists once the brokers have changed.
+
+    Attributes
+    ----------
+    added : dict of int to str or None
+        The brokers that were added, each with its rack.
+    removed : set of int
+        The ids of those that were removed. They are not used again.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        self._path = directory / "pabal-brokers.json"
+        self.added: dict[int, str | None] = {}
+        self.removed: set[int] = set()
+        if not self._path.exists():
+            return
+        try:
+            stored = json.loads(self._path.read_bytes())
+            self.added = {int(broker): rack for broker, rack in stored["added"].items()}
+            self.removed = set(map(int, stored["removed"]))
+        except (ValueError, TypeError, KeyError, AttributeError) as error:
+            raise ValueError(
+                f"{self._path} cannot be read ({error!r}); it has to look like "
+                '{"added": {"3": null}, "removed": [1]}'
+            ) from error
+
+    def save(self) -> None:
+        """Write the file."""
+        new = self._path.with_suffix(".new")
+        stored = {"added": self.added, "removed": sorted(self.removed)}
+        new.write_text(json.dumps(stored) + "\n", encoding="utf-8")
+        new.replace(self._path)

@@ -1,0 +1,113 @@
+"""``pabal balance``: spreads replicas and leaders evenly, or empties brokers."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import signal
+from argparse import Namespace
+from typing import Any
+
+from pabal.balancing import Plan, cancel_moves, plan_balance
+from pabal.balancing.plan import DEFAULT_THROTTLE
+from pabal.command.connection import administrator, user_errors
+from pabal.command.parser import CommandParser, node_id, replication_factor
+from pabal.command.terminal import print_json
+from pabal.errors import PabalError
+from pabal.plurals import counted
+
+__all__ = ["add_options"]
+
+_UNITS = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9, "ki": 2**10, "mi": 2**20, "gi": 2**30}
+
+
+def _rate(text: str) -> int | None:
+    if text.lower() == "none":
+        return None
+    found = re.fullmatch(r"(\d{1,12}(?:\.\d{1,9})?) ?([kmg]i?|)b?(?:/s)?", text.lower(), re.ASCII)
+    if not found or not 1 <= (rate := round(float(found[1]) * _UNITS[found[2]])) < 2**63:
+        raise argparse.ArgumentTypeError(
+            f"invalid rate {text[:40]!r}: expected bytes per second such as 50MB or 1GiB, or none"
+        )
+    return rate
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the options of ``pabal balance``."""
+    parser.add_request_options(_balance)
+    parser.add_argument("--dry-run", action="store_true", help="only print the plan")
+    parser.add_argument(
+        "--remove",
+        action="append",
+        default=[],
+        type=node_id,
+        metavar="BROKER",
+        help="move all replicas off this broker, running or not, and cordon it; repeatable",
+    )
+    parser.add_argument(
+        "--topic", action="append", default=[], help="a topic for --replication-factor; repeatable"
+    )
+    parser.add_argument(
+        "--replication-factor", type=replication_factor, metavar="COUNT", help="their new one"
+    )
+    parser.add_argument(
+        "--throttle",
+        type=_rate,
+        default=DEFAULT_THROTTLE,
+        metavar="RATE",
+        help="bytes per second that each broker may send and receive, or none; default: 50MB",
+    )
+    parser.add_argument(
+        "--cancel", action="store_true", help="cancel all running moves, and end their throttles"
+    )
+
+
+def _balance(options: Namespace) -> int:
+    if bool(options.topic) != (options.replication_factor is not None):
+        raise PabalError("--topic and --replication-factor need each other")
+    if options.cancel and (options.dry_run or options.remove or options.topic):
+        raise PabalError("--cancel takes none of --dry-run, --remove and --topic")
+    with administrator(options) as admin, user_errors():
+        if options.cancel:
+            cancelled = cancel_moves(admin)
+            if options.json:
+                return print_json({"cancelled": cancelled})
+            print(f"{counted(cancelled, 'move')} cancelled")
+            return 0
+        factors = dict.fromkeys(options.topic, options.replication_factor)
+        plan = plan_balance(admin, remove=options.remove, replication_factors=factors)
+        if not options.json:
+            print(plan, flush=True)
+        if not options.dry_run:
+            _run(plan, options.throttle)
+    if options.json:
+        return print_json(_document(plan))
+    if not options.dry_run:
+        print("\nthe cluster is balanced" if not plan.warnings else "\nthe moves have ended")
+        for broker in options.remove:
+            print(
+                f"broker {broker} is empty: take it out of the quorum if it votes (pabal quorum "
+                f"remove), stop it, and run pabal kafka-cluster unregister --id {broker}"
+            )
+    return 0
+
+
+def _run(plan: Plan, throttle: int | None) -> None:
+    """Run a plan so that SIGTERM cleans up as Ctrl-C does."""
+    handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        plan.run(throttle=throttle)
+    finally:
+        signal.signal(signal.SIGTERM, handler)
+
+
+def _document(plan: Plan) -> dict[str, Any]:
+    return {
+        "moves": [move._asdict() for move in plan.moves],
+        "copied_bytes": plan.copied_bytes,
+        "brokers": [
+            {"id": broker, "before": before._asdict(), "after": plan.after[broker]._asdict()}
+            for broker, before in plan.before.items()
+        ],
+        "warnings": plan.warnings,
+    }
