@@ -111,8 +111,8 @@ py::tuple logged_since(const FaultFile& file, FaultFile::Mark start) {
 void bind_faults(py::module_& module) {
     const py::class_<FaultFile::Mark> mark(module, "LogMark");
     py::class_<FaultFile, std::shared_ptr<FaultFile>>(module, "FaultFile")
-        .def(py::init([](const std::string& path) {
-            auto file = FaultFile::open(path);
+        .def(py::init([](int descriptor, const std::string& name) {
+            auto file = FaultFile::map(descriptor, name);
             if (!file.ok()) raise(file.error());
             return *file;
         }))

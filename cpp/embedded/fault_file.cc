@@ -35,6 +35,10 @@ std::size_t words_for(std::size_t bytes) {
     return (bytes + word_bytes - 1) / word_bytes;
 }
 
+Error unusable(const std::string& name, const std::string& why) {
+    return Error{ErrorCode::invalid_config, "cannot use " + name + " for faults: " + why};
+}
+
 }  // namespace
 
 // All zeros is the empty state.
@@ -71,11 +75,14 @@ struct FaultFile::Content {
 };
 
 Result<std::shared_ptr<FaultFile>> FaultFile::open(const std::string& path) {
-    const auto failure = [&](const std::string& why) {
-        return Error{ErrorCode::invalid_config, "cannot use " + path + " for faults: " + why};
-    };
     const int descriptor = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
-    if (descriptor < 0) return failure(os::describe(errno));
+    if (descriptor < 0) return unusable(path, os::describe(errno));
+    auto file = map(descriptor, path);
+    close(descriptor);
+    return file;
+}
+
+Result<std::shared_ptr<FaultFile>> FaultFile::map(int descriptor, const std::string& name) {
     struct stat status{};
     const bool is_new = fstat(descriptor, &status) == 0 && status.st_size == 0;
     const bool fits =
@@ -83,13 +90,11 @@ Result<std::shared_ptr<FaultFile>> FaultFile::open(const std::string& path) {
     void* memory =
         fits ? mmap(nullptr, sizeof(Content), PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
              : MAP_FAILED;
-    const int cause = errno;
-    close(descriptor);
     const char* other_content = "it is neither empty nor a file of faults";
-    if (memory == MAP_FAILED) return failure(fits || is_new ? os::describe(cause) : other_content);
+    if (memory == MAP_FAILED) return unusable(name, fits || is_new ? os::describe(errno) : other_content);
     std::shared_ptr<FaultFile> file(new FaultFile(static_cast<Content*>(memory)));
     if (is_new) file->content_->format = file_format;
-    if (file->content_->format != file_format) return failure(other_content);
+    if (file->content_->format != file_format) return unusable(name, other_content);
     return file;
 }
 

@@ -21,6 +21,8 @@ public:
     // The file must exist. An empty one is prepared; any other must have been. Error:
     // INVALID_CONFIG.
     static Result<std::shared_ptr<FaultFile>> open(const std::string& path);
+    // The same for a file that is open. The descriptor stays the caller's.
+    static Result<std::shared_ptr<FaultFile>> map(int descriptor, const std::string& name);
     ~FaultFile() override;
 
     // --- the table

@@ -191,7 +191,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
     config.pluginmanager.register(SharedClusters(config), _SHARING)
-    config.pluginmanager.register(FaultSearch(config), "pabal-fault-search")
+    config.pluginmanager.register(FaultSearch(), "pabal-fault-search")
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -117,8 +117,8 @@ def test_each_error_is_in_the_response_of_each_version(cluster, kind):
         fields = request_of(cluster, kind.key, version)
         for name in {*kind.whole_errors.split(), *kind.part_errors.split(), "UnknownServer"}:
             error, is_whole = error_of(kind, name)
-            if error.code > max(ErrorCode):
-                continue  # The independent codec does not know it yet.
+            if error.code > max(ErrorCode) or name == "UnsupportedVersion":
+                continue  # The independent codec does not know the one; the other has version 0.
             with cluster.fail(kind.name, error=error, client_id="conformance"):
                 response = connected(cluster, kind.key).ask(API_NAMES[kind.key], version, **fields)
             logged = cluster.requests(kind.name, client_id="conformance")[-1]

@@ -1,5 +1,6 @@
 """Faults that fail, lose, delay and hold single requests."""
 
+import os
 import threading
 
 import confluent_kafka
@@ -227,6 +228,51 @@ def test_an_action_runs_before_the_request_is_handled(three):
     assert seen == [[1, 0, 0]]
 
 
+def test_a_fault_that_an_action_sets_hits_the_held_request(cluster):
+    with wire_to(cluster) as wire, cluster.before("Produce", do=cluster.fill_disk):
+        assert produce(wire, ("orders", 0)) == {("orders", 0): "kafka_storage_error"}
+
+
+def test_heal_also_ends_what_a_running_action_sets(cluster):
+    def cut_late():
+        cluster.wait_until(lambda: not hold.is_active)
+        cluster.cut_clients()
+
+    hold = cluster.before("ListGroups", do=cut_late)
+    with wire_to(cluster) as wire:
+        wire.post("list_groups", 0)
+        hold.wait()
+        cluster.heal()
+    assert cluster.faults() == []
+
+
+def test_an_action_cannot_be_a_coroutine(cluster):
+    async def action(): ...
+
+    with (
+        wire_to(cluster) as wire,
+        pytest.raises(TypeError, match="cannot be a coroutine"),
+        cluster.before("ListGroups", do=action),
+    ):
+        wire.ask("list_groups", 0)
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_child_leaves_the_faults_of_its_parent_alone(cluster):
+    with wire_to(cluster) as wire, cluster.fail("Produce", error="MessageTooLarge") as fault:
+        if (child := os.fork()) == 0:
+            fault.end()
+            os._exit(0)
+        os.waitpid(child, 0)
+        assert produce(wire, ("orders", 0)) == {("orders", 0): "message_too_large"}
+
+
+def test_a_client_falls_back_after_an_unsupported_version(cluster):
+    with cluster.fail("ApiVersions", error="UnsupportedVersion", times=1):
+        producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap_servers})
+        assert "orders" in producer.list_topics(timeout=30).topics
+
+
 def test_a_failed_action_fails_the_block(cluster):
     with (
         cluster.producer() as producer,
@@ -282,6 +328,7 @@ def test_a_fault_ends_after_an_exception_without_hiding_it(cluster):
         "not_leader_or_follower",
         "NotLeaderOrFollowerException",
         confluent_kafka.KafkaError.NOT_LEADER_FOR_PARTITION,
+        confluent_kafka.KafkaError(6),
         kafka.errors.NotLeaderForPartitionError,
     ],
 )

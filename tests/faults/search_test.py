@@ -223,13 +223,101 @@ def test_skips_and_wrong_markers_are_reported_as_usual(run):
         @pytest.mark.pabal_faults(spare="orders")
         def test_no_list(pabal_cluster): ...
 
+        @pytest.mark.pabal_faults(spare=["ordres"])
+        def test_misspelled_topic(pabal_cluster):
+            publish(pabal_cluster, "orders")
+
         @pytest.mark.pabal_faults
         @pytest.mark.xfail(strict=True)
         def test_known_bug(pabal_cluster):
             publish(pabal_cluster, "orders")
         """)
-    result.assert_outcomes(skipped=1, errors=2, xfailed=1)
-    result.stdout.fnmatch_lines(["*takes rounds=, seed=*not round", "*spare must be a list*"])
+    result.assert_outcomes(skipped=1, errors=2, xfailed=1, failed=1)
+    result.stdout.fnmatch_lines(["*takes rounds=, seed=*not round", "*spare must be a list*", "spare has 'ordres'*"])
+
+
+@pytest.mark.parametrize(
+    "application",
+    [
+        "consumer.poll(timeout=10)",  # In the test's function, as the writing is not.
+        "total(consumer)",
+    ],
+)
+def test_a_consumer_is_the_application_if_the_code_that_feeds_it_calls_it(run, application):
+    result = run(
+        f"""
+        def total(consumer):
+            consumer.poll(timeout=10)
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster):
+            with pabal_cluster.producer(client_id="shop") as producer:
+                producer.send("orders", b"tea")
+            with pabal_cluster.consumer("orders", group="g", auto_offset_reset="earliest") as consumer:
+                {application}
+        """,
+        "-rP",
+    )
+    role = "reading" if application.startswith("total") else "writing"
+    result.stdout.fnmatch_lines([f"The test passed 1 round. The search disturbed: {role} orders;*"])
+
+
+@pytest.mark.parametrize(
+    ("ending", "outcome"),
+    [
+        ("except pabal.errors.PabalError: is_lost = True", "failed"),
+        ("except KeyError: pass", "passed"),
+    ],
+)
+def test_a_time_out_must_not_be_swallowed(run, ending, outcome):
+    run(f"""
+        @pytest.mark.pabal_faults(rounds=6)
+        def test_it(pabal_cluster):
+            is_lost = False
+            with pabal_cluster.producer(transactional_id="bill", retry_backoff_ms=1) as producer:
+                try:
+                    with producer.transaction():
+                        producer.send("bills", b"3.50").result()
+                        if {outcome == "passed"}:
+                            raise KeyError
+                {ending}
+            assert not is_lost
+        """).assert_outcomes(**{outcome: 1})
+
+
+def test_the_search_goes_with_classes_subtests_and_properties(run, pytester):
+    pytester.makeconftest("""
+        def pytest_collection_modifyitems(items):
+            items[0].user_properties.append(("ticket", 7))
+    """)
+    result = run(
+        """
+        import unittest
+
+        class TestShop:
+            @pytest.mark.pabal_faults(rounds=1)
+            def test_it(self, pabal_cluster):
+                assert not hasattr(self, "is_used")
+                self.is_used = True
+                publish(pabal_cluster, "orders", idempotent=True)
+
+        @pytest.mark.pabal_faults
+        class Shop(unittest.TestCase):
+            def test_it(self):
+                with pabal.Cluster() as cluster, self.subTest("orders"):
+                    publish(cluster, "orders")
+
+        @pytest.mark.pabal_faults
+        @pytest.mark.xfail(run=False)
+        def test_crash():
+            open("ran", "w").close()
+        """,
+        "--junitxml=results.xml",
+    )
+    result.stdout.fnmatch_lines(["The test fails under 1 fault*"])
+    assert (result.parseoutcomes()["passed"], result.parseoutcomes()["xfailed"]) == (1, 1)
+    assert 'name="ticket"' in Path("results.xml").read_text()
+    assert not Path("ran").exists()
 
 
 def test_faults_and_requests_end_with_their_test(run):

@@ -58,9 +58,12 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     Plan plan;
     if (!faults().empty()) {
         bool arrived = co_await cross_line(request, request->received);
-        if (arrived) plan = plan_for(call);
+        // The holds come first, so that a fault that is set during one hits this request.
+        if (arrived) add_faults(call, true, &plan);
         for (const std::int32_t fault : plan.holds)
             if (arrived) arrived = co_await wait_for_end(request, fault, Instant::never());
+        if (arrived && !plan.holds.empty()) arrived = co_await cross_line(request, request->received);
+        if (arrived) add_faults(call, false, &plan);
         logged.was_dropped = !arrived;
     }
 
@@ -99,15 +102,15 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
 
 // --- choosing faults
 
-FaultHook::Plan FaultHook::plan_for(Dispatch::Call* call) {
-    Plan plan;
+void FaultHook::add_faults(Dispatch::Call* call, bool holds, Plan* plan) {
     auto* fetch = call->exchange->messages<wire::FetchRequest, wire::FetchResponse>();
     for (const Fault& fault : faults()) {
         if (fault.api != call->request.api_key || !selects_client(fault, *call->request.peer))
             continue;
+        if ((fault.effect == FaultEffect::hold) != holds) continue;
         const bool ends =
             fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
-        if (ends && plan.ending) continue;
+        if (ends && plan->ending) continue;
         if (fetch) {
             context_->fetch_sessions.name_partitions(call->request.peer->principal.text,
                                                      &std::exchange(fetch, nullptr)->request);
@@ -115,12 +118,11 @@ FaultHook::Plan FaultHook::plan_for(Dispatch::Call* call) {
         if (!selects_any(fault, call)) continue;
         const std::int64_t hit_count = shared_->count(fault.id) - fault.skip;
         if (hit_count < 0 || (fault.times >= 0 && hit_count >= fault.times)) continue;
-        if (ends) plan.ending = fault;
-        if (fault.effect == FaultEffect::hold) plan.holds.push_back(fault.id);
+        if (ends) plan->ending = fault;
+        if (fault.effect == FaultEffect::hold) plan->holds.push_back(fault.id);
         if (fault.effect == FaultEffect::delay_response)
-            plan.delays.emplace_back(fault.id, fault.delay);
+            plan->delays.emplace_back(fault.id, fault.delay);
     }
-    return plan;
 }
 
 bool FaultHook::selects_client(const Fault& fault, const Peer& peer) const {
@@ -200,6 +202,9 @@ io::Task<Dispatch::Answer> FaultHook::answer_with_errors(Dispatch::Call* call, c
     }
     // An error of the whole request replaces the response, so it comes before those of parts.
     for (const auto& add_error : plan->errors | std::views::reverse) add_error();
+    if (wire::ApiKey{call->request.api_key} == wire::ApiKey::api_versions &&
+        call->request.first_error == ErrorCode::unsupported_version)
+        co_return co_await dispatch->unknown_api_versions(call);
     co_return dispatch->answer(*call);
 }
 

@@ -41,7 +41,8 @@ private:
     };
 
     io::Task<Dispatch::Answer> run_with_faults(Dispatch::Call* call);
-    Plan plan_for(Dispatch::Call* call);
+    // Adds the faults that hit the request: those that hold it, or the others.
+    void add_faults(Dispatch::Call* call, bool holds, Plan* plan);
     bool selects_client(const Fault& fault, const Peer& peer) const;
     bool selects(const Fault& fault, const Subject& subject) const;
     bool selects_any(const Fault& fault, Dispatch::Call* call) const;

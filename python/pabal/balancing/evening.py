@@ -16,7 +16,8 @@ _Hop = tuple[TopicPartition, int, int]  # A partition, its source and its target
 class Evening:
     """Moves partitions between brokers until their counts differ by at most one, if they can.
 
-    ``move`` has to update the tally.
+    ``move`` has to update the tally. ``movable`` picks, from the topics of a source, those in which
+    a search for a move to a target is worth the time.
     """
 
     def __init__(
@@ -25,14 +26,17 @@ class Evening:
         brokers: Sequence[int],
         may_move: Callable[[TopicPartition, int, int], bool],
         move: Callable[[TopicPartition, int, int], None],
+        movable: Callable[[Iterable[str], int, int], list[str]] = lambda topics, *_: list(topics),
     ) -> None:
         self._tally = tally
         self._brokers = brokers
         self._may_move = may_move
         self._move = move
+        self._movable = movable
         self._moves = 0
         # A search goes on where the last one ended, which keeps the planning linear.
         self._searches: dict[tuple[str | None, int, int], Iterator[TopicPartition]] = {}
+        self._dead_ends: set[int] = set()  # From these, no chain of moves helps.
 
     def run(self, topics: Iterable[str]) -> bool:
         """Even out each topic, and then the totals. Returns whether anything has moved."""
@@ -47,6 +51,7 @@ class Evening:
         while moves != self._moves:  # A move may have made others possible.
             moves = self._moves
             self._searches.clear()
+            self._dead_ends.clear()
             while path := self._next_path(topic, count):
                 for name, source, target in path:
                     # An earlier hop may have moved another replica of the same partition.
@@ -56,23 +61,30 @@ class Evening:
 
     def _next_path(self, topic: str | None, count: Callable[[int], int]) -> list[_Hop]:
         """The shortest chain of moves from a broker with many to one with at least two less."""
-        order = sorted(self._brokers, key=lambda one: (count(one), self._tally.totals[one]))
+        totals = self._tally.totals
+        alive = (one for one in self._brokers if one not in self._dead_ends)
+        order = sorted(alive, key=lambda one: (count(one), totals[one]))
         for start in reversed(order):
             most = count(start) - 2
             if count(order[0]) > most:
                 break
+            if start in self._dead_ends:
+                continue
             paths: dict[int, list[_Hop]] = {start: []}
             reached = [start]
             for source in reached:
                 used = [hop[0] for hop in paths[source]]
                 for target in order:
-                    name = None if target in paths else self._find(topic, source, target)
+                    if target in paths or target in self._dead_ends:
+                        continue
+                    name = self._find(topic, source, target)
                     if name is None or name in used:
                         continue
                     paths[target] = [*paths[source], (name, source, target)]
                     if count(target) <= most:
                         return paths[target]
                     reached.append(target)
+            self._dead_ends.update(reached)
         return []
 
     def _find(self, topic: str | None, source: int, target: int) -> TopicPartition | None:
@@ -84,12 +96,12 @@ class Evening:
     def _candidates(self, topic: str | None, source: int, target: int) -> Iterator[TopicPartition]:
         """Each partition that can move, for as long as it can."""
         held = self._tally.held[source]
-        for each in list(held) if topic is None else [topic]:
+        for each in self._movable(held if topic is None else [topic], source, target):
             for name in list(held.get(each, ())):
-                while self._allows(topic, name, source, target):
-                    yield name
                 if topic is None and not self._has_more(each, source, target):
                     break
+                while self._allows(topic, name, source, target):
+                    yield name
 
     def _has_more(self, topic: str, source: int, target: int) -> bool:
         return self._tally.count(source, topic) > self._tally.count(target, topic)

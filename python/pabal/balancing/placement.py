@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from functools import cached_property
 
 from pabal.balancing.state import ClusterState
 from pabal.descriptions import TopicPartition
@@ -103,10 +104,24 @@ class Placement:
 
     def neighbours(self, name: TopicPartition, broker: int, without: int | None = None) -> int:
         """The number of a partition's other replicas in a broker's rack."""
-        rack = self.racks[broker]
-        return sum(
-            self.racks[one] == rack for one in self.replicas[name] if one not in (broker, without)
-        )
+        others = [self.racks[one] for one in self.replicas[name] if one not in (broker, without)]
+        return others.count(self.racks[broker])
+
+    def movable(self, topics: Iterable[str], source: int, target: int) -> list[str]:
+        """Those of the topics whose spread over racks may allow a move. Ask after spreading."""
+        if self.racks[source] == self.racks[target]:
+            return list(topics)
+        return list(filter(self._roaming.__contains__, topics))
+
+    @cached_property
+    def _roaming(self) -> set[str]:
+        """The topics that can change racks, unlike those with one replica in each."""
+        racks = set(self.racks.values())
+        return {
+            name.topic
+            for name, replicas in self.replicas.items()
+            if len(replicas) != len(racks) or {self.racks[one] for one in replicas} != racks
+        }
 
     def may_move(self, name: TopicPartition, source: int, target: int) -> bool:
         """Whether a move keeps the partition spread over racks, and the disk below its limit."""

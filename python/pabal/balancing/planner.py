@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import permutations
 from typing import NamedTuple
 
@@ -61,7 +61,7 @@ def plan_replicas(
         _spread(placement, name)
     _relieve_disks(placement)
     topics = list(dict.fromkeys(name.topic for name in state.partitions))
-    replicas = Evening(placement.tally, placement.receivers, placement.may_move, placement.move)
+    replicas = Evening(placement.tally, placement.receivers, placement.may_move, placement.move, placement.movable)
     while replicas.run(topics) | _even_out_bytes(placement):
         pass
     _even_out_leaders(placement, topics)
@@ -104,12 +104,14 @@ def _check(placement: Placement, leaving: Collection[int], factors: Mapping[str,
 def _best_receiver(
     placement: Placement, name: TopicPartition, without: int | None = None
 ) -> int | None:
-    tally = placement.tally
+    tally, racks, replicas = placement.tally, placement.racks, placement.replicas[name]
+    taken = [racks[one] for one in replicas if one != without]
+    crowding = {one: taken.count(racks[one]) for one in placement.receivers if one not in replicas}
+    least, size = min(crowding.values(), default=0), placement.size(name)
     return min(
-        (one for one in placement.receivers if one not in placement.replicas[name]),
+        (one for one, neighbours in crowding.items() if neighbours == least),
         key=lambda one: (
-            placement.neighbours(name, one, without),
-            placement.size(name) > placement.room(one),
+            size > placement.room(one),
             tally.count(one, name.topic),
             tally.totals[one],
         ),
@@ -162,15 +164,15 @@ def _spread(placement: Placement, name: TopicPartition) -> None:
         placement.move(name, source, target)
 
 
-def _held_by(placement: Placement, broker: int) -> list[TopicPartition]:
-    """A broker's partitions, the largest first."""
-    names = (name for names in placement.tally.held[broker].values() for name in names)
+def _largest_first(placement: Placement, broker: int, topics: Iterable[str]) -> list[TopicPartition]:
+    """A broker's partitions of these topics."""
+    names = (name for topic in topics for name in placement.tally.held[broker][topic])
     return sorted(names, key=placement.size, reverse=True)
 
 
 def _relieve_disks(placement: Placement) -> None:
     for source in [one for one in placement.state.brokers if placement.room(one) < 0]:
-        for name in _held_by(placement, source):
+        for name in _largest_first(placement, source, placement.tally.held[source]):
             if placement.room(source) >= 0 or not placement.size(name):
                 break
             targets = [one for one in placement.receivers if placement.may_move(name, source, one)]
@@ -202,13 +204,16 @@ def _swap(placement: Placement, heavy: int, light: int, tolerated: float) -> boo
         has_more = tally.count(source, name.topic) > tally.count(target, name.topic)
         return [name.topic, None] if has_more else [name.topic]
 
+    def movable(source: int, target: int) -> list[TopicPartition]:
+        return _largest_first(placement, source, placement.movable(tally.held[source], source, target))
+
     small: dict[str | None, list[TopicPartition]] = {}
-    for name in reversed(_held_by(placement, light)):
+    for name in reversed(movable(light, heavy)):
         if heavy not in placement.replicas[name]:
             for kind in kinds(name, light, heavy):
                 small.setdefault(kind, []).append(name)
     has_swapped = False
-    for large in _held_by(placement, heavy):
+    for large in movable(heavy, light):
         gap = placement.bytes[heavy] - placement.bytes[light]
         if gap <= tolerated:
             break

@@ -153,7 +153,7 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
             self._stored_id = new_cluster_id()
         self._world = _core.World()
         self._fault_file = nameless_file()
-        self._fault_table = FaultTable(f"/dev/fd/{self._fault_file.fileno()}", lambda: self._brokers)
+        self._fault_table = FaultTable(self._fault_file, lambda: self._brokers)
         self._network = BrokerNetwork(self._fault_table, lambda: self._brokers)
         self._clock = Clock(self._world, lambda: self._brokers, self._check_threads)
         self._admin_client: _core.Admin | None = None

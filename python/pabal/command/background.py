@@ -276,13 +276,13 @@ class BackgroundCluster:
         """Enter a broker in the file of faults, and return the arguments of its server."""
         from pabal import _core
 
-        file = _core.FaultFile(str(self.fault_file))
+        with self.fault_file.open("r+b") as opened:
+            file = _core.FaultFile(opened.fileno(), str(self.fault_file))
+            if hasattr(os, "posix_fallocate"):  # On a full disk, a hole would kill the brokers.
+                os.posix_fallocate(opened.fileno(), 0, self.fault_file.stat().st_size)
         file.forget_connections(broker.id)
         for port in (broker.port, broker.controller_port):
             file.set_listener(port, broker.id)
-        if hasattr(os, "posix_fallocate"):  # On a full disk, a hole in the file would kill brokers.
-            with self.fault_file.open("r+b") as opened:
-                os.posix_fallocate(opened.fileno(), 0, self.fault_file.stat().st_size)
         return [f"--faults={self.fault_file}"]
 
     def _await_ready(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from argparse import Namespace
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import cached_property
 from typing import Any
 
@@ -36,7 +37,8 @@ class _Target(FaultInjection):
             raise PabalError(
                 f"cluster {name} is down: start it with pabal cluster up {name} --faults"
             )
-        self._fault_table = FaultTable(str(self._cluster.fault_file), lambda: self.brokers)
+        with self._cluster.fault_file.open("r+b") as opened:
+            self._fault_table = FaultTable(opened, lambda: self.brokers)
 
     @property
     def brokers(self) -> Sequence[BackgroundBroker]:
@@ -148,7 +150,8 @@ def add_options(parser: CommandParser) -> None:
 
 def _run(run: Callable[..., int], name: str, options: Namespace) -> int:
     given = {key: one for key, one in vars(options).items() if key in _OPTIONS and one is not None}
-    with locked():  # The table has one writer at a time, and no broker is starting.
+    # The table has one writer at a time, and no broker may be starting when it gets a signal.
+    with nullcontext() if name in ("list", "requests") else locked():
         try:
             return run(_Target(options.cluster), name, options, given)
         except (ValueError, TypeError, IndexError, RuntimeError) as error:

@@ -108,7 +108,7 @@ _KINDS = [
     RequestKind(23, "OffsetForLeaderEpoch", _PARTITION, part_errors=_READER),
     RequestKind(61, "DescribeProducers", _PARTITION, part_errors=f"{_LEADER} InvalidTopic"),
     # Connections and metadata
-    RequestKind(18, "ApiVersions", "", "InvalidRequest RebootstrapRequired"),
+    RequestKind(18, "ApiVersions", "", "InvalidRequest RebootstrapRequired UnsupportedVersion"),
     RequestKind(17, "SaslHandshake", "", "UnsupportedSaslMechanism IllegalSaslState"),
     RequestKind(36, "SaslAuthenticate", "", "SaslAuthenticationFailed IllegalSaslState"),
     RequestKind(
@@ -382,10 +382,9 @@ def error_of(kind: RequestKind, error: ErrorChoice) -> tuple[type[errors.KafkaEr
     >>> error_of(request_kind("Produce"), "NOT_ENOUGH_REPLICAS")
     (<class 'pabal.errors.NotEnoughReplicasError'>, False)
     """
-    # The errors of kafka-python and aiokafka have their code as errno.
-    code = (
-        getattr(error, "code", getattr(error, "errno", None)) if isinstance(error, type) else error
-    )
+    code = getattr(error, "code", getattr(error, "errno", error))  # errno is kafka-python's.
+    if callable(code) and not isinstance(error, type):
+        code = code()  # An error of confluent-kafka.
     if isinstance(code, str):
         found = _ERRORS.get(_plain(code))
     elif isinstance(code, int) and not isinstance(code, bool):

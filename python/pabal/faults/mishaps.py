@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import dropwhile
 from random import Random
 from typing import Literal, NamedTuple
 
@@ -53,12 +54,11 @@ def mishaps_of(roles: Roles, *, can_move: bool, fatal: bool) -> list[Mishap]:
 
 
 def has_given_up(steps: Sequence[Step], requests: Sequence[Request]) -> bool:
-    """Whether the application has committed nothing after a transaction timed out.
-
-    Most clients take a time-out for fatal. An application may stop then, but not go on wrongly.
-    """
-    ends = [one for one in requests if one.name == "EndTxn" and not one.aborts]
-    return "time_out_transaction" in _actions(steps) and bool(ends) and ends[-1].error is not None
+    """Whether the application has committed nothing after a transaction timed out."""
+    ends = [one for one in requests if one.name == "EndTxn"]
+    since_failure = list(dropwhile(lambda one: one.error is None, ends))
+    has_committed = any(one.error is None and not one.aborts for one in since_failure)
+    return "time_out_transaction" in _actions(steps) and bool(since_failure) and not has_committed
 
 
 def _actions(steps: Sequence[Step]) -> list[str]:

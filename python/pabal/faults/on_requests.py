@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypedDict
@@ -177,7 +178,7 @@ class RequestFaults(FaultTarget):
             is_true_by(float("inf"), lambda: bool(fault.fired) or not fault.is_active)
             try:
                 if fault.fired:
-                    do()
+                    _call(do)
             except BaseException as failure:
                 failures.append(failure)
             finally:
@@ -250,6 +251,13 @@ class RequestFaults(FaultTarget):
             return f"; the brokers have answered {others}"
 
         return table.add(effect, text, row, explain=explain)
+
+
+def _call(action: Callable[[], object]) -> None:
+    result = action()
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("do is called in a thread of its own, so it cannot be a coroutine")
 
 
 def _subjects(kind: RequestKind, selection: Selection) -> dict[str, Any]:

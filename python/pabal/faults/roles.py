@@ -14,7 +14,7 @@ from typing import Literal, NamedTuple
 from pabal.faults.requests import Request
 from pabal.faults.target import is_selected
 
-__all__ = ["Commits", "Roles", "roles_of"]
+__all__ = ["Commits", "Roles", "roles_of", "unknown_names"]
 
 _COMMITS = ("OffsetCommit", "TxnOffsetCommit")
 _FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
@@ -59,17 +59,28 @@ class Roles:
     commits: dict[tuple[str, str], Commits]
     transactions: dict[str, int]
 
+    def __str__(self) -> str:
+        groups = dict.fromkeys([*self.groups, *(group for _, group in self.commits)])
+        parts = {
+            "writing": self.outputs,
+            "reading": self.inputs,
+            "the group": groups,
+            "the transactions of": self.transactions,
+        }
+        return "; ".join(f"{what} {', '.join(names)}" for what, names in parts.items() if names)
+
 
 def roles_of(
     first: Sequence[Request],
     second: Sequence[Request],
     spare: Sequence[str],
-    manages_offsets: Callable[[], bool],
+    is_consumer_the_application: Callable[[], bool],
 ) -> Roles:
     """The roles in the first run, under names that fit the second, too.
 
     ``spare`` has the patterns of topics that the test writes, and of groups in which it reads.
-    ``manages_offsets`` is asked if the requests leave open whether the only group is the test's.
+    The function is asked only if a topic is written and read, and the requests leave open which of
+    the two the application does.
     """
 
     def is_spared(request: Request) -> bool:
@@ -78,9 +89,9 @@ def roles_of(
 
     run, other = (_Run([one for one in each if not is_spared(one)]) for each in (first, second))
     groups = [group for group in run.groups if run.is_application(group)]
-    if not groups and len(run.groups) == 1 and manages_offsets():
-        groups = list(run.groups)
     inputs = [topic for topic in run.fetched if run.is_input(topic, groups)]
+    if run.fetched and not groups and not inputs and is_consumer_the_application():
+        groups, inputs = list(run.groups)[:1], list(run.fetched)
     outputs = [topic for topic in run.written if topic not in inputs or run.is_derived(topic)]
     if not outputs and not groups:
         outputs = [topic for topic in run.written if run.is_written_by_pabal(topic)]
@@ -103,6 +114,12 @@ def roles_of(
         },
         {name: len(run.named("EndTxn", one)) for one, name in ids.items()},
     )
+
+
+def unknown_names(patterns: Iterable[str], requests: Sequence[Request]) -> list[str]:
+    """The patterns that select no topic or group of the requests."""
+    names = {name for request in requests for name in (*request.topics, *request.groups)}
+    return [one for one in patterns if not any(is_selected(name, by=one) for name in names)]
 
 
 class _Run:

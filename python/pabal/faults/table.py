@@ -49,8 +49,9 @@ class FaultTable:
         The latest faults, ended or not, and the calls that had an effect only once.
     """
 
-    def __init__(self, path: str, brokers: Callable[[], Sequence[FaultBroker]]) -> None:
-        self.file = _core.FaultFile(path)
+    def __init__(self, opened: IO[bytes], brokers: Callable[[], Sequence[FaultBroker]]) -> None:
+        self.file = _core.FaultFile(opened.fileno(), str(opened.name))
+        self._pid = os.getpid()
         self._brokers = brokers
         self._lock = threading.Lock()
         rows = dict.fromkeys(Row(*row) for row in self.file.faults())
@@ -79,8 +80,9 @@ class FaultTable:
 
     def withdraw(self, fault: Fault) -> None:
         """End a fault for the brokers only."""
-        self.file.remove(fault.id)
-        self._wake_brokers()
+        if self._pid == os.getpid():  # A forked child leaves its parent's faults alone.
+            self.file.remove(fault.id)
+            self._wake_brokers()
 
     def _remove(self, fault: Fault) -> None:
         with self._lock:
@@ -111,9 +113,10 @@ class FaultTable:
     def end_all(self, keep: Container[Fault] = ()) -> None:
         """End all other faults, even if the action of one has failed."""
         with ExitStack() as stack:
-            for fault in self.active():
-                if fault not in keep:
-                    stack.callback(fault.end)
+            if ending := [fault for fault in self.active() if fault not in keep]:
+                stack.callback(self.end_all, keep)  # A running action may set further ones.
+            for fault in ending:
+                stack.callback(fault.end)
 
     def start_anew(self) -> None:
         """Forget the requests so far, and the faults that have ended."""

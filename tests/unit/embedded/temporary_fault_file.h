@@ -3,7 +3,6 @@
 
 #include <cstdio>
 #include <memory>
-#include <string>
 
 #include "embedded/fault_file.h"
 
@@ -11,7 +10,7 @@ namespace pabal::embedded {
 
 inline std::shared_ptr<FaultFile> temporary_fault_file() {
     std::FILE* empty = std::tmpfile();
-    auto file = FaultFile::open("/dev/fd/" + std::to_string(fileno(empty)));
+    auto file = FaultFile::map(fileno(empty), "a temporary file");
     std::fclose(empty);
     return *file;
 }
