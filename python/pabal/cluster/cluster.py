@@ -368,7 +368,9 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
     ) -> None:
         """Move a broker's replicas to the others, stop it, and delete it with its directory.
 
-        It may be down. If it votes, it leaves the metadata quorum. Its id is not used again.
+        It may be down. Its id is not used again. If it votes in the metadata quorum, a broker
+        without a vote restarts to take its place, if there is one. The first change of the voters
+        needs all of them, so one that is down runs again for a moment.
 
         Parameters
         ----------
@@ -380,7 +382,7 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         ValueError
             If a topic has more replicas than brokers would be left. Nothing has changed then.
         pabal.errors.InvalidUpdateVersionError
-            As `add_controller`. Nothing has moved then.
+            If another voter is down at that first change. Nothing has moved then.
 
         Examples
         --------
@@ -393,20 +395,41 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         broker = self.broker(broker_id)
         plan = self._plan([broker.id], None)
         voters = self.controllers()
-        if broker in voters:
-            self._make_voters_dynamic(monotonic() + _TIMEOUT)
+        if broker in voters and not self._quorum.has_dynamic_voters:
+            self._prepare_to_remove_voter(broker, voters)
+            plan = self._plan([broker.id], None)
         plan.run(throttle=throttle, timeout=timeout)
-        if voters == (broker,):
-            self.add_controller(next(one.id for one in self._brokers if one.is_running and one is not broker))
         if broker in voters:
+            heirs = [one for one in self._running() if one not in voters]
+            if heirs:
+                self.add_controller(max(heirs, key=lambda one: one.rack == broker.rack).id)
             self.remove_controller(broker.id)
         self._roster.removed.add(broker.id)
         self._discard([broker])
 
+    def _prepare_to_remove_voter(self, broker: Broker, voters: Sequence[Broker]) -> None:
+        """Make the voters dynamic, for which the controller has to hear from each of them."""
+        from pabal.errors import InvalidUpdateVersionError
+
+        down = [one for one in voters if one not in self._running()]
+        if others := [one.id for one in down if one is not broker]:
+            raise InvalidUpdateVersionError(
+                f"the first change of the voters needs all of them: start broker {others[0]}"
+            )
+        if down:
+            broker.kill()
+            broker.start()
+        self._make_voters_dynamic(monotonic() + _TIMEOUT)
+        if down:
+            broker.stop()
+
+    def _running(self) -> list[Broker]:
+        return [one for one in self._brokers if one.is_running and not one.is_paused]
+
     def _plan(self, leaving: Sequence[int], factors: Mapping[str, int] | None) -> Plan:
         """Plan once the controller knows which brokers run."""
         self._check_open()
-        running = {one.id for one in self._brokers if one.is_running and not one.is_paused}
+        running = {one.id for one in self._running()}
         if not self._network.is_cut:
             self.wait_until(
                 lambda: {node[0] for node in self._admin().describe_cluster()[2]} == running,

@@ -40,6 +40,11 @@ class MetadataQuorum:
         self._admin = admin
         self._has_dynamic_voters = has_dynamic_voters
 
+    @property
+    def has_dynamic_voters(self) -> bool:
+        """Whether a majority of the voters can change them."""
+        return self._has_dynamic_voters
+
     def configure(self, brokers: Sequence[Broker]) -> None:
         """Set the controllers' addresses in the configuration that each broker starts with next."""
         addresses = {

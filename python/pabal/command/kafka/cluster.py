@@ -1,15 +1,17 @@
-"""``pabal kafka-cluster``: prints the id of a cluster, and the addresses of its nodes."""
+"""``pabal kafka-cluster``: prints a cluster's id and its nodes, or unregisters a broker."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pabal.command.kafka.tool import admin_settings, cluster_of, tool_parser
+from pabal import admin_requests
+from pabal.command.kafka.tool import admin_settings, cluster_of, connected, tool_parser
+from pabal.command.parser import node_id
 from pabal.command.terminal import printable
 
 __all__ = ["main"]
 
-_ACTIONS = {"cluster-id": [], "list-endpoints": ["include-fenced-brokers"]}
+_ACTIONS = {"cluster-id": [], "list-endpoints": ["include-fenced-brokers"], "unregister": ["id!"]}
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -19,9 +21,15 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--command-config", "--config", "-c", metavar="FILE")
     parser.add_controller_option("-C")
     parser.add_argument("--include-fenced-brokers", action="store_true")
+    parser.add_argument("--id", "-i", type=node_id, help="the broker to unregister")
     parser.set_defaults(timeout=None)
     options = parser.parse_action(arguments, _ACTIONS)
     parser.forbid("include-fenced-brokers", "bootstrap-controller")
+    if options.action == "unregister":
+        with connected(options) as (admin, limit):
+            admin_requests.send(admin, "UnregisterBroker", {"brokerId": options.id}, limit)
+        print(f"Broker {options.id} is no longer registered.")
+        return 0
     cluster = cluster_of(options, *admin_settings(options), fenced=options.include_fenced_brokers)
     if options.action == "cluster-id":
         print(f"Cluster ID: {printable(cluster.cluster_id)}")

@@ -1,0 +1,156 @@
+"""``balance`` and ``remove_broker`` on running clusters."""
+
+from collections import Counter
+
+import pytest
+
+import pabal
+from balancing.looking import SLOW, held, losing_nothing, replicas, throttles
+from pabal import errors
+from pabal.balancing import plan_balance
+
+RATE = "leader.replication.throttled.rate"
+LEADERS = "leader.replication.throttled.replicas"
+CORDON = "cordoned.log.dirs"
+
+
+def test_a_cluster_grows_to_six_brokers_and_back_under_load():
+    with pabal.Cluster(3, racks=["a", "b", "c"]) as cluster:
+        orders = cluster.create_topic("orders", 12)
+        with cluster.admin() as admin:
+            admin.alter_group_offsets("readers", {("orders", 0): 0})
+        with losing_nothing(cluster, "orders"):
+            for _ in range(3):
+                cluster.add_broker()
+            cluster.balance()
+            with cluster.admin() as admin:
+                assert max(held(admin).values()) - min(held(admin)[one] for one in range(6)) <= 1
+            assert Counter(one.leader for one in orders.describe()) == dict.fromkeys(range(6), 2)
+            assert cluster.balance().moves == ()
+            for broker in range(3):
+                cluster.remove_broker(broker)
+        assert [one.id for one in cluster.controllers()] == [3, 4, 5]
+        with cluster.admin() as admin:
+            assert {frozenset(one) for one in replicas(admin).values()} == {frozenset({3, 4, 5})}
+            assert [one.id for one in admin.describe_cluster(fenced=True).brokers] == [3, 4, 5]
+            assert list(admin.list_group_offsets("readers")) == [("orders", 0)]
+            assert throttles(admin) == {}
+
+
+def test_a_dry_run_shows_the_plan_and_moves_nothing(cluster, admin):
+    plan = cluster.balance(dry_run=True)
+    assert repr(plan).startswith("1 partition to change: 1 replica to copy, with 3.8 MiB")
+    assert "2 → 1" in plan._repr_html_()
+    assert held(admin) == {0: 2}
+    seen = []
+    plan.run(progress=seen.append)
+    assert held(admin) == {0: 1, 1: 1}
+    assert seen[-1] == (1, 1, plan.copied_bytes, plan.copied_bytes)
+
+
+def test_a_topic_gets_more_replicas_and_fewer(cluster, admin):
+    cluster.balance(replication_factors={"orders": 2})
+    assert sorted(replicas(admin).values()) == [(0, 1), (1, 0)]
+    cluster.balance(replication_factors={"orders": 1})
+    assert sorted(replicas(admin).values()) == [(0,), (1,)]
+    assert cluster.topic("orders").offsets() == ((0, 400), (0, 400))
+
+
+@pytest.mark.parametrize("ending", [KeyboardInterrupt, TimeoutError])
+def test_an_early_end_cancels_the_moves_and_restores_the_throttles(cluster, admin, ending):
+    admin.alter_configs("broker", 0, {RATE: 123_456})
+    admin.alter_configs("topic", "orders", {LEADERS: "7:7"})
+    earlier = throttles(admin)
+
+    def interrupt(_):
+        assert throttles(admin)[0, RATE] == str(SLOW)
+        assert admin.list_partition_reassignments()
+        if ending is KeyboardInterrupt:
+            raise KeyboardInterrupt
+
+    with pytest.raises(ending):
+        plan_balance(admin, remove=[0]).run(throttle=SLOW, progress=interrupt, timeout=0.5)
+    assert admin.list_partition_reassignments() == {}
+    cluster.wait_until(lambda: held(admin) == {0: 2})
+    assert throttles(admin) == earlier
+    assert not admin.describe_configs("broker", 0)[CORDON].value
+
+
+def test_a_plan_is_refused_if_its_partitions_have_changed(cluster, admin):
+    plan = cluster.balance(dry_run=True)
+    cluster.balance(replication_factors={"orders": 2})
+    with pytest.raises(errors.PabalError, match="has changed since the plan was made"):
+        plan.run()
+    assert held(admin) == {0: 2, 1: 2}
+
+
+def test_a_topic_may_be_deleted_while_it_moves(cluster, admin):
+    def delete(_):
+        if "orders" in admin.list_topics():
+            admin.delete_topic("orders")
+
+    cluster.balance(dry_run=True).run(throttle=SLOW, progress=delete)
+    assert throttles(admin) == {}
+
+
+def test_a_move_waits_for_a_broker_that_dies_and_says_so(cluster, admin):
+    with pytest.warns(RuntimeWarning) as warned:
+
+        def kill(_):
+            cluster.broker(1).kill()
+            if warned:
+                raise KeyboardInterrupt
+
+        with pytest.raises(KeyboardInterrupt):
+            cluster.balance(dry_run=True).run(throttle=SLOW, progress=kill)
+    assert "broker 1 is down; orders waits for it" in str(warned[0].message)
+    assert "broker 1 is down and keeps its throttle" in str(warned[1].message)
+    cluster.start()
+    with pytest.warns(RuntimeWarning, match="earlier run"):
+        cluster.balance()
+    assert (held(admin), throttles(admin)) == ({0: 1, 1: 1}, {})
+
+
+def test_a_dead_voter_is_removed():
+    with pabal.Cluster(4) as cluster:
+        cluster.create_topic("orders", 8)
+        cluster.add_broker()
+        with losing_nothing(cluster, "orders"):
+            dead = cluster.broker(1)
+            dead.kill()
+            with pytest.raises(errors.InvalidUpdateVersionError, match="start broker 1"):
+                cluster.remove_broker(0)
+            cluster.remove_broker(1)
+        assert not dead.directory.exists()
+        assert [one.id for one in cluster.controllers()] == [0, 2, 3, 4]
+        with cluster.admin() as admin:
+            assert held(admin) == {0: 6, 2: 6, 3: 6, 4: 6}
+            assert throttles(admin) == {}
+        cluster.remove_broker(4)
+        with pytest.raises(ValueError, match="too few brokers.* orders needs 3"):
+            cluster.remove_broker(0)
+        with pytest.raises(IndexError, match="no broker 1"):
+            cluster.remove_broker(1)
+
+
+def test_the_only_replica_is_not_given_up(cluster):
+    cluster.balance()
+    cluster.broker(1).kill()
+    with pytest.raises(ValueError, match="has no leader to copy from"):
+        cluster.remove_broker(1)
+    cluster.start()
+    assert cluster.topic("orders").offsets() == ((0, 400), (0, 400))
+
+
+def test_a_cordoned_broker_gets_no_new_partitions(cluster, admin):
+    admin.alter_configs("broker", 1, {CORDON: "*"})
+    cluster.create_topic("bills", 4)
+    assert held(admin) == {0: 6}
+    assert cluster.balance().moves == ()
+    with pytest.raises(errors.InvalidReplicationFactorError, match="cordoned"):
+        cluster.create_topic("mails", replication_factor=2)
+    with pytest.raises(errors.PabalError, match="nowhere"):
+        admin.alter_configs("broker", 1, {CORDON: "/nowhere"})
+    admin.alter_configs("broker", 1, {CORDON: None})
+    cluster.balance()
+    assert held(admin) == {0: 3, 1: 3}
