@@ -15,18 +15,10 @@ using broker::FaultEffect;
 using embedded::FaultFile;
 
 // In the order of FaultEffect.
-const std::vector<std::string> effect_names = {"",
-                                               "fail",
-                                               "lose_response",
-                                               "delay_response",
-                                               "hold",
-                                               "cut_clients",
-                                               "delay_clients",
-                                               "cut_brokers",
-                                               "delay_brokers",
-                                               "disconnect",
-                                               "rebalance",
-                                               "time_out_transaction"};
+const std::vector<std::string> effect_names = {
+    "",           "fail",        "lose_response",       "delay_response", "shorten_fetch",
+    "hold",       "cut_clients", "delay_clients",       "cut_brokers",    "delay_brokers",
+    "disconnect", "rebalance",   "time_out_transaction"};
 
 const std::string& name_of(FaultEffect effect) {
     return effect_names.at(static_cast<std::size_t>(effect));
@@ -61,6 +53,7 @@ Fault fault_of(const std::string& effect, const std::string& text, const py::dic
     read("fails_whole_request", &fault.fails_whole_request);
     read("is_carried_out", &fault.is_carried_out);
     read("delay", &delay);
+    read("records", &fault.records);
     read("senders", &fault.senders);
     read("receivers", &fault.receivers);
     read("is_one_way", &fault.is_one_way);

@@ -16,7 +16,7 @@ auto fields_of(SameStruct<broker::Fault> auto& one) {
     return std::tie(one.id, one.effect, one.text, one.api, one.topic, one.partition, one.group,
                     one.transactional_id, one.client_id, one.broker, one.selects_nodes, one.skip,
                     one.times, one.error, one.fails_whole_request, one.is_carried_out, one.delay,
-                    one.senders, one.receivers, one.is_one_way);
+                    one.records, one.senders, one.receivers, one.is_one_way);
 }
 
 auto fields_of(SameStruct<broker::LoggedRequest> auto& one) {

@@ -91,7 +91,8 @@ Result<std::shared_ptr<FaultFile>> FaultFile::map(int descriptor, const std::str
         fits ? mmap(nullptr, sizeof(Content), PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
              : MAP_FAILED;
     const char* other_content = "it is neither empty nor a file of faults";
-    if (memory == MAP_FAILED) return unusable(name, fits || is_new ? os::describe(errno) : other_content);
+    if (memory == MAP_FAILED)
+        return unusable(name, fits || is_new ? os::describe(errno) : other_content);
     std::shared_ptr<FaultFile> file(new FaultFile(static_cast<Content*>(memory)));
     if (is_new) file->content_->format = file_format;
     if (file->content_->format != file_format) return unusable(name, other_content);

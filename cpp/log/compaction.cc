@@ -45,34 +45,6 @@ std::vector<std::uint8_t> empty_batch(const record::RecordBatchView& batch) {
     return empty;
 }
 
-// Returns the batch with only these records, and with the time when its tombstones can be removed.
-Bytes rebuilt(const record::RecordBatchView& batch, const std::vector<record::RecordView>& records,
-              Offset last_offset, std::optional<WallTime> delete_horizon, record::Codecs& codecs) {
-    record::BatchOptions options;
-    options.base_offset = batch.is_legacy() ? records.front().offset : batch.base_offset();
-    options.leader_epoch = batch.leader_epoch();
-    options.compression = batch.compression().value_or(record::Compression::none);
-    options.timestamp_type = batch.timestamp_type();
-    options.append_time = batch.max_timestamp();
-    options.producer_id = batch.producer_id();
-    options.producer_epoch = batch.producer_epoch();
-    options.base_sequence = batch.base_sequence();
-    options.transactional = batch.is_transactional();
-    options.control = batch.is_control();
-    options.delete_horizon = delete_horizon;
-    record::RecordBatchBuilder builder(options);
-    std::vector<record::RecordHeader> headers;
-    for (const auto& record : records) {
-        headers.clear();
-        record.for_each_header(
-            [&](const record::RecordHeader& header) { headers.push_back(header); });
-        builder.append_at(static_cast<std::int32_t>(record.offset - options.base_offset),
-                          record.timestamp, record.key, record.value, headers);
-    }
-    builder.cover(static_cast<std::int32_t>(last_offset - options.base_offset));
-    return builder.build(codecs);
-}
-
 }  // namespace
 
 // --- transactions
@@ -393,7 +365,7 @@ IoStatus Compaction::clean_batch(const CompactionSource& source) {
         const std::int64_t now = plan_.now.milliseconds;
         waits_until = WallTime{wait > INT64_MAX - now ? INT64_MAX : now + wait};
     }
-    const Bytes bytes = rebuilt(batch, retained, last, waits_until, codecs_);
+    const Bytes bytes = record::rebuilt(batch, retained, last, waits_until, codecs_);
     const auto view = record::RecordBatchView::parse(bytes);
     ASSERT(view.ok(), "a rebuilt batch is valid");
     return add(bytes, view->max_timestamp().milliseconds);

@@ -7,7 +7,8 @@
 
 namespace pabal::metadata {
 
-Result<std::vector<std::string>> cordoned_paths(const BrokerConfig& config, std::string_view value) {
+Result<std::vector<std::string>> cordoned_paths(const BrokerConfig& config,
+                                                std::string_view value) {
     const wire::ConfigRow& row = *wire::find_config(wire::ConfigScope::broker, cordon_setting);
     PABAL_TRY_ASSIGN(auto parsed, wire::parse_config(row, value));
     const auto& paths = std::get<std::vector<std::string>>(parsed);

@@ -21,8 +21,8 @@ inline constexpr std::int16_t cordoned_directories_level = 30;  // 4.3-IV0
 Result<std::vector<std::string>> cordoned_paths(const BrokerConfig& config, std::string_view value);
 // Returns whether the setting, as it is now, names this log directory of this broker.
 bool is_cordoned(const BrokerConfig& config, const ClusterImage& image, const std::string& path);
-// Returns whether all directories of a registered broker are cordoned. The value `*` counts at once,
-// and also for a broker that is down.
+// Returns whether all directories of a registered broker are cordoned. The value `*` counts at
+// once, and also for a broker that is down.
 bool is_cordoned(const ClusterImage& image, BrokerId broker);
 
 }  // namespace pabal::metadata

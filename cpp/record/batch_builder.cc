@@ -136,4 +136,31 @@ Bytes RecordBatchBuilder::finish(std::vector<std::uint8_t>& batch) {
     return result;
 }
 
+Bytes rebuilt(const RecordBatchView& batch, const std::vector<RecordView>& records,
+              Offset last_offset, std::optional<WallTime> delete_horizon, Codecs& codecs) {
+    BatchOptions options;
+    options.base_offset = batch.is_legacy() ? records.front().offset : batch.base_offset();
+    options.leader_epoch = batch.leader_epoch();
+    options.compression = batch.compression().value_or(Compression::none);
+    options.timestamp_type = batch.timestamp_type();
+    options.append_time = batch.max_timestamp();
+    options.producer_id = batch.producer_id();
+    options.producer_epoch = batch.producer_epoch();
+    options.base_sequence = batch.base_sequence();
+    options.transactional = batch.is_transactional();
+    options.control = batch.is_control();
+    options.delete_horizon = delete_horizon;
+    RecordBatchBuilder builder(options);
+    std::vector<RecordHeader> headers;
+    for (const auto& record : records) {
+        headers.clear();
+        record.for_each_header(
+            [&](const RecordHeader& header) { headers.push_back(header); });
+        builder.append_at(static_cast<std::int32_t>(record.offset - options.base_offset),
+                          record.timestamp, record.key, record.value, headers);
+    }
+    builder.cover(static_cast<std::int32_t>(last_offset - options.base_offset));
+    return builder.build(codecs);
+}
+
 }  // namespace pabal::record

@@ -71,4 +71,9 @@ private:
     std::int64_t max_timestamp_ = -1;
 };
 
+// Returns the batch with only these records and offsets up to `last_offset`, and with the time when
+// its tombstones can be removed.
+Bytes rebuilt(const RecordBatchView& batch, const std::vector<RecordView>& records,
+              Offset last_offset, std::optional<WallTime> delete_horizon, Codecs& codecs);
+
 }  // namespace pabal::record

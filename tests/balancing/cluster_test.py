@@ -127,7 +127,7 @@ def test_a_dead_voter_is_removed():
             assert held(admin) == {0: 6, 2: 6, 3: 6, 4: 6}
             assert throttles(admin) == {}
         cluster.remove_broker(4)
-        with pytest.raises(ValueError, match="too few brokers.* orders needs 3"):
+        with pytest.raises(ValueError, match=r"too few brokers.* orders needs 3"):
             cluster.remove_broker(0)
         with pytest.raises(IndexError, match="no broker 1"):
             cluster.remove_broker(1)

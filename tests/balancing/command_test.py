@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+import pabal
 from balancing.looking import SLOW, held, throttles
 from pabal.command.cli import main
 
@@ -77,3 +78,13 @@ def test_bad_input_changes_nothing(run, admin, capsys):
         run("--throttle 50Mbit")
     assert "such as 50MB" in capsys.readouterr().err
     assert held(admin) == {0: 2}
+
+
+def test_a_cluster_in_the_background_has_racks(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    try:
+        assert main(["cluster", "up", "--brokers=3", "--racks=a,b", "--port=0", "--json"]) == 0
+        with pabal.Admin(json.loads(capsys.readouterr().out)["bootstrap_servers"]) as admin:
+            assert [node.rack for node in admin.describe_cluster().brokers] == ["a", "b", "a"]
+    finally:
+        main(["cluster", "down"])

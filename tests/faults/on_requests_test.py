@@ -367,3 +367,24 @@ def test_a_full_table_refuses_another_fault_and_keeps_the_others(cluster):
     assert 5 < len(cluster.faults()) < 100
     cluster.heal()
     assert cluster.cut_clients().is_active
+
+
+@pytest.mark.parametrize("compression", ["none", "zstd"])
+def test_short_fetches_split_batches_and_deliver_each_record_once(cluster, compression):
+    with cluster.producer(transactional_id="shop", compression_type=compression) as producer:
+        for values in ([b"0", b"1", b"2"], [b"aborted"] * 3, [b"3", b"4"]):
+            producer.begin_transaction()
+            producer.send_many("orders", values, partition=0, headers={"a": b"b"}).result()
+            (producer.abort_transaction if b"aborted" in values else producer.commit_transaction)()
+    servers = cluster.bootstrap_servers
+    settings = {"bootstrap.servers": servers, "group.id": "g", "check.crcs": True}
+    consumer = confluent_kafka.Consumer(settings)
+    with cluster.shorten_fetches(2, topic="orders"):
+        consumer.assign([confluent_kafka.TopicPartition("orders", 0, 0)])
+        records = [(one.value(), one.headers()) for one in consumer.consume(5, timeout=30)]
+    consumer.close()
+    assert records == [(b"%d" % number, [("a", b"b")]) for number in range(5)]
+    fetches = cluster.requests("Fetch")[:4]
+    assert [(one.offsets["orders", 0], one.fault) for one in fetches] == [
+        (offset, "shortened") for offset in (0, 2, 5, 7)
+    ]

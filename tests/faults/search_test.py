@@ -233,7 +233,9 @@ def test_skips_and_wrong_markers_are_reported_as_usual(run):
             publish(pabal_cluster, "orders")
         """)
     result.assert_outcomes(skipped=1, errors=2, xfailed=1, failed=1)
-    result.stdout.fnmatch_lines(["*takes rounds=, seed=*not round", "*spare must be a list*", "spare has 'ordres'*"])
+    result.stdout.fnmatch_lines(
+        ["*takes rounds=, seed=*not round", "*spare must be a list*", "spare has 'ordres'*"]
+    )
 
 
 @pytest.mark.parametrize(
@@ -253,7 +255,8 @@ def test_a_consumer_is_the_application_if_the_code_that_feeds_it_calls_it(run, a
         def test_it(pabal_cluster):
             with pabal_cluster.producer(client_id="shop") as producer:
                 producer.send("orders", b"tea")
-            with pabal_cluster.consumer("orders", group="g", auto_offset_reset="earliest") as consumer:
+            settings = {{"group": "g", "auto_offset_reset": "earliest"}}
+            with pabal_cluster.consumer("orders", **settings) as consumer:
                 {application}
         """,
         "-rP",

@@ -18,6 +18,7 @@ enum class FaultEffect : std::uint8_t {
     fail,
     lose_response,   // Closes the connection after the request was handled.
     delay_response,  // By `delay`, or until the fault ends.
+    shorten_fetch,   // To `records` for each partition.
     hold,            // The request is handled when the fault ends.
     // On all requests and responses of the clients and brokers that the fault selects.
     cut_clients,
@@ -57,6 +58,7 @@ struct Fault {
     bool fails_whole_request = false;  // Otherwise only its selected groups, topics or partitions.
     bool is_carried_out = false;       // The request takes effect although it fails.
     Duration delay;
+    std::int32_t records = 0;
     std::vector<std::int32_t> senders;
     std::vector<std::int32_t> receivers;
     bool is_one_way = false;

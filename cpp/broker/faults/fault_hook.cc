@@ -5,6 +5,7 @@
 
 #include "broker/connections.h"
 #include "broker/faults/logged_request.h"
+#include "broker/faults/short_fetch.h"
 #include "broker/fenced_producer.h"
 #include "broker/fetch_sessions.h"
 #include "metadata/cluster_image.h"
@@ -62,7 +63,8 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
         if (arrived) add_faults(call, true, &plan);
         for (const std::int32_t fault : plan.holds)
             if (arrived) arrived = co_await wait_for_end(request, fault, Instant::never());
-        if (arrived && !plan.holds.empty()) arrived = co_await cross_line(request, request->received);
+        if (arrived && !plan.holds.empty())
+            arrived = co_await cross_line(request, request->received);
         if (arrived) add_faults(call, false, &plan);
         logged.was_dropped = !arrived;
     }
@@ -73,11 +75,12 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     Dispatch::Answer answer;
     if (logged.was_dropped) {
         answer.close_because = "its connection closed while a fault held the request";
-    } else if (!plan.errors.empty()) {
-        answer = co_await answer_with_errors(call, &plan);
+    } else if (!plan.errors.empty() || plan.shortening) {
+        answer = co_await answer_changed(call, &plan);
     } else {
         answer = co_await context_->dispatch->handle(call);
     }
+    if (plan.shortening) logged.effect = FaultEffect::shorten_fetch;
     if (!plan.holds.empty()) logged.effect = FaultEffect::hold;
     if (!plan.delays.empty()) logged.effect = FaultEffect::delay_response;
     if (!plan.errors.empty()) logged.effect = FaultEffect::fail;
@@ -111,6 +114,7 @@ void FaultHook::add_faults(Dispatch::Call* call, bool holds, Plan* plan) {
         const bool ends =
             fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
         if (ends && plan->ending) continue;
+        if (fault.effect == FaultEffect::shorten_fetch && plan->shortening) continue;
         if (fetch) {
             context_->fetch_sessions.name_partitions(call->request.peer->principal.text,
                                                      &std::exchange(fetch, nullptr)->request);
@@ -119,6 +123,7 @@ void FaultHook::add_faults(Dispatch::Call* call, bool holds, Plan* plan) {
         const std::int64_t hit_count = shared_->count(fault.id) - fault.skip;
         if (hit_count < 0 || (fault.times >= 0 && hit_count >= fault.times)) continue;
         if (ends) plan->ending = fault;
+        if (fault.effect == FaultEffect::shorten_fetch) plan->shortening = fault;
         if (fault.effect == FaultEffect::hold) plan->holds.push_back(fault.id);
         if (fault.effect == FaultEffect::delay_response)
             plan->delays.emplace_back(fault.id, fault.delay);
@@ -193,19 +198,45 @@ void FaultHook::fail_batches_behind_refused(Dispatch::Call* call, Plan* plan) {
     for (const Fault& fault : behind) fail(fault, call, plan);
 }
 
-io::Task<Dispatch::Answer> FaultHook::answer_with_errors(Dispatch::Call* call, const Plan* plan) {
+io::Task<Dispatch::Answer> FaultHook::answer_changed(Dispatch::Call* call, const Plan* plan) {
     Dispatch* dispatch = context_->dispatch;
+    FetchOffsets shortened;
+    if (plan->shortening) {
+        Subjects::of(call->request.api_key).visit_request(*call->exchange, [&](const Subject& one) {
+            if (selects(*plan->shortening, one))
+                shortened[{std::string(topic_of(*context_, one)), one.partition}] =
+                    Offset(one.offset);
+        });
+    }
     if (plan->is_handled) {
         co_await dispatch->handle(call);
     } else {
         dispatch->account(*call, 0);
     }
+    if (plan->shortening) shorten(call, shortened, plan->shortening->records);
     // An error of the whole request replaces the response, so it comes before those of parts.
     for (const auto& add_error : plan->errors | std::views::reverse) add_error();
     if (wire::ApiKey{call->request.api_key} == wire::ApiKey::api_versions &&
         call->request.first_error == ErrorCode::unsupported_version)
         co_return co_await dispatch->unknown_api_versions(call);
     co_return dispatch->answer(*call);
+}
+
+void FaultHook::shorten(Dispatch::Call* call, const FetchOffsets& offsets,
+                        std::int32_t records) const {
+    auto* fetch = call->exchange->messages<wire::FetchRequest, wire::FetchResponse>();
+    for (auto& topic : fetch->response.responses) {
+        Subject subject;
+        subject.topic = topic.topic;
+        subject.topic_id = topic.topic_id;
+        const std::string name(topic_of(*context_, subject));
+        for (auto& partition : topic.partitions) {
+            const auto from = offsets.find({name, partition.partition_index.value()});
+            if (from == offsets.end() || !partition.records) continue;
+            if (const auto batches = partition.records->flatten())
+                partition.records = first_records(*batches, from->second, records);
+        }
+    }
 }
 
 io::Task<void> FaultHook::carry_out(const Fault* fault, Connections* connections) {

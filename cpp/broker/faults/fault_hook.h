@@ -5,7 +5,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -31,11 +33,14 @@ public:
     io::Task<void> carry_out(const Fault* fault, Connections* connections);
 
 private:
+    using FetchOffsets = std::map<std::pair<std::string, std::int32_t>, Offset>;
+
     // What the faults do to one request.
     struct Plan {
         std::optional<Fault> ending;                // Fails the request or loses its response.
         std::vector<std::function<void()>> errors;  // Each adds its error to the response.
         bool is_handled = true;
+        std::optional<Fault> shortening;
         std::vector<std::int32_t> holds;
         std::vector<std::pair<std::int32_t, Duration>> delays;
     };
@@ -49,7 +54,8 @@ private:
     // The next two take subjects out of the request, and add to the plan what fails them.
     void fail(const Fault& fault, Dispatch::Call* call, Plan* plan);
     void fail_batches_behind_refused(Dispatch::Call* call, Plan* plan);
-    io::Task<Dispatch::Answer> answer_with_errors(Dispatch::Call* call, const Plan* plan);
+    io::Task<Dispatch::Answer> answer_changed(Dispatch::Call* call, const Plan* plan);
+    void shorten(Dispatch::Call* call, const FetchOffsets& offsets, std::int32_t records) const;
 
     // Waits while the line between the client and this broker is cut, and for its delay. Returns
     // false if the connection closed during a cut.

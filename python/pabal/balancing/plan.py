@@ -103,9 +103,9 @@ class Plan:
     ) -> None:
         """Carry the moves out, and return when the preferred replicas lead.
 
-        Brokers that are to be removed get cordoned, and stay so. After an error or Ctrl-C, the moves
-        under way are cancelled, and those that have ended stay. The earlier throttles come back in
-        any case.
+        Brokers that are to be removed get cordoned, and stay so. After an error or Ctrl-C, the
+        moves under way are cancelled, and those that have ended stay. The earlier throttles come
+        back in any case.
 
         Parameters
         ----------
@@ -173,25 +173,15 @@ class Plan:
         )
 
     def _broker_rows(self) -> list[list[str]]:
-        def change(before: str, after: str) -> str:
-            return before if before == after else f"{before} → {after}"
+        def cells(load: Load) -> tuple[str, ...]:
+            return str(load.replicas), str(load.leaders), size_text(load.size_bytes)
 
-        return [
-            [
-                str(broker.id),
-                broker.rack or "",
-                *(
-                    change(show(before), show(after))
-                    for show, before, after in zip(
-                        (str, str, size_text),
-                        self.before[broker.id],
-                        self.after[broker.id],
-                        strict=True,
-                    )
-                ),
-            ]
-            for broker in self._state.brokers.values()
-        ]
+        rows = []
+        for broker in self._state.brokers.values():
+            pairs = zip(cells(self.before[broker.id]), cells(self.after[broker.id]), strict=True)
+            changes = [old if old == new else f"{old} → {new}" for old, new in pairs]
+            rows.append([str(broker.id), broker.rack or "", *changes])
+        return rows
 
     def _move_rows(self) -> list[list[str]]:
         rows = [

@@ -61,7 +61,9 @@ def plan_replicas(
         _spread(placement, name)
     _relieve_disks(placement)
     topics = list(dict.fromkeys(name.topic for name in state.partitions))
-    replicas = Evening(placement.tally, placement.receivers, placement.may_move, placement.move, placement.movable)
+    replicas = Evening(
+        placement.tally, placement.receivers, placement.may_move, placement.move, placement.movable
+    )
     while replicas.run(topics) | _even_out_bytes(placement):
         pass
     _even_out_leaders(placement, topics)
@@ -164,7 +166,9 @@ def _spread(placement: Placement, name: TopicPartition) -> None:
         placement.move(name, source, target)
 
 
-def _largest_first(placement: Placement, broker: int, topics: Iterable[str]) -> list[TopicPartition]:
+def _largest_first(
+    placement: Placement, broker: int, topics: Iterable[str]
+) -> list[TopicPartition]:
     """A broker's partitions of these topics."""
     names = (name for topic in topics for name in placement.tally.held[broker][topic])
     return sorted(names, key=placement.size, reverse=True)
@@ -205,7 +209,9 @@ def _swap(placement: Placement, heavy: int, light: int, tolerated: float) -> boo
         return [name.topic, None] if has_more else [name.topic]
 
     def movable(source: int, target: int) -> list[TopicPartition]:
-        return _largest_first(placement, source, placement.movable(tally.held[source], source, target))
+        return _largest_first(
+            placement, source, placement.movable(tally.held[source], source, target)
+        )
 
     small: dict[str | None, list[TopicPartition]] = {}
     for name in reversed(movable(light, heavy)):

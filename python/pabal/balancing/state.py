@@ -95,5 +95,5 @@ def _disk(directories: tuple[LogDir, ...]) -> tuple[int, int]:
 
 def _is_cordoned(admin: Admin, broker: int, directories: tuple[LogDir, ...]) -> bool:
     entry = admin.describe_configs("broker", broker).get(CORDON)
-    paths = {path.strip() for path in (entry and entry.value or "").split(",")}
+    paths = {path.strip() for path in ((entry and entry.value) or "").split(",")}
     return "*" in paths or paths >= {directory.path for directory in directories}

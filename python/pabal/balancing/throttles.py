@@ -37,7 +37,7 @@ class Throttles:
         self._rate: int | None = None
 
     def take_over(self) -> bool:
-        """Treat the throttles that a killed run has left as this one's. Returns if there are any."""
+        """Treat the throttles of a killed run as this one's. Returns whether there are any."""
         for topic in self._admin.list_topics(internal=True):
             with suppress(errors.UnknownTopicOrPartitionError):
                 if any(_MARK in (value or "") for value in self._lists(topic).values()):

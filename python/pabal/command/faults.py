@@ -87,6 +87,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "partition": {"metavar": "NUMBER", "type": partition, "help": "a partition"},
     "broker": {"metavar": "ID", "type": node_id, "help": "a broker"},
     "times": {"metavar": "COUNT", "type": count, "help": "hit only this many requests"},
+    "records": {"metavar": "RECORDS", "type": count, "help": "at most, of each partition"},
     "skip": {"metavar": "COUNT", "type": offset, "help": "let this many pass first"},
     "carried_out": {"action": "store_const", "const": True, "help": "the request takes effect"},
     "one": {"metavar": "ID,…", "type": _brokers, "help": "brokers"},
@@ -99,6 +100,10 @@ _METHODS = {
     "fail": (f"request error {_REQUESTS} --carried_out", "answer requests with an error"),
     "lose_response": (f"request {_REQUESTS}", "carry a request out, and close its connection"),
     "delay_response": (f"request duration {_REQUESTS}", "carry requests out, and answer late"),
+    "shorten_fetches": (
+        f"records --topic --partition {_CLIENTS} --times --skip",
+        "answer each fetch with few records",
+    ),
     "fill_disk": ("--broker", "refuse records and commits, as with a full disk"),
     "disconnect": (_CLIENTS, "reset the connections of clients"),
     "cut_clients": (_CLIENTS, "cut the line between clients and brokers"),

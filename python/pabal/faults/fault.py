@@ -123,7 +123,9 @@ class Fault(Connected):
         is_true_by(monotonic() + limit, lambda: (self.fired or 0) >= wanted or not self.is_active)
         if (self.fired or 0) < wanted:
             when = f"within {limit:g} s" if self.is_active else "before its end"
-            raise TimeoutError(f"{self} {when}, not {wanted}{'' if self._selected() else self._explain()}")
+            raise TimeoutError(
+                f"{self} {when}, not {wanted}{'' if self._selected() else self._explain()}"
+            )
 
     def end(self) -> None:
         """End the fault. What it has held back goes on now. A second call does nothing.

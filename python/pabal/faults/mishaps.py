@@ -14,6 +14,8 @@ from pabal.faults.steps import Step, step
 
 __all__ = ["Mishap", "has_given_up", "mishaps_of"]
 
+_HEARTBEAT_SECONDS = 3.3  # A little more than the default interval of classic members.
+
 
 class Mishap(NamedTuple):
     """Steps that can begin at one of several requests.
@@ -123,6 +125,18 @@ def _of_inputs(roles: Roles) -> Iterator[Mishap]:
             for action in ("expel", "rebalance", "expel"):
                 held = step("before", "Fetch", topic=topic, do=step(action, group))
                 yield Mishap("telling", max(roles.fetches, 1), [held])
+            # Without commits as it goes, a member learns of a rebalance only by a heartbeat.
+            if not any(
+                commits.number > 1 for (_, name), commits in roles.commits.items() if name == group
+            ):
+                steps = [
+                    step("shorten_fetches", 1, topic=topic, times=1),
+                    step("before", "Fetch", topic=topic, skip=1, do=step("expel", group)),
+                    step(
+                        "delay_response", "Fetch", _HEARTBEAT_SECONDS, topic=topic, skip=1, times=1
+                    ),
+                ]
+                yield Mishap("slow", 1, steps)
 
 
 def _of_ends(roles: Roles) -> Iterator[Mishap]:

@@ -151,6 +151,28 @@ class RequestFaults(FaultTarget):
         text = call_text("delay_response", kind.name, delay, times=times, **selection)
         return self._on_requests("delay_response", text, kind, times, selection, delay=delay)
 
+    def shorten_fetches(
+        self, records: int, *, times: int | None = None, **selection: Unpack[Selection]
+    ) -> Fault:
+        """Answer each Fetch with at most this many records of a partition, even of one batch.
+
+        A test's few records usually arrive together. Now other faults can fall between them. The
+        other arguments are those of `fail`.
+
+        Examples
+        --------
+        >>> _ = producer.send_many("orders", [b"tea", b"coffee"]).result()
+        >>> with cluster.shorten_fetches(1, times=1), cluster.delay_response("Fetch", 60, skip=1):
+        ...     with cluster.consumer("orders", auto_offset_reset="earliest") as cook:
+        ...         [record.value for record in cook.poll(timeout=10)], list(cook.poll(timeout=0.1))
+        ([b'tea'], [])
+        """
+        most = whole(records, "records", 1, INT32)
+        text = call_text("shorten_fetches", most, times=times, **selection)
+        return self._on_requests(
+            "shorten_fetch", text, request_kind("Fetch"), times, selection, records=most
+        )
+
     def before(
         self, request: str, *, do: Callable[[], object], **selection: Unpack[Selection]
     ) -> Fault:
@@ -166,9 +188,7 @@ class RequestFaults(FaultTarget):
         0
         """
         if not callable(do):
-            raise TypeError(
-                f"do must be callable, not {type(do).__name__}: write do=lambda: …"
-            )
+            raise TypeError(f"do must be callable, not {type(do).__name__}: write do=lambda: …")
         kind = request_kind(request)
         text = call_text("before", kind.name, **selection)
         fault = self._on_requests("hold", text, kind, 1, selection)

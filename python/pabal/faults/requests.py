@@ -23,6 +23,7 @@ _FAULTS = {
     "fail": "failed",
     "lose_response": "response lost",
     "delay_response": "response delayed",
+    "shorten_fetch": "shortened",
     "hold": "held",
     "dropped": "dropped",
 }
@@ -56,8 +57,8 @@ class Request(NamedTuple):
     error : class of `pabal.errors` or None
         The first error in the response.
     fault : str or None
-        What a fault did: ``"failed"``, ``"response lost"``, ``"response delayed"``, ``"held"``, or
-        ``"dropped"`` if the connection closed before the request could be handled.
+        What a fault did: ``"failed"``, ``"response lost"``, ``"response delayed"``, ``"held"``,
+        ``"shortened"``, or ``"dropped"`` if the connection closed before the request was handled.
     """
 
     name: str
