@@ -101,6 +101,17 @@ bool PartitionLeader::is_caught_up(const Follower& follower, Offset log_end, Ins
     return follower.caught_up && now - *follower.caught_up <= lag_max_;
 }
 
+bool PartitionLeader::waits_for(const Follower& follower, Instant now) const {
+    // Without waiting, a follower that is about to join would never reach the high watermark.
+    return follower.counts || (follower.eligible && follower.log_end >= Offset(0) &&
+                               is_caught_up(follower, log_end_, now));
+}
+
+bool PartitionLeader::waits_for(BrokerId replica, Instant now) const {
+    const auto found = std::ranges::find(followers_, replica, &Follower::id);
+    return found != followers_.end() && waits_for(*found, now);
+}
+
 bool PartitionLeader::may_join(const Follower& follower) const {
     // A replica below the start of this epoch could lack records that an earlier leader committed.
     return !follower.in_sync && follower.eligible && follower.log_end >= high_watermark_ &&
@@ -116,11 +127,7 @@ bool PartitionLeader::advance(Instant now) {
     Offset end = committable_;
     for (const auto& follower : followers_) {
         if (follower.log_end >= end) continue;
-        // Waits for a follower that is about to join; otherwise it would never reach the high
-        // watermark.
-        const bool joins = follower.eligible && follower.log_end >= Offset(0) &&
-                           is_caught_up(follower, log_end_, now);
-        if (follower.counts || joins) end = follower.log_end;
+        if (waits_for(follower, now)) end = follower.log_end;
         if (SABOTAGED("high-watermark-ignores-followers")) end = committable_;
     }
     if (end <= high_watermark_) return false;
@@ -130,10 +137,6 @@ bool PartitionLeader::advance(Instant now) {
 
 void PartitionLeader::log_start_moved(Offset log_start) {
     high_watermark_ = std::max(high_watermark_, log_start);
-}
-
-bool PartitionLeader::is_in_sync(BrokerId replica) const {
-    return holds(leadership_.in_sync, replica);
 }
 
 Follower* PartitionLeader::find(BrokerId id) {

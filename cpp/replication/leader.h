@@ -144,7 +144,8 @@ public:
     BrokerId leader() const { return leadership_.leader; }
     const Leadership& leadership() const { return leadership_; }
     const std::vector<Follower>& followers() const { return followers_; }
-    bool is_in_sync(BrokerId replica) const;
+    // Whether the high watermark waits for a follower: it is in sync, or about to be.
+    bool waits_for(BrokerId replica, Instant now) const;
     // The log end offset when this broker became leader in this epoch.
     Offset epoch_start() const { return epoch_start_; }
 
@@ -207,6 +208,7 @@ private:
     ErrorCode check_epoch(LeaderEpoch current) const;
     std::int32_t effective_min_in_sync() const;
     bool is_caught_up(const Follower& follower, Offset log_end, Instant now) const;
+    bool waits_for(const Follower& follower, Instant now) const;
     bool may_join(const Follower& follower) const;
     // Raises the high watermark to the smallest end among the replicas that count.
     bool advance(Instant now);

@@ -7,7 +7,7 @@ import pytest
 import pabal
 from balancing.looking import SLOW, held, losing_nothing, replicas, throttles
 from pabal import errors
-from pabal.balancing import plan_balance
+from pabal.balancing import cancel_moves, mover, plan_balance
 
 RATE = "leader.replication.throttled.rate"
 LEADERS = "leader.replication.throttled.replicas"
@@ -154,3 +154,78 @@ def test_a_cordoned_broker_gets_no_new_partitions(cluster, admin):
     admin.alter_configs("broker", 1, {CORDON: None})
     cluster.balance()
     assert held(admin) == {0: 3, 1: 3}
+
+
+def test_an_idle_partition_is_copied_to_the_end_under_the_leaders_throttle(cluster, admin):
+    admin.alter_configs("broker", 0, {RATE: 2_000_000})
+    admin.alter_configs("topic", "orders", {LEADERS: "*"})
+    admin.alter_partition_reassignments({("orders", 0): [1]})
+    cluster.wait_until(lambda: held(admin) == {0: 1, 1: 1})
+
+
+@pytest.fixture
+def many(admin, monkeypatch):
+    """A plan of which one move runs, and one waits."""
+    monkeypatch.setattr(mover, "_MOST_AT_ONCE", 1)
+    monkeypatch.setattr(mover, "_SETTLING_SECONDS", 2)
+    return plan_balance(admin, remove=[0])
+
+
+@pytest.mark.filterwarnings("ignore:broker 0 gets no partitions")
+def test_a_run_stops_if_somebody_cancels_its_move(admin, many):
+    with pytest.raises(errors.PabalError, match="somebody else has changed orders-0, or cancelled"):
+        many.run(throttle=SLOW, progress=lambda _: cancel_moves(admin))
+    assert held(admin) == {0: 2}
+
+
+def test_a_waiting_move_does_not_undo_a_change_of_somebody_else(cluster, admin, many):
+    def change(_):
+        if replicas(admin)["orders", 1] == (0,):
+            admin.alter_partition_reassignments({("orders", 1): [0, 1]})
+            cluster.wait_until(lambda: replicas(admin)["orders", 1] == (0, 1))
+
+    with pytest.raises(errors.PabalError, match="somebody else has changed orders-1"):
+        many.run(throttle=None, progress=change)
+    assert replicas(admin)["orders", 1] == (0, 1)
+
+
+def test_a_move_to_a_dead_broker_gets_another_target(cluster, admin):
+    cluster.broker(1).stop()
+    admin.alter_partition_reassignments({("orders", 0): [1]})
+    cluster.remove_broker(1, timeout=60)
+    assert held(admin) == {0: 2}
+
+
+def test_the_moves_of_others_are_not_cancelled(cluster, admin):
+    cluster.broker(1).stop()
+    admin.alter_partition_reassignments({("orders", 0): [1]})
+    with pytest.raises(TimeoutError), pytest.warns(RuntimeWarning, match="down"):
+        cluster.balance(timeout=0.2)
+    assert list(admin.list_partition_reassignments()) == [("orders", 0)]
+
+
+def test_the_plan_warns_of_writes_that_will_be_refused(cluster, admin):
+    admin.alter_configs("topic", "orders", {"min.insync.replicas": 2})
+    (warning,) = cluster.balance(dry_run=True).warnings
+    assert "orders takes no writes with acks=all" in warning
+
+
+def test_the_partitions_of_a_cordoned_broker_stay(cluster, admin):
+    admin.alter_configs("broker", 0, {CORDON: "*"})
+    plan = plan_balance(admin)
+    assert (plan.moves, len(plan.warnings)) == ((), 1)
+    with pytest.warns(RuntimeWarning, match="broker 0 gets no partitions until"):
+        assert cancel_moves(admin) == 0
+
+
+def test_topics_and_groups_work_with_fewer_than_three_brokers(tmp_path):
+    def check(cluster, name):
+        assert len(cluster.create_topic(name).describe()[0].replicas) == 2
+        with cluster.admin() as admin:
+            admin.alter_group_offsets(name, {(name, 0): 0})
+
+    with pabal.Cluster(3, data_dir=tmp_path) as cluster:
+        cluster.remove_broker(1)
+        check(cluster, "orders")
+    with pabal.Cluster(3, data_dir=tmp_path) as cluster:
+        check(cluster, "bills")

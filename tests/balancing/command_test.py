@@ -54,12 +54,16 @@ def test_a_broker_is_emptied_and_unregistered_as_the_command_says(run, cluster, 
     cluster.wait_until(lambda: len(admin.describe_cluster(fenced=True).brokers) == 1)
 
 
-def test_sigterm_leaves_nothing_behind(cluster, admin):
-    end_a_slow_run(cluster, admin, signal.SIGTERM)
+@pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_leaves_nothing_behind(cluster, admin, ending):
+    end_a_slow_run(cluster, admin, ending)
     assert (admin.list_partition_reassignments(), throttles(admin)) == ({}, {})
 
 
-@pytest.mark.parametrize(("words", "result"), [("", {0: 1, 1: 1}), ("--cancel", {0: 2})])
+@pytest.mark.parametrize(
+    ("words", "result"),
+    [("", {0: 1, 1: 1}), ("--throttle none", {0: 1, 1: 1}), ("--cancel", {0: 2})],
+)
 def test_the_next_run_cleans_up_after_a_killed_one(run, cluster, admin, words, result):
     end_a_slow_run(cluster, admin, signal.SIGKILL)
     assert throttles(admin)

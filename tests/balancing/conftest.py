@@ -9,7 +9,8 @@ import pabal
 def cluster():
     """Two brokers, of which the first has both partitions of orders, with 4 MB each."""
     # A throttle lets one fetch through at a time, so fetches have to be small.
-    with pabal.Cluster(config={"replica.fetch.max.bytes": 100_000}) as running:
+    config = {"replica.fetch.max.bytes": 100_000, "replica.fetch.wait.max.ms": 10}
+    with pabal.Cluster(config=config) as running:
         running.create_topic("orders", 2)
         with running.producer(batch_size=50_000) as producer:
             for partition in (0, 1):

@@ -31,6 +31,9 @@ namespace {
 using PartitionData = wire::FetchResponse::PartitionData;
 using replication::Isolation;
 
+// How often a fetch whose records the replication quota holds back tries again.
+constexpr Duration quota_check = Duration::milliseconds(50);
+
 constexpr std::int32_t final_epoch = -1;
 constexpr std::int32_t initial_epoch = 0;
 
@@ -83,6 +86,7 @@ public:
         co_await read_found();
         bytes_ = 0;
         respond_now_ = false;
+        is_held_back_ = false;
         std::size_t unknown = 0;
         for (Found& found : found_) {
             // Each shard has read as if it had the whole response to itself.
@@ -112,6 +116,7 @@ public:
         return min_bytes_ <= 1 && isolation_ == Isolation::read_uncommitted;
     }
     bool may_respond() const { return respond_now_ || bytes_ >= min_bytes_; }
+    bool is_held_back() const { return is_held_back_; }
     void drop_found() { found_.clear(); }
 
     // Moves the records into the response. Leaves out partitions that did not change.
@@ -129,7 +134,8 @@ public:
             const bool has_records = !outcome.records.empty();
             const bool failed = outcome.error != ErrorCode::none;
             const bool more =
-                !failed && !outcome.diverging && partition->fetch_offset < outcome.readable_end;
+                !failed && !outcome.diverging &&
+                (outcome.held_back || partition->fetch_offset < outcome.readable_end);
             const bool include = full_ || has_records || failed || outcome.diverging ||
                                  outcome.preferred_read_replica != no_broker ||
                                  outcome.high_watermark != partition->sent_high_watermark ||
@@ -154,6 +160,7 @@ private:
         const auto size = static_cast<std::int64_t>(found.outcome.records.size());
         bytes_ += size - std::exchange(found.partition->available_bytes, size);
         respond_now_ |= found.urgent;
+        is_held_back_ |= found.outcome.held_back;
     }
 
     // Checks the rights before each read, since a session outlives them.
@@ -375,6 +382,7 @@ private:
     std::vector<Found> found_;
     std::int64_t bytes_ = 0;
     bool respond_now_ = false;
+    bool is_held_back_ = false;
 };
 
 void add_requested(const wire::FetchRequest& message, FetchSession* session) {
@@ -472,7 +480,9 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
         io::Gate gate(context->clock);
         session->set_waiting(&gate);
         if (fetch.is_follower()) request->delay(&gate);
-        co_await gate.opened(deadline);
+        co_await gate.opened(fetch.is_held_back()
+                                 ? std::min(deadline, context->clock.now() + quota_check)
+                                 : deadline);
         request->delayed = nullptr;
         session->stop_waiting(&gate);
         if (session->epoch() != epoch) {
@@ -481,7 +491,7 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
             co_return response;
         }
         waiting = context->clock.now() < deadline && !(fetch.is_follower() && request->released);
-        if (waiting && !fetch.takes_any_record()) {
+        if (waiting && !fetch.takes_any_record() && !fetch.is_held_back()) {
             co_await fetch.read_changed();
             if (!fetch.may_respond()) continue;
             waiting = false;

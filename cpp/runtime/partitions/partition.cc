@@ -202,12 +202,16 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
                           end_of_epoch(place.last_fetched_epoch), replication::Reader::follower);
     if (is_new && readable.error == ErrorCode::none && !readable.diverging)
         readable.error = note_follower(fetch);
+    // Producers wait for every follower that the high watermark waits for, so it is not throttled.
+    auto& clock = storage_->ports->clock;
     const bool throttled = config_->throttled_leaders.holds(id_.partition, context_->broker_id) &&
-                           !leader_->is_in_sync(fetch.follower);
-    if (throttled && context_->quotas->leader.exceeded(storage_->ports->clock.now()))
-        readable.bound = std::min(readable.bound, place.offset);
+                           !leader_->waits_for(fetch.follower, clock.now());
+    const bool held_back = throttled && place.offset < readable.bound &&
+                           context_->quotas->leader.exceeded(clock.now());
+    if (held_back) readable.bound = place.offset;
     outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
     outcome.throttled = throttled;
+    outcome.held_back = held_back;
     return outcome;
 }
 

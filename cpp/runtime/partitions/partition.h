@@ -65,6 +65,7 @@ struct ReadOutcome {
     // The replica that the consumer should fetch from (KIP-392).
     BrokerId preferred_read_replica = no_broker;
     bool throttled = false;  // The records count for the leaders' replication quota.
+    bool held_back = false;  // There are records, but that quota is used up.
     Rope records;
     // Only for reads with read_committed.
     std::vector<log::AbortedTransaction> aborted_transactions;

@@ -447,6 +447,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
                 followed->back_off = Duration();
                 const bool has_records = data.records && !data.records->empty();
                 const auto records = has_records ? data.records->flatten() : std::nullopt;
+                const bool was_behind = answer.high_watermark > partition.log()->log_end_offset();
                 const auto outcome = partition.replicate(records ? *records : Bytes(), answer);
                 if (outcome.error != ErrorCode::none) {
                     back_off_from(followed, outcome.message);
@@ -458,7 +459,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
                         {partition.shared_from_this(), partition.log()->log_end_offset()});
                 }
                 followed->behind = answer.high_watermark > partition.log()->log_end_offset();
-                if (has_records && followed->behind && partition.throttled_as_follower())
+                if (has_records && was_behind && partition.throttled_as_follower())
                     partitions_->follower_quota().record(records->size(), ports_->clock.now());
                 if (over_quota(*followed)) {
                     pause(followed, quota_pause);

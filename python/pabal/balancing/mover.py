@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 import warnings
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
@@ -13,8 +13,9 @@ from pabal import errors
 from pabal.balancing.state import replica_sizes
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import Reassignment, TopicPartition
+from pabal.display import size_text
 from pabal.plurals import counted
-from pabal.real_time import backoff, is_true_by, monotonic
+from pabal.real_time import attempts, backoff, is_true_by, monotonic
 
 if TYPE_CHECKING:
     from pabal.admin import Admin
@@ -23,7 +24,8 @@ __all__ = ["Move", "Mover", "Progress", "cancel_running", "elect_preferred"]
 
 _MOST_AT_ONCE = 5  # Partitions that are copied to one broker.
 _MEASURING_SECONDS = 1.0
-_SLOW_MEASUREMENTS = 5  # In a row, after which a move counts as falling behind.
+_FAST_MEASUREMENTS = 5  # In a row, after which the moves count as falling behind.
+_SETTLING_SECONDS = 10.0
 _ELECTION_SECONDS = 10.0
 
 
@@ -69,7 +71,7 @@ def cancel_running(admin: Admin, names: Collection[TopicPartition] | None = None
 
 
 class Mover:
-    """One run of a plan. Moves that are under way already count as its own."""
+    """One run of a plan. It throttles the moves that are under way already, and waits for them."""
 
     def __init__(self, admin: Admin, moves: Collection[Move], throttle: int | None) -> None:
         self._admin = admin
@@ -82,20 +84,24 @@ class Mover:
             self._waiting.setdefault(move.adding, []).append(name)
         self._running: dict[TopicPartition, Reassignment] = {}
         self._started: set[TopicPartition] = set()  # By this run.
-        self._lags: dict[TopicPartition, tuple[int, int]] = {}  # Bytes, and times without gain.
+        self._sizes: dict[TopicPartition, int] = {}  # At the last measurement.
+        self._fast_measurements = 0
         self._warned: set[object] = set()
 
     def run(self, deadline: float, show: Callable[[Progress], object]) -> None:
-        """Return when all have ended. After any exception, those under way are cancelled."""
-        if self._throttles.take_over():
-            self._warn("killed", "an earlier run was killed; its throttles end with this one")
+        """Return when all have ended. After any exception, its own are cancelled."""
+        is_heir = self._throttles.take_over()
+        if is_heir:
+            self._warn("killed", "an earlier run was killed; all throttle rates end with this one")
+        if self._throttle is None:
+            self._throttles.restore()
         try:
             self._running = self._admin.list_partition_reassignments()
             self._limit(self._running)
             self._move_all(deadline, show)
         except BaseException:
             # Otherwise they would go on without their throttle.
-            cancel_running(self._admin, self._running)
+            cancel_running(self._admin, self._running if is_heir else self._started)
             raise
         finally:
             self._throttles.restore()
@@ -104,7 +110,7 @@ class Mover:
         total_bytes = sum(move.copied_bytes for move in self._moves.values())
         done = Progress(0, len(self._moves), 0, total_bytes)
         partly: Mapping[TopicPartition, int] = {}
-        idle_turns, next_measurement = 0, monotonic() + _MEASURING_SECONDS
+        idle_turns, measured = 0, monotonic()
         while self._running or self._waiting:
             if monotonic() >= deadline:
                 left = counted(len(self._running) + sum(map(len, self._waiting.values())), "move")
@@ -113,41 +119,57 @@ class Mover:
             now = self._admin.list_partition_reassignments()
             ended = self._running.keys() - now.keys()
             self._running = {name: move for name, move in now.items() if name in self._running}
-            own = [self._moves[name].copied_bytes for name in ended & self._started]
-            done = done._replace(
-                moved=done.moved + len(own), copied_bytes=done.copied_bytes + sum(own)
-            )
-            if monotonic() >= next_measurement:
-                partly, next_measurement = self._measure(), monotonic() + _MEASURING_SECONDS
+            own = {name: self._moves[name] for name in ended & self._started}
+            self._expect({name: move.after for name, move in own.items()})
+            copied = done.copied_bytes + sum(move.copied_bytes for move in own.values())
+            done = done._replace(moved=done.moved + len(own), copied_bytes=copied)
+            if monotonic() >= measured + _MEASURING_SECONDS:
+                partly, measured = self._measure(monotonic() - measured), monotonic()
             under_way = sum(
                 min(partly.get(name, 0), self._moves[name].copied_bytes)
                 for name in self._running.keys() & self._started
             )
-            show(done._replace(copied_bytes=done.copied_bytes + under_way))
+            show(done._replace(copied_bytes=copied + under_way))
             idle_turns = 0 if has_started or ended else idle_turns + 1
             if idle_turns:
                 time.sleep(backoff(idle_turns, 0.002, 0.25))
 
-    def _start_more(self) -> bool:
-        incoming = Counter(broker for move in self._running.values() for broker in move.adding)
-        chosen: dict[TopicPartition, Reassignment] = {}
-        for adding, names in list(self._waiting.items()):
-            # A partition that an earlier run moves has to arrive first.
-            while names and names[-1] not in self._running:
-                if any(incoming[broker] >= _MOST_AT_ONCE for broker in adding):
-                    break
-                move = self._moves[name := names.pop()]
-                chosen[name] = Reassignment((*move.before, *adding), adding, ())
+    def _next_moves(self) -> list[TopicPartition]:
+        """Take waiting moves, one for each set of brokers in turn, until these are busy."""
+        incoming = Counter(
+            broker
+            for name, move in self._running.items()
+            if name in self._started or name not in self._moves  # The others get a new target.
+            for broker in move.adding
+        )
+        chosen = []
+        turns = deque(self._waiting)
+        while turns:
+            adding = turns.popleft()
+            if all(incoming[broker] < _MOST_AT_ONCE for broker in adding):
+                names = self._waiting.pop(adding)
+                chosen.append(names.pop())
                 incoming.update(adding)
-                self._started.add(name)
-            if not names:
-                del self._waiting[adding]
+                if names:
+                    self._waiting[adding] = names
+                    turns.append(adding)
+        return chosen
+
+    def _start_more(self) -> bool:
+        chosen = {name: self._moves[name] for name in self._next_moves()}
         if not chosen:
             return False
-        self._running |= chosen
-        topics = {name.topic for name, move in chosen.items() if move.adding}
+        self._expect(
+            {name: one.before for name, one in chosen.items() if name not in self._running}
+        )
+        for name, move in chosen.items():
+            earlier = self._running[name].adding if name in self._running else ()
+            adding = (*move.adding, *(one for one in earlier if one in move.after))
+            self._running[name] = Reassignment((*move.before, *move.adding), adding, ())
+        self._started.update(chosen)
+        topics = {name.topic for name in chosen if self._running[name].adding}
         self._limit({name: one for name, one in self._running.items() if name.topic in topics})
-        changes = [(*name, list(self._moves[name].after)) for name in chosen]
+        changes = [(*name, list(move.after)) for name, move in chosen.items()]
         outcomes = self._admin._core.alter_reassignments(changes, self._admin._limit(None))
         for topic, index, code, message in outcomes:
             if code == errors.UnknownTopicOrPartitionError.code:
@@ -156,35 +178,58 @@ class Mover:
                 raise errors.error_class(code)(f"cannot move {topic}-{index}: {message}")
         return True
 
+    def _expect(self, replicas: Mapping[TopicPartition, tuple[int, ...]]) -> None:
+        """Wait until a broker knows that partitions have these replicas, unless they are gone."""
+        other = list(replicas)
+        for _ in attempts(monotonic() + _SETTLING_SECONDS, 0.002, 0.25):
+            found = {}
+            for topic in {name.topic for name in other}:
+                with suppress(errors.UnknownTopicOrPartitionError):
+                    for index, one in enumerate(self._admin.describe_topic(topic).partitions):
+                        found[topic, index] = tuple(one.replicas)
+            other = [name for name in other if found.get(name, replicas[name]) != replicas[name]]
+            if not other:
+                return
+        raise errors.PabalError(
+            f"somebody else has changed {other[0].topic}-{other[0].partition}, or cancelled its "
+            "move: plan again"
+        )
+
     def _limit(self, moves: Mapping[TopicPartition, Reassignment]) -> None:
         if self._throttle is not None:
             self._throttles.limit(
                 {name: one for name, one in moves.items() if one.adding}, self._throttle
             )
 
-    def _measure(self) -> dict[TopicPartition, int]:
+    def _measure(self, seconds: float) -> dict[TopicPartition, int]:
         """Return the bytes that each running move has copied, and warn of those that cannot end."""
         up = {node.id for node in self._admin.describe_cluster().brokers}
         for name, move in self._running.items():
             for broker in set(move.adding) - up:
                 self._warn(broker, f"broker {broker} is down; {name.topic} waits for it")
-        sizes = {}
+        replicas = {}
         with suppress(errors.RetriableError, errors.BrokerNotAvailableError):  # It has just died.
-            sizes = replica_sizes(self._admin.describe_log_dirs(up))
-        copied = {}
-        for name, move in self._running.items():
-            replicas = sizes.get(name, {})
-            copied[name] = sum(replicas.get(broker, 0) for broker in move.adding)
-            lag = max(replicas.values(), default=0) * len(move.adding) - copied[name]
-            earlier, times = self._lags.get(name, (lag, 0))
-            self._lags[name] = (lag, times + 1 if lag > earlier else 0)
-            if self._lags[name][1] >= _SLOW_MEASUREMENTS and up.issuperset(move.adding):
-                self._warn(
-                    name,
-                    f"{name.topic}-{name.partition} is written faster than it is copied, so its "
-                    "move may never end: raise the throttle",
-                )
-        return copied
+            replicas = replica_sizes(self._admin.describe_log_dirs(up))
+        sizes = {name: max(replicas[name].values()) for name in self._running if name in replicas}
+        written: Counter[int] = Counter()  # By the broker that has to copy it.
+        for name in sizes.keys() & self._sizes.keys():
+            written.update(
+                dict.fromkeys(self._running[name].adding, sizes[name] - self._sizes[name])
+            )
+        self._sizes = sizes
+        rate = round(max(written.values(), default=0) / seconds)
+        is_too_fast = self._throttle is not None and rate >= self._throttle
+        self._fast_measurements = self._fast_measurements + 1 if is_too_fast else 0
+        if self._fast_measurements >= _FAST_MEASUREMENTS:
+            self._warn(
+                "rate",
+                f"the moving partitions are written at {size_text(rate)}/s, faster than they may "
+                "be copied, so the moves may never end: raise the throttle",
+            )
+        return {
+            name: sum(replicas[name].get(broker, 0) for broker in self._running[name].adding)
+            for name in sizes
+        }
 
     def _warn(self, subject: object, message: str) -> None:
         if subject not in self._warned:

@@ -49,6 +49,8 @@ class Placement:
         The brokers that may get replicas: those that are up, stay, and are not cordoned.
     stuck : set of TopicPartition
         The partitions without a leader, from which nothing can be copied.
+    fixed : set of TopicPartition
+        These, and those on a cordoned broker that stays, which Kafka refuses to reassign.
     """
 
     def __init__(self, state: ClusterState, leaving: Collection[int]) -> None:
@@ -59,6 +61,10 @@ class Placement:
             if one.is_up and not one.is_cordoned and one.id not in leaving
         ]
         self.stuck = {name for name, place in state.partitions.items() if place.leader < 0}
+        cordoned = {one.id for one in state.brokers.values() if one.is_cordoned} - {*leaving}
+        self.fixed = self.stuck | {
+            name for name, place in state.partitions.items() if cordoned & {*place.replicas}
+        }
         # A broker without a rack is one of its own.
         self.racks = {one.id: one.rack or one.id for one in state.brokers.values()}
         self.replicas: dict[TopicPartition, list[int]] = {}
@@ -127,7 +133,7 @@ class Placement:
         """Whether a move keeps the partition spread over racks, and the disk below its limit."""
         return (
             target not in self.replicas[name]
-            and name not in self.stuck
+            and name not in self.fixed
             and self.size(name) <= self.room(target)
             and (
                 self.racks[source] == self.racks[target]

@@ -31,6 +31,7 @@ __all__ = ["DEFAULT_THROTTLE", "Load", "Plan", "cancel_moves", "plan_balance"]
 DEFAULT_THROTTLE = 50_000_000
 _MOVES_SHOWN = 20
 _MOST_REPLICAS = 32_767
+_NOTICEABLE_BYTES = 1 << 20  # Less is copied before a producer has tried again.
 _BAR_WIDTH = 30
 _SETTLING_SECONDS = 10.0
 _BROKER_COLUMNS = ("broker", "rack", "replicas", "leaders", "size")
@@ -57,7 +58,7 @@ class Plan:
     before, after : dict of int to Load
         By the id of each broker.
     warnings : tuple of str
-        The goals that the plan cannot reach.
+        The goals that the plan cannot reach, and the topics whose writes it interrupts.
 
     Examples
     --------
@@ -83,9 +84,9 @@ class Plan:
         }
         with connect() as admin:
             self._state = read_state(admin)
-        target = plan_replicas(self._state, self._leaving, self._factors)
-        self.moves = _moves(self._state, target.replicas)
-        self.warnings = tuple(target.warnings)
+            target = plan_replicas(self._state, self._leaving, self._factors)
+            self.moves = _moves(self._state, target.replicas)
+            self.warnings = (*target.warnings, *_interruptions(admin, self.moves))
         self.before = _loads(self._state, _replicas_of(self._state))
         self.after = _loads(self._state, target.replicas)
 
@@ -103,9 +104,9 @@ class Plan:
     ) -> None:
         """Carry the moves out, and return when the preferred replicas lead.
 
-        Brokers that are to be removed get cordoned, and stay so. After an error or Ctrl-C, the
-        moves under way are cancelled, and those that have ended stay. The earlier throttles come
-        back in any case.
+        Running brokers that are to be removed get cordoned, and stay so. After an error or Ctrl-C,
+        its moves under way are cancelled, and those that have ended stay. The earlier throttles
+        come back in any case.
 
         Parameters
         ----------
@@ -243,6 +244,8 @@ def plan_balance(
 def cancel_moves(admin: Admin) -> int:
     """Cancel all moves that are under way, end the throttles of a killed run, and return how many.
 
+    It warns of the throttles and cordons that remain.
+
     Examples
     --------
     >>> cancel_moves(admin)
@@ -252,6 +255,13 @@ def cancel_moves(admin: Admin) -> int:
     throttles.take_over()
     cancelled = cancel_running(admin)
     throttles.restore()
+    for broker, rate in throttles.rates().items():
+        message = f"broker {broker} keeps a replication throttle of {rate} bytes a second"
+        warnings.warn(message, RuntimeWarning, stacklevel=2)
+    for one in read_state(admin).brokers.values():
+        if one.is_cordoned:
+            message = f"broker {one.id} gets no partitions until you delete its {CORDON}"
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
     return cancelled
 
 
@@ -269,6 +279,21 @@ def _moves(
     )
 
 
+def _interruptions(admin: Admin, moves: Sequence[Move]) -> Iterator[str]:
+    """Warn where a new replica counts for ``min.insync.replicas`` before it is in sync."""
+    fewest: dict[str, int] = {}
+    for move in moves:
+        if move.adding and move.size_bytes >= _NOTICEABLE_BYTES:
+            fewest[move.topic] = min(len(move.before), fewest.get(move.topic, _MOST_REPLICAS))
+    for topic, replicas in fewest.items():
+        least = int(admin.describe_configs("topic", topic)["min.insync.replicas"].value or 1)
+        if replicas < least:
+            yield (
+                f"a partition of {topic} takes no writes with acks=all while it is copied, unless "
+                f"you lower the topic's min.insync.replicas from {least} to {replicas}"
+            )
+
+
 def _loads(
     state: ClusterState, replicas: Mapping[TopicPartition, tuple[int, ...]]
 ) -> dict[int, Load]:
@@ -282,17 +307,13 @@ def _loads(
 
 
 def _settled(admin: Admin, moves: Sequence[Move]) -> ClusterState:
-    """The state, once the brokers know where the moves have ended."""
+    """The state, from a broker that knows where the moves have ended."""
     for _ in attempts(monotonic() + _SETTLING_SECONDS, 0.005, 0.25):
         state = read_state(admin)
         now = _replicas_of(state)
-        other = [one for one in moves if now.get(TopicPartition(*one[:2]), one.after) != one.after]
-        if not other:
+        if all(now.get(TopicPartition(*one[:2]), one.after) == one.after for one in moves):
             return state
-    raise PabalError(
-        f"{other[0].topic}-{other[0].partition} is not on its new brokers: somebody else has "
-        "cancelled or changed its move"
-    )
+    raise PabalError("somebody else has moved partitions in the meantime: plan again")
 
 
 def _cordon(admin: Admin, broker: int, undo: ExitStack) -> None:

@@ -154,9 +154,9 @@ def _resize(
 def _spread(placement: Placement, name: TopicPartition) -> None:
     """Move replicas out of racks that have more of the partition than they need to."""
     replicas = placement.replicas[name]
-    while name not in placement.stuck and len({placement.racks[one] for one in replicas}) < len(
-        replicas
-    ):
+    if name in placement.fixed:
+        return
+    while len({placement.racks[one] for one in replicas}) < len(replicas):
         source = _most_dispensable(placement, name, replicas)
         target = _best_receiver(placement, name, source)
         if target is None or placement.neighbours(name, target, source) >= placement.neighbours(
@@ -248,7 +248,7 @@ def _even_out_leaders(placement: Placement, topics: list[str]) -> None:
         leaders.add(replicas[0], name)
 
     def may_lead(name: TopicPartition, _source: int, target: int) -> bool:
-        return target in placement.replicas[name] and name not in placement.stuck
+        return target in placement.replicas[name] and name not in placement.fixed
 
     def lead(name: TopicPartition, source: int, target: int) -> None:
         placement.replicas[name].sort(key=lambda one: one != target)
@@ -268,6 +268,9 @@ def _warnings(placement: Placement, leaving: Collection[int]) -> Iterator[str]:
     if placement.stuck:
         names = sorted(f"{topic}-{index}" for topic, index in placement.stuck)
         yield f"partitions without a leader stay where they are: {_some(names)}"
+    if placement.fixed - placement.stuck:
+        cordoned = _some([one.id for one in brokers if one.is_cordoned and one.id not in leaving])
+        yield f"the partitions of cordoned brokers stay, unless you remove these: {cordoned}"
     racks = len({one.rack for one in brokers if one.rack})
     crowded = Counter(
         name.topic

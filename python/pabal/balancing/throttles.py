@@ -89,6 +89,11 @@ class Throttles:
                 self._admin.alter_configs("topic", topic, changes)
         self._topics, self._brokers, self._rate = {}, {}, None
 
+    def rates(self) -> dict[int, str]:
+        """A rate of each running broker that has one."""
+        own = {one: self._own("broker", one, _RATES) for one in self._running_brokers()}
+        return {broker: rate for broker, rates in own.items() for rate in rates.values() if rate}
+
     def _running_brokers(self) -> list[int]:
         return [node.id for node in self._admin.describe_cluster().brokers]
 

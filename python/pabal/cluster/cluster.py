@@ -16,7 +16,7 @@ from pabal.cluster.access import ClusterAccess
 from pabal.cluster.broker import Broker, BrokerRun, Isolation
 from pabal.cluster.clients import ClusterClients
 from pabal.cluster.clock import Clock
-from pabal.cluster.defaults import default_properties
+from pabal.cluster.defaults import REPLICATION_FACTORS, default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
 from pabal.cluster.keyring import Keyring
 from pabal.cluster.layout import Layout, Ports
@@ -159,7 +159,8 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
         self._admin_client: _core.Admin | None = None
         self._timeline: Timeline | None = None  # The latest one.
         self._closed = False
-        self._properties = {**default_properties(brokers), **properties}
+        left = len({*range(brokers), *self._roster.added} - self._roster.removed)
+        self._properties = {**default_properties(min(brokers, left)), **properties}
         has_dynamic_voters = self._directory.has_dynamic_voters()
         self._quorum = MetadataQuorum(self._admin, has_dynamic_voters=has_dynamic_voters)
         if has_dynamic_voters:
@@ -370,7 +371,8 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
 
         It may be down. Its id is not used again. If it votes in the metadata quorum, a broker
         without a vote restarts to take its place, if there is one. The first change of the voters
-        needs all of them, so one that is down runs again for a moment.
+        needs all of them, so one that is down runs again for a moment. If fewer than three brokers
+        are left, they restart with lower default replication factors.
 
         Parameters
         ----------
@@ -406,6 +408,21 @@ class Cluster(ClusterClients, ClusterAccess, FaultInjection):
             self.remove_controller(broker.id)
         self._roster.removed.add(broker.id)
         self._discard([broker])
+        self._lower_defaults()
+
+    def _lower_defaults(self) -> None:
+        """Let new topics, also those of groups, have no more replicas than there are brokers."""
+        count = len(self._brokers)
+        lower = {
+            name: str(count)
+            for name in REPLICATION_FACTORS
+            if name not in self._layout.properties and int(self._properties.get(name, 1)) > count
+        }
+        self._properties |= lower
+        for broker in self._brokers if lower else ():
+            broker._config |= lower
+            if broker in self._running():
+                broker.restart()
 
     def _prepare_to_remove_voter(self, broker: Broker, voters: Sequence[Broker]) -> None:
         """Make the voters dynamic, for which the controller has to hear from each of them."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 __all__ = ["default_properties"]
 
+REPLICATION_FACTORS = ("default.replication.factor", "offsets.topic.replication.factor")
+
 
 def default_properties(brokers: int, *, embedded: bool = True) -> dict[str, str]:
     """The defaults for a cluster of this many brokers, where they differ from Kafka's.
@@ -19,9 +21,7 @@ def default_properties(brokers: int, *, embedded: bool = True) -> dict[str, str]
     if embedded or brokers >= 2:
         properties["pabal.shards"] = "1"  # The brokers share the cores of one machine.
     if brokers >= 2:
-        replicas = str(min(brokers, 3))
-        properties["default.replication.factor"] = replicas
-        properties["offsets.topic.replication.factor"] = replicas
+        properties |= dict.fromkeys(REPLICATION_FACTORS, str(min(brokers, 3)))
     if brokers >= 3:
         properties["min.insync.replicas"] = "2"
     return properties

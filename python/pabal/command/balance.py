@@ -6,6 +6,7 @@ import argparse
 import re
 import signal
 from argparse import Namespace
+from contextlib import ExitStack
 from typing import Any
 
 from pabal.balancing import Plan, cancel_moves, plan_balance
@@ -42,7 +43,7 @@ def add_options(parser: CommandParser) -> None:
         default=[],
         type=node_id,
         metavar="BROKER",
-        help="move all replicas off this broker, running or not, and cordon it; repeatable",
+        help="move all replicas off this broker, and cordon it if it runs; repeatable",
     )
     parser.add_argument(
         "--topic", action="append", default=[], help="a topic for --replication-factor; repeatable"
@@ -93,12 +94,14 @@ def _balance(options: Namespace) -> int:
 
 
 def _run(plan: Plan, throttle: int | None) -> None:
-    """Run a plan so that SIGTERM cleans up as Ctrl-C does."""
-    handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
+    """Run a plan so that SIGTERM and a closed terminal clean up as Ctrl-C does."""
+    with ExitStack() as undo:
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            if signal.getsignal(number) != signal.SIG_IGN:  # As under nohup.
+                undo.callback(
+                    signal.signal, number, signal.signal(number, signal.default_int_handler)
+                )
         plan.run(throttle=throttle)
-    finally:
-        signal.signal(signal.SIGTERM, handler)
 
 
 def _document(plan: Plan) -> dict[str, Any]:
