@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import TYPE_CHECKING, NamedTuple
 
-from pabal.admin_cluster import broker_ids
 from pabal.arguments import mapping_of, topic_name, whole
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
@@ -75,6 +74,8 @@ class Plan:
     def __init__(
         self, connect: Connect, remove: Iterable[int], factors: Mapping[str, int] | None
     ) -> None:
+        from pabal.admin_cluster import broker_ids  # Slow to import.
+
         self._connect = connect
         self._leaving = broker_ids(remove)
         given = {} if factors is None else mapping_of(factors, "replication factors by topic")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import re
 import signal
+import warnings
 from argparse import Namespace
 from contextlib import ExitStack
 from typing import Any
@@ -79,8 +80,11 @@ def _balance(options: Namespace) -> int:
         plan = plan_balance(admin, remove=options.remove, replication_factors=factors)
         if not options.json:
             print(plan, flush=True)
-        if not options.dry_run:
-            _run(plan, options.throttle)
+        with warnings.catch_warnings():
+            for shown in plan.warnings:
+                warnings.filterwarnings("ignore", re.escape(shown))
+            if not options.dry_run:
+                _run(plan, options.throttle)
     if options.json:
         return print_json(_document(plan))
     if not options.dry_run:

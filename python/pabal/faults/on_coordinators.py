@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import Any
 
-from pabal import admin_requests, errors
+from pabal import errors
 from pabal.arguments import INT32, text, topic_name, whole
 from pabal.descriptions import GroupDescription
 from pabal.duration import Duration, seconds
@@ -278,6 +278,8 @@ class CoordinatorFaults(FaultTarget):
         self, broker: int, name: str, request: Mapping[str, Any], deadline: float
     ) -> dict[str, Any]:
         address = next(one._internal_address for one in self.brokers if one.id == broker)
+        from pabal import admin_requests  # Slow to import.
+
         busy = (errors.ConcurrentTransactionsError, errors.CoordinatorLoadInProgressError)
         with closing(self._connect(address)) as admin:
             for left in attempts(deadline):

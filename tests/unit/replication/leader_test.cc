@@ -67,6 +67,21 @@ TEST(PartitionLeader, min_insync_replicas_applies_to_acks_all_only) {
     EXPECT_EQ(leader.enough_replicas(), ErrorCode::not_enough_replicas_after_append);
 }
 
+TEST(PartitionLeader, waits_for_a_follower_that_has_caught_up_before_it_is_in_sync) {
+    const LogBounds log{Offset(0), Offset(10)};
+    auto leader = leader_in_epoch(0, log);
+    auto moving = led_by(self, 0, {8}, 1);
+    moving.in_sync = {self};
+    leader.lead(moving, log, log.end, Instant());
+    leader.fetched(fetch_of(8, 0), log, at_second(1));
+    EXPECT_FALSE(leader.waits_for(BrokerId(8), at_second(1)));
+
+    appended(&leader, 12);
+    leader.fetched(fetch_of(8, 10), {Offset(0), Offset(12)}, at_second(2));
+    EXPECT_TRUE(leader.waits_for(BrokerId(8), at_second(2))) << "so it must not be throttled";
+    EXPECT_FALSE(leader.waits_for(BrokerId(8), at_second(2) + lag_max));
+}
+
 TEST(PartitionLeader, min_insync_replicas_is_capped_by_the_replication_factor) {
     auto leader = leader_in_epoch(0);
     leader.set_min_in_sync_replicas(2);
