@@ -15,10 +15,10 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ================================  ==========================================================
 
 ``@pytest.mark.pabal(config=…, isolation=…, brokers=…, racks=…, port=…, fresh=…)`` sets the options
-of a test's clusters; tests with equal options share ``pabal_cluster``. The ini options ``pabal_config``,
-``pabal_isolation``, ``pabal_brokers``, ``pabal_port`` and ``pabal_fresh`` set the defaults.
-``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the options of ``pabal_topic``, and
-``@pytest.mark.pabal_security(…)`` the `pabal.Security` of ``pabal_secure_cluster``. In a test
+of a test's clusters; tests with equal options share ``pabal_cluster``. The ini options
+``pabal_config``, ``pabal_isolation``, ``pabal_brokers``, ``pabal_port`` and ``pabal_fresh`` set the
+defaults. ``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the options of ``pabal_topic``,
+and ``@pytest.mark.pabal_security(…)`` the `pabal.Security` of ``pabal_secure_cluster``. In a test
 without these two fixtures, the markers apply to the factories.
 
 Before each test, ``pabal_cluster`` gets its brokers, network, clock and settings back as the

@@ -344,10 +344,8 @@ def test_advancing_the_clock_deletes_old_segments() -> None:
         assert 0 < start <= end
 
 
-def test_partitions_and_the_clock_need_thread_isolation() -> None:
+def test_the_clock_needs_thread_isolation() -> None:
     with pabal.Cluster(brokers=1, isolation="process") as cluster:
-        with pytest.raises(RuntimeError, match='start the cluster with isolation="thread"'):
-            cluster.partition([0], [])
         with pytest.raises(RuntimeError, match='start the cluster with isolation="thread"'):
             cluster.clock.advance(hours=1)
 

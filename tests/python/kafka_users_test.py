@@ -72,7 +72,7 @@ def test_defaults_on_the_page_are_in_effect(pabal_cluster: pabal.Cluster) -> Non
         # The broker does not list the settings of groups.
         value, source = in_force.get(name.strip("`"), (here, default))
         if source == default:
-            assert value == here, name
+            assert value == (None if here == "null" else here), name
         assert here != kafka
         assert reason
     if rows != tables.table(tables.renewed(PAGE), "defaults"):

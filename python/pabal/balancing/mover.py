@@ -61,7 +61,7 @@ class Progress(NamedTuple):
 def cancel_running(admin: Admin, names: Collection[TopicPartition] | None = None) -> int:
     """Cancel the moves that are under way, or those of them that are named; return how many."""
     running = [one for one in admin.list_partition_reassignments() if names is None or one in names]
-    changes = [(*name, None) for name in running]
+    changes = [(topic, index, None) for topic, index in running]
     ended = (errors.NoReassignmentInProgressError.code, errors.UnknownTopicOrPartitionError.code)
     outcomes = admin._core.alter_reassignments(changes, admin._limit(None)) if changes else []
     for topic, index, code, message in outcomes:
@@ -169,7 +169,7 @@ class Mover:
         self._started.update(chosen)
         topics = {name.topic for name in chosen if self._running[name].adding}
         self._limit({name: one for name, one in self._running.items() if name.topic in topics})
-        changes = [(*name, list(move.after)) for name, move in chosen.items()]
+        changes = [(move.topic, move.partition, list(move.after)) for move in chosen.values()]
         outcomes = self._admin._core.alter_reassignments(changes, self._admin._limit(None))
         for topic, index, code, message in outcomes:
             if code == errors.UnknownTopicOrPartitionError.code:

@@ -236,7 +236,8 @@ def plan_balance(
 
     Examples
     --------
-    >>> plan_balance(admin).moves
+    >>> with cluster.admin() as admin:
+    ...     plan_balance(admin).moves
     ()
     """
     return Plan(lambda: nullcontext(admin), remove, replication_factors)
@@ -249,7 +250,8 @@ def cancel_moves(admin: Admin) -> int:
 
     Examples
     --------
-    >>> cancel_moves(admin)
+    >>> with cluster.admin() as admin:
+    ...     cancel_moves(admin)
     0
     """
     throttles = Throttles(admin)

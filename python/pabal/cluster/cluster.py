@@ -202,7 +202,9 @@ class Cluster(ClusterClients, ClusterResizing, FaultInjection):
             faults = self._fault_file.fileno()
             return ServerProcess(dict(properties), self._stored_id, arguments, faults=faults)
         is_temporary, file = self._directory.is_temporary, self._fault_table.file
-        return _core.Broker(dict(properties), self._world, is_temporary, self._stored_id, joins, file)
+        return _core.Broker(
+            dict(properties), self._world, is_temporary, self._stored_id, joins, file
+        )
 
     def _start(self, timeout: float, brokers: Sequence[Broker]) -> None:
         started: list[Broker] = []

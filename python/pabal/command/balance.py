@@ -76,7 +76,7 @@ def _balance(options: Namespace) -> int:
                 return print_json({"cancelled": cancelled})
             print(f"{counted(cancelled, 'move')} cancelled")
             return 0
-        factors = dict.fromkeys(options.topic, options.replication_factor)
+        factors = dict.fromkeys(options.topic, options.replication_factor or 0)
         plan = plan_balance(admin, remove=options.remove, replication_factors=factors)
         if not options.json:
             print(plan, flush=True)

@@ -188,7 +188,7 @@ def _print(faults: list[Fault], options: Namespace) -> None:
         print_json([_document(fault) for fault in faults])
     elif faults:
         rows = [
-            (str(one.id), "–" if one.fired is None else str(one.fired), one._row.text)  # noqa: RUF001
+            (str(one.id), "-" if one.fired is None else str(one.fired), one._row.text)
             for one in faults
         ]
         print_table(("ID", "FIRED", "FAULT"), rows)

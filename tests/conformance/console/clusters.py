@@ -128,6 +128,9 @@ def broker_down() -> Iterator[pabal.Cluster]:
             admin.create_topic("double", replicas=[[0, 1], [1, 2]])
             admin.create_topic("moving", replicas=[[0, 1]])
             admin.alter_group_offsets("kitchen", {("single", 0): 0, ("single", 1): 0})
+            # Its order is random, and the stopped broker must not be its preferred leader.
+            admin.alter_partition_reassignments({("__consumer_offsets", 0): [0, 1, 2]})
+            admin.elect_leaders()
             cluster.broker(2).stop()
             eventually(lambda: len(admin.describe_cluster().brokers) == 2)
             admin.alter_partition_reassignments({("moving", 0): [0, 2]})

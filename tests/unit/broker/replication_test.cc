@@ -292,6 +292,9 @@ TEST(Replication, a_throttled_replica_catches_up_slowly) {
         for (int i = 0; i < 60; ++i)
             ASSERT_EQ(world.produce(0, "orders", {kilobyte}), ErrorCode::none);
         world.apply({metadata::Record(rate)});
+        // Producers wait for a replica that was caught up within replica.lag.time.max.ms, so the
+        // leader would not throttle it.
+        world.within(Duration::seconds(31), [] { return false; });
         world.start(2);
         EXPECT_FALSE(world.within(Duration::seconds(3), [&] { return world.in_sync("orders"); }))
             << side;

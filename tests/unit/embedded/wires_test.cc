@@ -42,7 +42,9 @@ protected:
         file_->set_listener(port_of_1, 1);
     }
 
-    void cut(std::int32_t from, std::int32_t to) { add(broker::FaultEffect::cut_brokers, from, to); }
+    void cut(std::int32_t from, std::int32_t to) {
+        add(broker::FaultEffect::cut_brokers, from, to);
+    }
     void add(broker::FaultEffect effect, std::int32_t from, std::int32_t to, Duration delay = {}) {
         broker::Fault fault;
         fault.effect = effect;
