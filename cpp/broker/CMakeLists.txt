@@ -2,7 +2,7 @@ pabal_folder(broker NO_EXCEPTIONS
     LINKS runtime rpc log io metadata controller group replication record wire security base
     COLD
         internal_replicas.cc listener_security.cc metrics_endpoint.cc refusals.cc security.cc
-        topic_creation.cc handlers/19_create_topics.cc
+        topic_creation.cc faults/subjects.cc handlers/19_create_topics.cc
         handlers/20_delete_topics.cc handlers/21_delete_records.cc handlers/29_describe_acls.cc
         handlers/30_create_acls.cc handlers/31_delete_acls.cc handlers/32_describe_configs.cc
         handlers/33_alter_configs.cc handlers/35_describe_log_dirs.cc

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "broker/faults/subjects.h"
 #include "embedded/fault_codec.h"
 #include "os/shard.h"
 #include "os/system_error.h"
@@ -180,6 +181,10 @@ std::int64_t FaultFile::confirmed(std::int32_t fault) const {
 }
 
 // --- the log
+
+const broker::Subjects& FaultFile::subjects_of(std::int16_t api) const {
+    return broker::Subjects::of(api);
+}
 
 void FaultFile::log(const broker::LoggedRequest& request) {
     const Bytes bytes = encode_request(request);

@@ -44,6 +44,7 @@ public:
 
     // --- the log, which overwrites its oldest entries
 
+    const broker::Subjects& subjects_of(std::int16_t api) const override;
     void log(const broker::LoggedRequest& request) override;
     // A place in the log. A request belongs behind it if it arrived later; a long poll that only
     // ended later does not.

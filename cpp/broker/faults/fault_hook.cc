@@ -55,7 +55,8 @@ io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
 
 io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     const RequestContext* request = &call->request;
-    LoggedRequest logged = describe_request(*context_, *request, *call->exchange);
+    const Subjects& subjects = shared_->subjects_of(request->api_key);
+    LoggedRequest logged = describe_request(*context_, *request, subjects, *call->exchange);
     Plan plan;
     if (!faults().empty()) {
         bool arrived = co_await cross_line(request, request->received);
@@ -85,7 +86,7 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     if (!plan.delays.empty()) logged.effect = FaultEffect::delay_response;
     if (!plan.errors.empty()) logged.effect = FaultEffect::fail;
     if (plan.ending) logged.effect = plan.ending->effect;
-    add_outcome(*context_, *call->exchange, &logged);
+    add_outcome(*context_, subjects, *call->exchange, &logged);
     if (logged.error == ErrorCode::none) logged.error = request->first_error;
     if (request->peer->application || logged.effect != FaultEffect::none) shared_->log(logged);
 
@@ -156,7 +157,7 @@ bool FaultHook::selects_any(const Fault& fault, Dispatch::Call* call) const {
                fault.effect == FaultEffect::fail) {
         return false;  // The response has no topic that could have the error.
     }
-    Subjects::of(fault.api).visit_request(
+    shared_->subjects_of(fault.api).visit_request(
         *call->exchange, [&](const Subject& subject) { found = found || selects(fault, subject); });
     return found;
 }
@@ -166,7 +167,7 @@ bool FaultHook::selects_any(const Fault& fault, Dispatch::Call* call) const {
 void FaultHook::fail(const Fault& fault, Dispatch::Call* call, Plan* plan) {
     const Subjects::Select select = [&](const Subject& one) { return selects(fault, one); };
     RequestContext& request = call->request;
-    const Subjects& subjects = Subjects::of(request.api_key);
+    const Subjects& subjects = shared_->subjects_of(request.api_key);
     const ErrorCode code = fenced_error(request, fault.error);
     request.failed(code);
     if (auto* produce = call->exchange->messages<wire::ProduceRequest, wire::ProduceResponse>()) {
@@ -186,15 +187,16 @@ void FaultHook::fail(const Fault& fault, Dispatch::Call* call, Plan* plan) {
 void FaultHook::fail_batches_behind_refused(Dispatch::Call* call, Plan* plan) {
     if (wire::ApiKey{call->request.api_key} != wire::ApiKey::produce) return;
     std::vector<Fault> behind;
-    Subjects::of(call->request.api_key).visit_request(*call->exchange, [&](const Subject& one) {
-        if (!one.records) return;
-        Fault fault;
-        fault.topic = topic_of(*context_, one);
-        fault.partition = one.partition;
-        fault.error =
-            call->request.peer->refused_batches.check(fault.topic, one.partition, *one.records);
-        if (fault.error != ErrorCode::none) behind.push_back(std::move(fault));
-    });
+    shared_->subjects_of(call->request.api_key)
+        .visit_request(*call->exchange, [&](const Subject& one) {
+            if (!one.records) return;
+            Fault fault;
+            fault.topic = topic_of(*context_, one);
+            fault.partition = one.partition;
+            fault.error =
+                call->request.peer->refused_batches.check(fault.topic, one.partition, *one.records);
+            if (fault.error != ErrorCode::none) behind.push_back(std::move(fault));
+        });
     for (const Fault& fault : behind) fail(fault, call, plan);
 }
 
@@ -202,11 +204,12 @@ io::Task<Dispatch::Answer> FaultHook::answer_changed(Dispatch::Call* call, const
     Dispatch* dispatch = context_->dispatch;
     FetchOffsets shortened;
     if (plan->shortening) {
-        Subjects::of(call->request.api_key).visit_request(*call->exchange, [&](const Subject& one) {
-            if (selects(*plan->shortening, one))
-                shortened[{std::string(topic_of(*context_, one)), one.partition}] =
-                    Offset(one.offset);
-        });
+        shared_->subjects_of(call->request.api_key)
+            .visit_request(*call->exchange, [&](const Subject& one) {
+                if (selects(*plan->shortening, one))
+                    shortened[{std::string(topic_of(*context_, one)), one.partition}] =
+                        Offset(one.offset);
+            });
     }
     if (plan->is_handled) {
         co_await dispatch->handle(call);

@@ -33,14 +33,14 @@ void add_subject(const Context& context, const Subject& subject, LoggedRequest* 
 }  // namespace
 
 LoggedRequest describe_request(const Context& context, const RequestContext& request,
-                               Exchange& exchange) {
+                               const Subjects& subjects, Exchange& exchange) {
     LoggedRequest logged;
     logged.received = request.received;
     logged.broker = context.broker_id.value();
     logged.api = request.api_key;
     logged.version = static_cast<std::int16_t>(request.version);
     logged.client_id = request.client_id;
-    Subjects::of(logged.api).visit_request(exchange, [&](const Subject& subject) {
+    subjects.visit_request(exchange, [&](const Subject& subject) {
         add_subject(context, subject, &logged);
         if (subject.records) logged.record_count += record_count_of(*subject.records);
     });
@@ -49,7 +49,8 @@ LoggedRequest describe_request(const Context& context, const RequestContext& req
     return logged;
 }
 
-void add_outcome(const Context& context, Exchange& exchange, LoggedRequest* logged) {
+void add_outcome(const Context& context, const Subjects& subjects, Exchange& exchange,
+                 LoggedRequest* logged) {
     const wire::ApiKey api{logged->api};
     // Only the response has the offsets of a Produce, and the partitions of a fetch session.
     const bool names_more =
@@ -59,7 +60,7 @@ void add_outcome(const Context& context, Exchange& exchange, LoggedRequest* logg
         if (logged->error == ErrorCode::none) logged->error = subject.error;
         if (names_more) add_subject(context, subject, logged);
     };
-    Subjects::of(logged->api).visit_response(exchange, std::ref(add));
+    subjects.visit_response(exchange, std::ref(add));
     logged->duration = context.clock.now() - logged->received;
 }
 

@@ -11,6 +11,7 @@
 
 namespace pabal::broker {
 
+class Subjects;
 struct Context;
 class Exchange;
 struct RequestContext;
@@ -41,7 +42,8 @@ struct LoggedRequest {
 
 // Must be called before the request is handled.
 LoggedRequest describe_request(const Context& context, const RequestContext& request,
-                               Exchange& exchange);
-void add_outcome(const Context& context, Exchange& exchange, LoggedRequest* logged);
+                               const Subjects& subjects, Exchange& exchange);
+void add_outcome(const Context& context, const Subjects& subjects, Exchange& exchange,
+                 LoggedRequest* logged);
 
 }  // namespace pabal::broker

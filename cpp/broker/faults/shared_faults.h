@@ -24,6 +24,8 @@ public:
     // Says that this broker has carried out a fault that is carried out once.
     virtual void confirm(std::int32_t fault) = 0;
     virtual void log(const LoggedRequest& request) = 0;
+    // Returns Subjects::of(api). That code is large, and so the simulator does not link it.
+    virtual const Subjects& subjects_of(std::int16_t api) const = 0;
 };
 
 }  // namespace pabal::broker
