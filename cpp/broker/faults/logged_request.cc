@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "broker/context.h"
 #include "broker/faults/subjects.h"
+#include "metadata/cluster_image.h"
 #include "record/record_batch.h"
 #include "wire/end_txn.h"
 
@@ -31,6 +33,12 @@ void add_subject(const Context& context, const Subject& subject, LoggedRequest* 
 }
 
 }  // namespace
+
+std::string_view topic_of(const Context& context, const Subject& subject) {
+    if (!subject.topic.empty() || subject.topic_id == TopicId()) return subject.topic;
+    const runtime::Topic* topic = context.partitions.topic(subject.topic_id);
+    return topic ? topic->name() : std::string_view();
+}
 
 LoggedRequest describe_request(const Context& context, const RequestContext& request,
                                const Subjects& subjects, Exchange& exchange) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/error_code.h"
@@ -12,6 +13,7 @@
 namespace pabal::broker {
 
 class Subjects;
+struct Subject;
 struct Context;
 class Exchange;
 struct RequestContext;
@@ -39,6 +41,9 @@ struct LoggedRequest {
     FaultEffect effect = FaultEffect::none;  // Of a fault that hit it.
     bool was_dropped = false;                // Its connection closed while a fault held it.
 };
+
+// Returns the name of the subject's topic; nothing if it has none, or an id that is unknown.
+std::string_view topic_of(const Context& context, const Subject& subject);
 
 // Must be called before the request is handled.
 LoggedRequest describe_request(const Context& context, const RequestContext& request,

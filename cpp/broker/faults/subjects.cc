@@ -316,12 +316,6 @@ constexpr SubjectsOf<Request, Response> subjects_of;
 
 }  // namespace
 
-std::string_view topic_of(const Context& context, const Subject& subject) {
-    if (!subject.topic.empty() || subject.topic_id == TopicId()) return subject.topic;
-    const runtime::Topic* topic = context.partitions.topic(subject.topic_id);
-    return topic ? topic->name() : std::string_view();
-}
-
 const Subjects& Subjects::of(std::int16_t api) {
     switch (wire::ApiKey{api}) {
 #define PABAL_SERVED_API(Name, name) \

@@ -26,9 +26,6 @@ struct Subject {
     ErrorCode error = ErrorCode::none;  // That of the outermost part that has one.
 };
 
-// Returns the name of the subject's topic; nothing if it has none, or an id that is unknown.
-std::string_view topic_of(const Context& context, const Subject& subject);
-
 // The subjects of one API's messages.
 class Subjects {
 public:
