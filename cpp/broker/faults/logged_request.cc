@@ -4,8 +4,8 @@
 
 #include "broker/context.h"
 #include "broker/faults/subjects.h"
-#include "metadata/cluster_image.h"
 #include "record/record_batch.h"
+#include "runtime/partitions/partitions.h"
 #include "wire/end_txn.h"
 
 namespace pabal::broker {
