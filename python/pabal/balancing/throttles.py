@@ -18,10 +18,10 @@ from pabal.descriptions import Reassignment, TopicPartition
 if TYPE_CHECKING:
     from pabal.admin import Admin
 
-__all__ = ["Throttles"]
+__all__ = ["LISTS", "RATES", "Throttles"]
 
-_RATES = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
-_LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+RATES = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
+LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
 _MARK = f"{INT32}:{INT32}"  # A replica that cannot exist.
 
 _Settings = dict[str, str | None]
@@ -44,7 +44,7 @@ class Throttles:
                     self._remember(topic)
         if self._topics:
             nodes = self._admin.describe_cluster(fenced=True).brokers
-            self._brokers = {node.id: dict.fromkeys(_RATES) for node in nodes}
+            self._brokers = {node.id: dict.fromkeys(RATES) for node in nodes}
         return bool(self._topics)
 
     def limit(self, moves: Mapping[TopicPartition, Reassignment], rate: int) -> None:
@@ -59,7 +59,7 @@ class Throttles:
                 earlier = self._remember(topic)
                 changes = {
                     name: ",".join(filter(None, (earlier[name], _MARK, *replicas)))
-                    for name, replicas in zip(_LISTS, lists, strict=True)
+                    for name, replicas in zip(LISTS, lists, strict=True)
                     if earlier[name] != "*"
                 }
                 if changes:
@@ -68,8 +68,8 @@ class Throttles:
             self._rate = rate
             for broker in self._running_brokers():
                 if broker not in self._brokers:
-                    self._brokers[broker] = self._own("broker", broker, _RATES)
-                self._admin.alter_configs("broker", broker, dict.fromkeys(_RATES, rate))
+                    self._brokers[broker] = self._own("broker", broker, RATES)
+                self._admin.alter_configs("broker", broker, dict.fromkeys(RATES, rate))
 
     def restore(self) -> None:
         """Put the earlier values back. If a broker is down, one mark stays for the next run."""
@@ -83,22 +83,22 @@ class Throttles:
             warnings.warn(message, RuntimeWarning, stacklevel=2)
         for number, (topic, earlier) in enumerate(self._topics.items()):
             changes = dict(earlier)
-            if self._brokers and number == 0 and earlier[_LISTS[0]] != "*":
-                changes[_LISTS[0]] = ",".join(filter(None, (earlier[_LISTS[0]], _MARK)))
+            if self._brokers and number == 0 and earlier[LISTS[0]] != "*":
+                changes[LISTS[0]] = ",".join(filter(None, (earlier[LISTS[0]], _MARK)))
             with suppress(errors.UnknownTopicOrPartitionError):
                 self._admin.alter_configs("topic", topic, changes)
         self._topics, self._brokers, self._rate = {}, {}, None
 
     def rates(self) -> dict[int, str]:
         """A rate of each running broker that has one."""
-        own = {one: self._own("broker", one, _RATES) for one in self._running_brokers()}
+        own = {one: self._own("broker", one, RATES) for one in self._running_brokers()}
         return {broker: rate for broker, rates in own.items() for rate in rates.values() if rate}
 
     def _running_brokers(self) -> list[int]:
         return [node.id for node in self._admin.describe_cluster().brokers]
 
     def _lists(self, topic: str) -> _Settings:
-        return self._own("topic", topic, _LISTS)
+        return self._own("topic", topic, LISTS)
 
     def _own(self, kind: str, name: str | int, settings: tuple[str, ...]) -> _Settings:
         """The values that are set for this very topic or broker."""

@@ -155,7 +155,7 @@ class Cluster(ClusterClients, ClusterResizing, FaultInjection):
         self._admin_client: _core.Admin | None = None
         self._timeline: Timeline | None = None  # The latest one.
         self._closed = False
-        left = len({*range(brokers), *self._roster.added} - self._roster.removed)
+        left = len(self._roster.indexes(brokers))
         self._properties = {**default_properties(min(brokers, left)), **properties}
         has_dynamic_voters = self._directory.has_dynamic_voters()
         self._quorum = MetadataQuorum(self._admin, has_dynamic_voters=has_dynamic_voters)
@@ -163,7 +163,7 @@ class Cluster(ClusterClients, ClusterResizing, FaultInjection):
             brokers = max(brokers, self._directory.broker_count())
         self._brokers = ()
         try:
-            indexes = sorted({*range(brokers), *self._roster.added} - self._roster.removed)
+            indexes = self._roster.indexes(brokers)
             self._layout.check_size(len(indexes))
             for index in indexes:
                 rack = self._roster.added.get(index, first_racks.get(index))

@@ -38,6 +38,10 @@ class Roster:
                 '{"added": {"3": null}, "removed": [1]}'
             ) from error
 
+    def indexes(self, first_brokers: int) -> list[int]:
+        """The brokers of a cluster that began with this many."""
+        return sorted({*range(first_brokers), *self.added} - self.removed)
+
     def save(self) -> None:
         """Write the file."""
         new = self._path.with_suffix(".new")

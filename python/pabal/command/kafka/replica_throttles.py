@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from pabal import _core
+from pabal.balancing.throttles import LISTS, RATES
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import UNREACHABLE, Partition
 from pabal.command.terminal import printable
@@ -17,10 +18,8 @@ __all__ = ["clear_throttles", "set_throttles"]
 
 _Assignment = Mapping[Partition, list[int]]
 _Settings = Mapping[str, str | None]
-_RATES = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
 _DIRECTORY_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
-_LEADERS = "leader.replication.throttled.replicas"
-_FOLLOWERS = "follower.replication.throttled.replicas"
+_LEADERS, _FOLLOWERS = LISTS
 
 
 def set_throttles(
@@ -40,7 +39,7 @@ def set_throttles(
         settings = {name: ",".join(sorted(replicas)) for name, replicas in lists.items()}
         _alter(admin, "topic", topic, settings, limit)
     brokers = set().union(*sources.values(), *targets.values())
-    down = _alter_brokers(admin, brokers, dict.fromkeys(_RATES, str(rate)), limit)
+    down = _alter_brokers(admin, brokers, dict.fromkeys(RATES, str(rate)), limit)
     print(f"The inter-broker throttle limit was set to {rate} B/s")
     _warn(down, "to throttle it, repeat the command with --additional when it is back")
 
@@ -50,7 +49,7 @@ def clear_throttles(admin: _core.Admin, plan: _Assignment, limit: float) -> None
     brokers = _brokers(admin, limit).union(*plan.values())
     with suppress(UnsupportedVersionError):  # Kafka lists fenced brokers since 4.0 (KIP-1073).
         brokers |= _brokers(admin, limit, fenced=True)
-    down = _alter_brokers(admin, brokers, dict.fromkeys((*_RATES, _DIRECTORY_RATE)), limit)
+    down = _alter_brokers(admin, brokers, dict.fromkeys((*RATES, _DIRECTORY_RATE)), limit)
     _print_clearing("broker", [str(broker) for broker in sorted(brokers - down)])
     topics = java.hash_order(topic for topic, _ in java.hash_order(plan))
     _print_clearing("topic", topics)
