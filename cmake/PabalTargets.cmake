@@ -76,7 +76,7 @@ function(pabal_batches target)
 endfunction()
 
 # pabal_cold(NAME SOURCES FILES): moves the files from the list SOURCES to the object library
-# NAME_cold. An installation optimizes them lightly, so no record may pass through them, and they
+# NAME_cold. An installation optimizes them for size, so no record may pass through them, and they
 # must be linked last. See docs/decisions/0030-cold-code-is-named-and-linked-last.md.
 function(pabal_cold name list)
     list(TRANSFORM ARGN PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE files)
@@ -90,9 +90,7 @@ function(pabal_cold name list)
     add_library(${name}_cold OBJECT ${files})
     pabal_batches(${name}_cold ${files})
     if(PABAL_SHARED)
-        # Without tail calls, a loop over tasks that never wait would fill the stack.
-        target_compile_options(${name}_cold PRIVATE
-            "$<$<CONFIG:Release>:-O1;-foptimize-sibling-calls>")
+        target_compile_options(${name}_cold PRIVATE $<$<CONFIG:Release>:-Os>)
     endif()
 endfunction()
 
