@@ -334,10 +334,11 @@ public:
                                  broker_ids(replicas), duration(timeout));
         check(result);
     }
-    std::vector<Setting> describe_configs(int resource, std::string name, double timeout) {
-        auto result = live().ask(&client::Admin::describe_configs,
+    std::vector<Setting> describe_configs(int resource, std::string name, double timeout,
+                                          std::vector<std::string> keys) {
+        auto result = live().ask(&client::Admin::describe_some_configs,
                                  static_cast<client::ConfigResource>(resource), std::move(name),
-                                 duration(timeout));
+                                 std::move(keys), duration(timeout));
         std::vector<Setting> settings;
         for (auto& config : value_of(result)) {
             std::vector<Synonym> synonyms;
@@ -561,7 +562,7 @@ void bind_admin(py::module_& module) {
         .def("create_partitions", &Admin::create_partitions, py::arg("topic"), py::arg("count"),
              py::arg("timeout") = patience, py::arg("replicas") = by_the_brokers)
         .def("describe_configs", &Admin::describe_configs, py::arg("resource"), py::arg("name"),
-             py::arg("timeout") = patience)
+             py::arg("timeout") = patience, py::arg("keys") = std::vector<std::string>())
         .def("alter_configs", &Admin::alter_configs, py::arg("resource"), py::arg("name"),
              py::arg("changes"), py::arg("timeout") = patience, py::arg("validate_only") = false)
         .def("list_config_resources", &Admin::list_config_resources, py::arg("resource"),

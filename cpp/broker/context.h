@@ -6,6 +6,8 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/log.h"
@@ -66,6 +68,8 @@ struct Context {
     ClientQuotas* quotas = nullptr;
     Security* security = nullptr;
     FaultHook* faults = nullptr;  // Null unless the node was started to accept faults.
+    // Returns the names and values of the status of links. Only on the first shard.
+    std::function<io::Task<std::vector<std::pair<std::string, std::string>>>()> link_status = {};
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
     io::Siblings<Context> siblings{this};

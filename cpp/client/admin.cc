@@ -515,6 +515,13 @@ io::Task<Result<Response>> Admin::call_for_configs(ConfigResource resource, std:
 
 io::Task<Result<std::vector<Config>>> Admin::describe_configs(ConfigResource resource,
                                                               std::string name, Duration timeout) {
+    return describe_some_configs(resource, std::move(name), {}, timeout);
+}
+
+io::Task<Result<std::vector<Config>>> Admin::describe_some_configs(ConfigResource resource,
+                                                                   std::string name,
+                                                                   std::vector<std::string> keys,
+                                                                   Duration timeout) {
     const Instant deadline = clock_->now() + timeout;
     Needing<wire::DescribeConfigsRequest> request;
     request.feature = feature_of_resource(resource);
@@ -522,6 +529,7 @@ io::Task<Result<std::vector<Config>>> Admin::describe_configs(ConfigResource res
     auto& entry = request.resources.emplace_back();
     entry.resource_type = static_cast<std::int8_t>(resource);
     entry.resource_name = name;
+    if (!keys.empty()) entry.configuration_keys = std::move(keys);
     std::string name_copy = name;
     auto response = co_await call_for_configs<wire::DescribeConfigsResponse>(
         resource, std::move(name_copy), std::move(request), deadline);

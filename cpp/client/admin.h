@@ -83,6 +83,11 @@ public:
     // all brokers share. Errors: those of the broker, such as unknown_topic_or_partition.
     io::Task<Result<std::vector<Config>>> describe_configs(ConfigResource resource,
                                                            std::string name, Duration timeout);
+    // Does the same for the settings in `keys`, or for all if it is empty.
+    io::Task<Result<std::vector<Config>>> describe_some_configs(ConfigResource resource,
+                                                                std::string name,
+                                                                std::vector<std::string> keys,
+                                                                Duration timeout);
     io::Task<Status> alter_configs(ConfigResource resource, std::string name,
                                    std::vector<ConfigChange> changes, bool validate_only,
                                    Duration timeout);

@@ -5,7 +5,10 @@
 #include <map>
 #include <string>
 
+#include "controller/copies.h"
 #include "controller/eligible_leaders.h"
+#include "metadata/image_records.h"
+#include "metadata/links.h"
 
 namespace pabal::controller {
 namespace {
@@ -19,8 +22,7 @@ using metadata::ResourceType;
 
 enum class Operation : std::int8_t { set = 0, remove = 1, append = 2, subtract = 3 };
 
-// New values by setting; nothing deletes the setting.
-using Changes = std::map<std::string, std::optional<std::string>>;
+using Changes = ConfigChanges;
 
 Status check_resource(const ConfigResource& resource, const ClusterImage& image) {
     switch (resource.type) {
@@ -98,14 +100,12 @@ Result<std::vector<Record>> plan(const ConfigResource& resource, const Changes& 
         // Brokers reload files when one of their settings is written again, even with the same
         // value.
         if (same && !(value && resource.type == ResourceType::broker)) continue;
-        wire::ConfigRecord record;
-        record.resource_type = static_cast<std::int8_t>(resource.type);
-        record.resource_name = resource.name;
-        record.name = name;
-        record.value = value;
-        records.emplace_back(std::move(record));
+        records.push_back(config_record(resource, name, value));
         if (name == min_in_sync_replicas && !same) forget_eligible(resource, image, records);
     }
+    // The placement of a copy's new partitions only has to vary.
+    Prng random(static_cast<std::uint64_t>(image.offset().value()));
+    PABAL_TRY(follow_link_changes(resource, changes, image, random, records));
     return records;
 }
 
@@ -158,14 +158,7 @@ Status check_group(const ConfigResource& resource, const Changes& changes,
 Status check_topic(const ConfigResource& resource, const Changes& changes,
                    const BrokerConfig& config, const ClusterImage& image) {
     if (resource.type != ResourceType::topic) return {};
-    ConfigMap settings = image.config(resource.type, resource.name);
-    for (const auto& [name, value] : changes) {
-        if (value) {
-            settings[name] = *value;
-        } else {
-            settings.erase(name);
-        }
-    }
+    const ConfigMap settings = with_changes(image.config(resource.type, resource.name), changes);
     return metadata::ConfigView(config, image).validate_topic(settings);
 }
 
@@ -224,7 +217,7 @@ Result<std::vector<Record>> plan_replacement(
         changes[change.name] = *change.value;
     }
     for (const auto& [name, value] : image.config(resource.type, resource.name))
-        changes.try_emplace(name, std::nullopt);
+        if (!metadata::is_link_setting(name)) changes.try_emplace(name, std::nullopt);
     PABAL_TRY(check_group(resource, changes, config, image));
     PABAL_TRY(check_topic(resource, changes, config, image));
     return plan(resource, changes, image);

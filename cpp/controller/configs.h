@@ -14,7 +14,8 @@ Outcome<wire::IncrementalAlterConfigsResponse> alter_configs(
     const wire::IncrementalAlterConfigsRequest& request, const metadata::BrokerConfig& config,
     const metadata::ClusterImage& image);
 
-// Replaces all settings of a resource; settings that are not listed are deleted.
+// Replaces all settings of a resource; settings that are not listed are deleted, except those of
+// links.
 Outcome<wire::AlterConfigsResponse> alter_configs(const wire::AlterConfigsRequest& request,
                                                   const metadata::BrokerConfig& config,
                                                   const metadata::ClusterImage& image);

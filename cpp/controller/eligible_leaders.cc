@@ -4,6 +4,7 @@
 
 #include "controller/partition_change.h"
 #include "metadata/broker_config.h"
+#include "metadata/image_records.h"
 
 namespace pabal::controller {
 namespace {
@@ -14,13 +15,9 @@ using metadata::PartitionImage;
 using metadata::Record;
 using metadata::ResourceType;
 
-wire::ConfigRecord setting(std::string broker, std::optional<std::string> value) {
-    wire::ConfigRecord record;
-    record.resource_type = static_cast<std::int8_t>(ResourceType::broker);
-    record.resource_name = std::move(broker);
-    record.name = min_in_sync_replicas;
-    record.value = std::move(value);
-    return record;
+Record setting(std::string broker, std::optional<std::string> value) {
+    return metadata::config_record({ResourceType::broker, std::move(broker)},
+                                   std::string(min_in_sync_replicas), std::move(value));
 }
 
 bool remembers(const PartitionImage& partition) {

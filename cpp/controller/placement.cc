@@ -111,4 +111,21 @@ DirectoryId place_directory(const metadata::ClusterImage& image, BrokerId broker
     return open[open.size() == 1 ? 0 : random.below(open.size())];
 }
 
+metadata::Record new_partition(const metadata::ClusterImage& image, TopicId topic,
+                               std::size_t index, const Replicas& replicas, LeaderEpoch epoch,
+                               Prng& random) {
+    wire::PartitionRecord record;
+    record.partition_id = PartitionIndex(static_cast<std::int32_t>(index));
+    record.topic_id = topic;
+    for (BrokerId broker : replicas) {
+        if (is_active(image, broker)) record.isr.push_back(broker);
+        record.directories.push_back(place_directory(image, broker, random));
+    }
+    record.leader = record.isr.front();
+    record.replicas = replicas;
+    record.leader_epoch = epoch;
+    record.partition_epoch = PartitionEpoch(0);
+    return record;
+}
+
 }  // namespace pabal::controller

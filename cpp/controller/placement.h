@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "base/result.h"
 #include "metadata/cluster_image.h"
+#include "metadata/record.h"
 
 namespace pabal::controller {
 
@@ -29,5 +30,10 @@ Status check_not_cordoned(const metadata::ClusterImage& image, BrokerId broker);
 // Returns the log directory of a new replica on `broker`: a random one of those that are not
 // cordoned. All zero if the broker has not registered any; it then chooses itself.
 DirectoryId place_directory(const metadata::ClusterImage& image, BrokerId broker, Prng& random);
+
+// Returns the record of a new partition, whose first active replica leads.
+metadata::Record new_partition(const metadata::ClusterImage& image, TopicId topic,
+                               std::size_t index, const Replicas& replicas, LeaderEpoch epoch,
+                               Prng& random);
 
 }  // namespace pabal::controller

@@ -6,8 +6,11 @@
 #include <string>
 
 #include "base/plural.h"
+#include "controller/copies.h"
 #include "controller/placement.h"
 #include "controller/topic_name.h"
+#include "metadata/image_records.h"
+#include "metadata/links.h"
 
 namespace pabal::controller {
 namespace {
@@ -84,22 +87,6 @@ struct Topics::Planned {
     wire::CreateTopicsResponse::CreatableTopicResult result;
 };
 
-Record Topics::partition_record(const ClusterImage& image, TopicId topic, std::size_t index,
-                                Replicas replicas) {
-    wire::PartitionRecord record;
-    record.partition_id = PartitionIndex(static_cast<std::int32_t>(index));
-    record.topic_id = topic;
-    for (BrokerId broker : replicas) {
-        if (is_active(image, broker)) record.isr.push_back(broker);
-        record.directories.push_back(place_directory(image, broker, random_));
-    }
-    record.leader = record.isr.front();
-    record.replicas = std::move(replicas);
-    record.leader_epoch = LeaderEpoch(0);
-    record.partition_epoch = PartitionEpoch(0);
-    return record;
-}
-
 Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableTopic& topic,
                                      const ClusterImage& image) {
     const metadata::ConfigView view(config_, image);
@@ -122,6 +109,7 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
         settings[config.name] = *config.value;
     }
     PABAL_TRY(view.validate_topic(settings));
+    PABAL_TRY_ASSIGN(const auto source_id, id_of_new_copy(topic.name, settings, image));
 
     std::vector<Replicas> placed;
     if (!topic.assignments.empty()) {
@@ -174,26 +162,22 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
     }
 
     Planned planned;
-    const TopicId id(Uuid::random(random_));
+    const TopicId id = source_id ? *source_id : TopicId(Uuid::random(random_));
     wire::TopicRecord created;
     created.name = topic.name;
     created.topic_id = id;
     planned.records.emplace_back(std::move(created));
-    for (const auto& [name, value] : settings) {
-        wire::ConfigRecord record;
-        record.resource_type = static_cast<std::int8_t>(ResourceType::topic);
-        record.resource_name = topic.name;
-        record.name = name;
-        record.value = value;
-        planned.records.emplace_back(std::move(record));
-    }
+    for (const auto& [name, value] : settings)
+        planned.records.push_back(
+            metadata::config_record({ResourceType::topic, topic.name}, name, value));
     auto& result = planned.result;
     result.name = topic.name;
     result.topic_id = id;
     result.num_partitions = static_cast<std::int32_t>(placed.size());
     result.replication_factor = static_cast<std::int16_t>(placed.front().size());
+    const LeaderEpoch epoch = first_leader_epoch(settings);
     for (std::size_t i = 0; i < placed.size(); ++i)
-        planned.records.push_back(partition_record(image, id, i, std::move(placed[i])));
+        planned.records.push_back(new_partition(image, id, i, placed[i], epoch, random_));
     result.configs.emplace();
     for (metadata::EffectiveConfig& effective : view.describe_topic_with(settings)) {
         auto& config = result.configs->emplace_back();
@@ -319,6 +303,7 @@ Outcome<wire::DeleteTopicsResponse> Topics::remove(const wire::DeleteTopicsReque
             answer(name, id, admitted.error().code, admitted.error().message);
             return;
         }
+        remember_deleted_copy(name, image, outcome.records);
         wire::RemoveTopicRecord record;
         record.topic_id = id;
         outcome.records.emplace_back(std::move(record));
@@ -357,6 +342,9 @@ Result<std::vector<Record>> Topics::plan_partitions(
     if (!existing || existing->partitions.empty())
         return Error{ErrorCode::unknown_topic_or_partition,
                      "There is no topic '" + topic.name + "'."};
+    const metadata::ConfigMap& settings = image.config(ResourceType::topic, topic.name);
+    if (const auto link = metadata::TopicLink::of(settings); link.refuses_writes())
+        return link.refusal(topic.name);
     const auto current = static_cast<std::int64_t>(existing->partitions.size());
     const std::string has = "Topic '" + topic.name + "' has " + counted(current, "partition");
     if (topic.count == current) return Error{ErrorCode::invalid_partitions, has + " already."};
@@ -385,9 +373,11 @@ Result<std::vector<Record>> Topics::plan_partitions(
             placed, place_replicas(image, added, static_cast<int>(replication_factor), random_));
     }
     std::vector<Record> records;
-    for (std::size_t i = 0; i < placed.size(); ++i)
-        records.push_back(partition_record(
-            image, existing->id, static_cast<std::size_t>(current) + i, std::move(placed[i])));
+    const LeaderEpoch epoch = first_leader_epoch(settings);
+    for (std::size_t i = 0; i < placed.size(); ++i) {
+        const std::size_t index = existing->partitions.size() + i;
+        records.push_back(new_partition(image, existing->id, index, placed[i], epoch, random_));
+    }
     return records;
 }
 

@@ -40,8 +40,6 @@ private:
     Result<std::vector<metadata::Record>> plan_partitions(
         const wire::CreatePartitionsRequest::CreatePartitionsTopic& topic,
         const metadata::ClusterImage& image);
-    metadata::Record partition_record(const metadata::ClusterImage& image, TopicId topic,
-                                      std::size_t index, std::vector<BrokerId> replicas);
 
     const metadata::BrokerConfig& config_;
     Prng random_;

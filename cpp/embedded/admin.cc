@@ -3,7 +3,7 @@
 #include <deque>
 #include <thread>
 
-#include "group/consumer/topic_pattern.h"
+#include "metadata/topic_pattern.h"
 #include "os/node_ports.h"
 
 namespace pabal::embedded {
@@ -64,7 +64,7 @@ void Admin::ended(Parts* parts) {
 }
 
 Status check_topic_pattern(const std::string& expression) {
-    const auto pattern = group::TopicPattern::parse(expression);
+    const auto pattern = metadata::TopicPattern::parse(expression);
     if (!pattern.ok()) return pattern.error();
     return {};
 }

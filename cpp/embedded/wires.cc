@@ -128,7 +128,8 @@ private:
 
         std::int32_t peer_node() {
             // The connecting broker may register its port only after the connection was accepted.
-            if (peer == Wires::no_node && accepted) {
+            // The source of a link gets its node when a test first disturbs the line.
+            if (peer == Wires::no_node) {
                 peer = network->wires_->file_->node_at(below->peer().port);
             }
             return peer;

@@ -7,6 +7,7 @@
 #include "group/group_record.h"
 #include "group/shard.h"
 #include "metadata/cluster_image.h"
+#include "metadata/links.h"
 
 namespace pabal::group {
 namespace {
@@ -20,6 +21,13 @@ bool is_too_long(const std::optional<std::string>& metadata, std::size_t limit) 
         if ((byte & 0xC0) != 0x80) units += byte >= 0xF0 ? 2 : 1;
     }
     return units > limit;
+}
+
+// Invariant: copied-offsets-never-regress.
+template <class Group>
+bool is_behind(const Group* group, const std::string& topic, PartitionIndex index, Offset offset) {
+    const CommittedOffset* stored = group ? group->offsets.find(topic, index) : nullptr;
+    return stored && offset < stored->offset && !SABOTAGED("copied-offsets-go-backwards");
 }
 
 }  // namespace
@@ -70,6 +78,9 @@ Response Shard::write_commits(const Request& request, ErrorCode error, ProducerI
                 partition_response.error_code = ErrorCode::offset_metadata_too_large;
                 continue;
             }
+            if (request.member_id == metadata::link_member_id &&
+                is_behind(find(request.group_id), topic.name, index, partition.committed_offset))
+                continue;
             CommittedOffset offset;
             offset.metadata = partition.committed_metadata.value_or("");
             offset.offset = partition.committed_offset;

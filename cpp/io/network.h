@@ -29,6 +29,8 @@ struct Address {
 
 // Returns "host:port", with brackets around an IPv6 address.
 std::string text(const Address& address);
+// Parses HOST:PORT, [IPV6]:PORT or :PORT.
+std::optional<Address> parse_address(std::string_view text);
 
 struct ReadSome {
     std::size_t count = 0;  // 0 without end_of_stream means that no data is available now.

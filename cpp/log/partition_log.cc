@@ -26,7 +26,7 @@ Error PartitionLog::State::storage_error(const IoError& error) const {
 
 ProducerBatch producer_batch_of(const record::RecordBatchView& whole) {
     ProducerBatch result;
-    if (!whole.has_producer_id()) return result;
+    if (!whole.has_producer_id() && !whole.is_control()) return result;
     result.epoch = whole.producer_epoch();
     result.base_sequence = whole.base_sequence();
     result.last_sequence = whole.last_sequence();
@@ -39,6 +39,8 @@ ProducerBatch producer_batch_of(const record::RecordBatchView& whole) {
         const auto first = reader.next();
         if (!first.ok() || !*first || !(*first)->key) return result;
         const auto type = record::control_record_type(*(*first)->key);
+        result.resets = type == record::ControlRecordType::producer_reset &&
+                        !SABOTAGED("producers-survive-the-fail-over");
         if (type != record::ControlRecordType::abort && type != record::ControlRecordType::commit) {
             return result;
         }
@@ -101,6 +103,7 @@ IoStatus PartitionLog::State::account(const BatchPlace& place, LeaderEpoch epoch
                                       const ProducerBatch& producer) {
     log_end = place.last_offset + (SABOTAGED("offset-is-repeated") ? 0 : 1);
     if (epoch >= LeaderEpoch(0) && epochs.assign(epoch, place.base_offset)) epochs_dirty = true;
+    if (producer.resets) reset_producers();
     if (producer.producer == no_producer_id) return {};
     if (!producers) producers = std::make_unique<ProducerState>();
     producers_dirty = true;
@@ -140,7 +143,7 @@ Result<PlannedAppend> PartitionLog::plan_append(const record::ValidatedBatch& ba
                                      : WallTime{};
     PlannedAppend plan;
     ProducerBatch& producer = plan.producer;
-    if (batch.producer_id != no_producer_id) {
+    if (batch.producer_id != no_producer_id || batch.control) {
         producer = producer_batch_of(view);
         producer.base_offset = base;
         producer.last_offset = last;

@@ -44,6 +44,9 @@ struct LogConfig {
     std::int64_t retention_milliseconds = 7LL * 24 * 3600 * 1000;
     bool retention_deletes = true;  // cleanup.policy contains "delete".
     bool compacted = false;         // cleanup.policy contains "compact", so offsets may have gaps.
+    // A link has written to the log. Its source may have been compacted under other settings, and
+    // a fail-over may have cleared the producers.
+    bool linked = false;
     double min_cleanable_dirty_ratio = 0.5;
     std::int64_t min_compaction_lag_milliseconds = 0;
     std::int64_t max_compaction_lag_milliseconds = INT64_MAX;

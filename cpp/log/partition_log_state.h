@@ -86,6 +86,7 @@ struct PartitionLog::State {
 
     IoStatus write_epochs();
     IoStatus write_producer_snapshot();
+    void reset_producers();
     IoStatus remove_snapshots_above(Offset offset);
     IoStatus remove_snapshots_below(Offset offset);
     // Rebuilds the producer state from the newest usable snapshot at or below `limit` and the

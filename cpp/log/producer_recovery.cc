@@ -15,6 +15,12 @@ constexpr std::uint64_t max_snapshot_bytes = 1 << 30;
 
 }  // namespace
 
+void PartitionLog::State::reset_producers() {
+    if (!producers) return;
+    producers->reset();
+    producers_dirty = true;
+}
+
 IoStatus PartitionLog::State::write_producer_snapshot() {
     producers_dirty = false;
     if (!producers || (!snapshots.empty() && snapshots.back() == log_end)) return {};
@@ -78,9 +84,10 @@ IoStatus PartitionLog::State::replay_producers(Offset from, Offset index_from) {
         while (true) {
             PABAL_TRY_ASSIGN(const bool found, scanner.next());
             if (!found) break;
-            if (!scanner.batch().has_producer_id()) continue;
+            if (!scanner.batch().has_producer_id() && !scanner.batch().is_control()) continue;
             if (scanner.batch().is_control()) PABAL_TRY(scanner.whole());
             const auto batch = producer_batch_of(scanner.batch());
+            if (batch.resets) reset_producers();
             if (batch.producer == no_producer_id) continue;
             if (!producers) producers = std::make_unique<ProducerState>();
             producers_dirty = true;

@@ -38,6 +38,7 @@ struct ProducerBatch {
         std::int32_t coordinator_epoch = -1;
     };
     std::optional<Marker> marker;
+    bool resets = false;  // The control record of a fail-over, which has no producer.
 };
 
 // A transaction that a marker has just ended.
@@ -66,6 +67,9 @@ public:
     // Records a batch that was appended or found in the log, without checks. Returns the
     // transaction that it ended, if any.
     std::optional<CompletedTransaction> appended(const ProducerBatch& batch);
+
+    // Forgets all producers, because their ids were those of another cluster.
+    void reset() { producers_.clear(); }
 
     bool empty() const { return producers_.empty(); }
     std::size_t producer_count() const { return producers_.size(); }

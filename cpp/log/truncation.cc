@@ -76,7 +76,7 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
     // Without the marker, the next process would not know that the sync is still due.
     if (!marked) PABAL_TRY(log.sync_truncation());
     if (log.epochs.truncate_from_end(end)) PABAL_TRY(log.write_epochs());
-    if (!log.producers) return log.remove_snapshots_above(end);
+    if (!log.producers && !log.config.linked) return log.remove_snapshots_above(end);
     log.producers_dirty = true;
     return log.reload_producers(log.opened, end);
 }

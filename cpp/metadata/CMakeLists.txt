@@ -1,1 +1,3 @@
-pabal_folder(metadata NO_EXCEPTIONS LINKS record wire security base)
+pabal_folder(metadata NO_EXCEPTIONS LINKS record wire security base USES re2
+    COLD
+        links.cc)

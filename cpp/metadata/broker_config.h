@@ -138,6 +138,7 @@ public:
     ConfigView(const BrokerConfig& config, const ClusterImage& image)
         : config_(config), image_(image) {}
 
+    const ClusterImage& image() const { return image_; }
     std::optional<std::string> broker_value(std::string_view name) const;
     std::int64_t broker_integer(std::string_view name) const;
     double broker_number(std::string_view name) const;

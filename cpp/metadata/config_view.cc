@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "metadata/broker_config.h"
+#include "metadata/links.h"
 #include "wire/config_table.h"
 
 namespace pabal::metadata {
@@ -152,6 +153,21 @@ ConfigRow named(ConfigRow row, std::string_view name) {
     return row;
 }
 
+// The settings of links are not in the table, and appear only where they are set. Tools that copy a
+// topic's settings leave out read-only ones.
+void add_link_settings(const ConfigMap& settings, ConfigSource source,
+                       std::vector<EffectiveConfig>& configs) {
+    for (const auto& [name, value] : settings) {
+        if (!is_link_setting(name)) continue;
+        ConfigRow row{};
+        row.name = name;
+        row.sensitive = is_secret_link_setting(name);
+        row.type = row.sensitive ? wire::ConfigType::password : wire::ConfigType::string;
+        configs.push_back(effective(row, {{{name, value, source}, 1}}));
+        configs.back().read_only = source == ConfigSource::topic;
+    }
+}
+
 ConfigScope scope_of(ResourceType type) {
     switch (type) {
         case ResourceType::topic: return ConfigScope::topic;
@@ -212,7 +228,9 @@ std::vector<EffectiveConfig> ConfigView::describe_topic(std::string_view topic) 
 }
 
 std::vector<EffectiveConfig> ConfigView::describe_topic_with(const ConfigMap& settings) const {
-    return describe_own(config_, image_, settings, ConfigScope::topic);
+    auto configs = describe_own(config_, image_, settings, ConfigScope::topic);
+    add_link_settings(settings, ConfigSource::topic, configs);
+    return configs;
 }
 
 std::vector<EffectiveConfig> ConfigView::describe_group(std::string_view group) const {
@@ -257,6 +275,8 @@ std::vector<EffectiveConfig> ConfigView::describe_broker_default() const {
         configs.push_back(effective(row ? named(*row, name) : row_of(*kept),
                                     {{{name, value, ConfigSource::dynamic_default_broker}, 1}}));
     }
+    add_link_settings(image_.config(ResourceType::broker, ""), ConfigSource::dynamic_default_broker,
+                      configs);
     return configs;
 }
 
@@ -275,6 +295,8 @@ Status ConfigView::validate_topic(const ConfigMap& settings) const {
 }
 
 Status validate_config(ResourceType type, std::string_view name, std::string_view value) {
+    if (type == ResourceType::topic && is_link_setting(name))
+        return validate_link_setting(type, name, value);
     const ConfigRow* row = wire::find_config(scope_of(type), name);
     if (!row) return wire::unknown_config(scope_of(type), name);
     if (auto parsed_value = wire::parse_config(*row, value); !parsed_value.ok())
@@ -285,6 +307,8 @@ Status validate_config(ResourceType type, std::string_view name, std::string_vie
 
 Status validate_dynamic_config(const ConfigResource& resource, std::string_view name,
                                std::string_view value) {
+    if (resource == ConfigResource{ResourceType::broker, ""} && is_link_setting(name))
+        return validate_link_setting(resource.type, name, value);
     const auto* kept = find_kept(resource.type, name);
     if (!kept) PABAL_TRY(validate_config(resource.type, name, value));
     if (resource.type != ResourceType::broker) return {};

@@ -71,26 +71,6 @@ Record controller_record(const ControllerImage& controller) {
     return record;
 }
 
-Record partition_record(const TopicId& topic, PartitionIndex index,
-                        const PartitionImage& partition) {
-    wire::PartitionRecord record;
-    record.partition_id = index;
-    record.topic_id = topic;
-    record.replicas = partition.replicas;
-    record.isr = partition.isr;
-    record.removing_replicas = partition.removing;
-    record.adding_replicas = partition.adding;
-    record.leader = partition.leader;
-    record.leader_recovery_state = partition.leader_recovering ? 1 : 0;
-    record.leader_epoch = partition.leader_epoch;
-    record.partition_epoch = partition.partition_epoch;
-    record.directories = partition.directories;
-    if (!partition.eligible_leader_replicas.empty())
-        record.eligible_leader_replicas = partition.eligible_leader_replicas;
-    if (!partition.last_known_elr.empty()) record.last_known_elr = partition.last_known_elr;
-    return record;
-}
-
 Record producer_ids_record(ProducerId next) {
     wire::ProducerIdsRecord record;
     record.broker_id = no_broker;
@@ -113,6 +93,36 @@ std::string entity_key(const QuotaEntity& entity) {
 }
 
 }  // namespace
+
+Record config_record(const ConfigResource& resource, std::string name,
+                     std::optional<std::string> value) {
+    wire::ConfigRecord record;
+    record.resource_type = static_cast<std::int8_t>(resource.type);
+    record.resource_name = resource.name;
+    record.name = std::move(name);
+    record.value = std::move(value);
+    return record;
+}
+
+Record partition_record(const TopicId& topic, PartitionIndex index,
+                        const PartitionImage& partition) {
+    wire::PartitionRecord record;
+    record.partition_id = index;
+    record.topic_id = topic;
+    record.replicas = partition.replicas;
+    record.isr = partition.isr;
+    record.removing_replicas = partition.removing;
+    record.adding_replicas = partition.adding;
+    record.leader = partition.leader;
+    record.leader_recovery_state = partition.leader_recovering ? 1 : 0;
+    record.leader_epoch = partition.leader_epoch;
+    record.partition_epoch = partition.partition_epoch;
+    record.directories = partition.directories;
+    if (!partition.eligible_leader_replicas.empty())
+        record.eligible_leader_replicas = partition.eligible_leader_replicas;
+    if (!partition.last_known_elr.empty()) record.last_known_elr = partition.last_known_elr;
+    return record;
+}
 
 // Compares two images part by part. A key begins with the kind of its record. Existing stores
 // contain these keys, so they must not change.
@@ -203,12 +213,7 @@ private:
                                 resource.name;
         for_each_key(old, now, [&](const std::string& name) {
             const auto to_record = [&](const std::string& value) -> Record {
-                wire::ConfigRecord record;
-                record.resource_type = static_cast<std::int8_t>(resource.type);
-                record.resource_name = resource.name;
-                record.name = name;
-                record.value = value;
-                return record;
+                return config_record(resource, name, value);
             };
             compare(key + name, value_in(old, name), value_in(now, name), to_record);
         });

@@ -27,6 +27,11 @@ struct RecordChange {
 void for_each_change(const ClusterImage& before, const ClusterImage& after,
                      std::int16_t metadata_version, const std::function<void(RecordChange)>& visit);
 
+Record config_record(const ConfigResource& resource, std::string name,
+                     std::optional<std::string> value);
+Record partition_record(const TopicId& topic, PartitionIndex index,
+                        const PartitionImage& partition);
+
 // Returns the encoded records that rebuild `image` from an empty one, in the required order.
 std::vector<Bytes> records_of(const ClusterImage& image, std::int16_t metadata_version);
 

@@ -78,6 +78,7 @@ void BrokerShard::connect_parts() {
     io::Mailbox* mailbox = siblings.mailbox();
     store->siblings.connect(mailbox, of_all(siblings, &BrokerShard::store));
     partitions->connect(mailbox, of_all(siblings, &BrokerShard::partitions));
+    fetchers->siblings.connect(mailbox, of_all(siblings, &BrokerShard::fetchers));
     const auto coordinators = of_all(siblings, &BrokerShard::transactions);
     transactions->siblings.connect(mailbox, coordinators);
     std::vector<runtime::TransactionMarkers*> markers;

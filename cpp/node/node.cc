@@ -12,6 +12,7 @@
 #include "broker/topic_creation.h"
 #include "controller/users.h"
 #include "io/gate.h"
+#include "links/links.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/cordon.h"
@@ -39,26 +40,6 @@ struct Bound {
     std::unique_ptr<io::Listener> listener;
     metadata::Endpoint advertised;  // With the chosen port.
 };
-
-// Parses HOST:PORT, [IPV6]:PORT or :PORT.
-Result<io::Address> parse_address(const std::string& setting, const std::string& text) {
-    std::size_t colon = text.rfind(':');
-    io::Address address;
-    std::int64_t port = -1;
-    if (colon != std::string::npos && colon + 1 < text.size()) {
-        port = 0;
-        for (char c : text.substr(colon + 1)) {
-            port = c >= '0' && c <= '9' && port <= 65535 ? port * 10 + (c - '0') : 65536;
-        }
-        address.host = text.substr(0, colon);
-        if (address.host.starts_with('[') && address.host.ends_with(']'))
-            address.host = address.host.substr(1, address.host.size() - 2);
-    }
-    if (port < 0 || port > 65535)
-        return Error{ErrorCode::invalid_config, setting + " is '" + text + "'; expected HOST:PORT"};
-    address.port = static_cast<std::uint16_t>(port);
-    return address;
-}
 
 }  // namespace
 
@@ -133,6 +114,7 @@ struct Node::Parts {
     std::unique_ptr<broker::LostBrokers> lost_brokers;
     std::unique_ptr<broker::MetricsEndpoint> metrics_endpoint;
     std::unique_ptr<runtime::Balancer> balancer;
+    std::unique_ptr<links::Links> links;
     bool partitions_started = false;
     bool controller_started = false;
     bool failure_told = false;
@@ -211,9 +193,12 @@ Status Node::Parts::bind() {
     }
     std::string metrics_address = config.text("pabal.metrics.listener");
     if (!metrics_address.empty()) {
-        PABAL_TRY_ASSIGN(io::Address address,
-                         parse_address("pabal.metrics.listener", metrics_address));
-        auto listening = ports.network.listen(address);
+        const auto address = io::parse_address(metrics_address);
+        if (!address) {
+            return Error{ErrorCode::invalid_config,
+                         "pabal.metrics.listener is '" + metrics_address + "'; expected HOST:PORT"};
+        }
+        auto listening = ports.network.listen(*address);
         if (!listening.ok()) {
             return Error{ErrorCode::invalid_config,
                          "pabal.metrics.listener cannot be opened: " + listening.error().message};
@@ -380,7 +365,11 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
                                                          [this] { return lifecycle->epoch(); });
     topic_creation =
         std::make_unique<broker::TopicCreation>(&ports.clock, link.get(), &config, &log);
+    links = std::make_unique<links::Links>(
+        links::Surroundings{&ports, &config, &log, first->partitions.get(), first->fetchers.get(),
+                            link.get(), credentials.brokers});
     broker::Context* context = first->context.get();
+    context->link_status = [this] { return links->status(); };
     context->controller = controller.get();
     context->producer_ids = producer_ids.get();
     context->topic_creation = topic_creation.get();
@@ -446,6 +435,7 @@ io::Task<void> Node::Parts::stop() {
     // Ends the waits of group members, fetches and acknowledgements, so that their responses can be
     // sent.
     if (balancer) co_await balancer->stop();
+    if (links) links->close();
     co_await first->siblings.call_each(&BrokerShard::stop_coordinators);
     // Stops the components that follow other brokers or call the controller before the partitions.
     if (link) link->stop();
@@ -472,6 +462,7 @@ io::Task<void> Node::Parts::stop() {
     }
     if (topic_creation) co_await topic_creation->idle();
     if (internal_replicas) co_await internal_replicas->ended();
+    if (links) co_await links->ended();
     co_await release();
     log.info("stopped");
 }
@@ -483,6 +474,7 @@ io::Task<void> Node::Parts::kill() {
     first->connections->reset();
     if (metrics_endpoint) co_await metrics_endpoint->stop();
     if (balancer) co_await balancer->stop();
+    if (links) links->close();
     co_await first->siblings.call_each(&BrokerShard::stop_coordinators);
     if (link) link->stop();
     co_await first->siblings.call_each(&BrokerShard::stop_replication, true);
@@ -497,6 +489,7 @@ io::Task<void> Node::Parts::kill() {
     co_await first->connections->ended(Instant::never());
     if (topic_creation) co_await topic_creation->idle();
     if (internal_replicas) co_await internal_replicas->ended();
+    if (links) co_await links->ended();
     co_await release();
 }
 
@@ -522,6 +515,7 @@ io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterD
     lost_brokers->apply(*delta, *image);
     co_await first->partitions->apply(delta, image);
     co_await first->siblings.call_each(&BrokerShard::apply, delta, image);
+    links->apply(*image);
 }
 
 io::Task<void> Node::Parts::release() {
@@ -534,6 +528,7 @@ io::Task<void> Node::Parts::release() {
         co_await first->siblings.call_each(&BrokerShard::drain);
         co_await first->store->close();
     }
+    links.reset();
     balancer.reset();
     metrics_endpoint.reset();
     lost_brokers.reset();
@@ -594,6 +589,7 @@ io::Task<std::string> Node::Parts::render_metrics() {
         .set(controller->active());
     add_health_metrics(config, *image, &sum);
     co_await add_directory_metrics(&sum);
+    co_await links->add_metrics(&sum);
     for (io::ShardId shard = 0; shard < shards.size(); ++shard)
         co_await first->siblings.call(shard, &BrokerShard::add_metrics, &sum);
     co_return sum.render();

@@ -38,6 +38,7 @@ enum class ControlRecordType : std::int16_t {
     snapshot_footer = 4,
     kraft_version = 5,
     kraft_voters = 6,
+    producer_reset = 7,  // MIRROR_PID_RESET of KIP-1279.
 };
 
 // Bits of the attributes. The lowest three bits are the codec.

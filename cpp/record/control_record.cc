@@ -26,7 +26,7 @@ std::optional<ControlRecordType> control_record_type(ByteView key) {
     if (key.size() < std::tuple_size_v<ControlRecordKey>) return std::nullopt;
     if (load_big_endian<std::int16_t>(key.data()) < first_version) return std::nullopt;
     const auto type = load_big_endian<std::int16_t>(key.data() + 2);
-    if (type < 0 || type > static_cast<std::int16_t>(ControlRecordType::kraft_voters)) {
+    if (type < 0 || type > static_cast<std::int16_t>(ControlRecordType::producer_reset)) {
         return std::nullopt;
     }
     return static_cast<ControlRecordType>(type);
@@ -53,6 +53,16 @@ Bytes end_transaction_marker(ControlRecordType commit_or_abort, ProducerId produ
     store_big_endian(value.data(), first_version);
     store_big_endian(value.data() + 2, coordinator_epoch);
     const ControlRecordKey key = control_record_key(commit_or_abort);
+    RecordBatchBuilder builder(options);
+    builder.append(timestamp, ByteView(key), ByteView(value));
+    return builder.build();
+}
+
+Bytes producer_reset_batch(WallTime timestamp) {
+    BatchOptions options;
+    options.control = true;
+    const std::array<std::uint8_t, 3> value{};  // The version, and no tagged fields.
+    const ControlRecordKey key = control_record_key(ControlRecordType::producer_reset);
     RecordBatchBuilder builder(options);
     builder.append(timestamp, ByteView(key), ByteView(value));
     return builder.build();

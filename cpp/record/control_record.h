@@ -30,6 +30,8 @@ std::optional<std::int32_t> marker_coordinator_epoch(ByteView value);
 Bytes end_transaction_marker(ControlRecordType commit_or_abort, ProducerId producer_id,
                              ProducerEpoch producer_epoch, std::int32_t coordinator_epoch,
                              WallTime timestamp);
+// Returns the batch of a fail-over, after which the log's earlier producers are unknown (KIP-1279).
+Bytes producer_reset_batch(WallTime timestamp);
 // A control record of the metadata quorum, for quorum_control_batch, which returns a batch of them.
 struct QuorumControlRecord {
     ControlRecordType type;

@@ -279,6 +279,9 @@ void PartitionLeader::truncated(LogBounds log) {
     high_watermark_ = std::clamp(high_watermark_, log.start, log.end);
     log_end_ = log.end;
     committable_ = std::min(committable_, log.end);
+    // Only the leader of a copy truncates. Its followers have to say again what they have.
+    epoch_start_ = std::min(epoch_start_, log.end);
+    for (auto& follower : followers_) follower.log_end = follower.leader_end_then = Offset(-1);
 }
 
 ErrorCode PartitionLeader::check_epoch(LeaderEpoch current) const {

@@ -186,7 +186,7 @@ public:
     Offset low_watermark(Offset own_log_start, const std::function<bool(BrokerId)>& lives) const;
     // Applies the leader's high watermark on a follower.
     bool committed(Offset leader_high_watermark, LogBounds log);
-    // Applies a truncation of the follower's log.
+    // Applies a truncation of the log.
     void truncated(LogBounds log);
 
     // Checks a client's leader epoch against this broker's; -1 is not checked. Errors:

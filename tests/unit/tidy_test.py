@@ -35,6 +35,7 @@ RINGS = {
     "broker": 4,
     "client": 4,
     "application": 4,
+    "links": 4,
     "node": 5,
     "os": 6,
     "kv": 6,
@@ -73,7 +74,7 @@ BORDERS = {
     r"<pybind11/": {"bindings"},
     r"<CLI/": {"bin"},
     r"<toml\+\+/": {"sim", "bin"},
-    r"<re2/": {"columns", "group", "security"},
+    r"<re2/": {"columns", "metadata", "security"},
     r"<openssl/": {"security", "os"},
     r"<nlohmann/": {"security"},
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},
@@ -96,11 +97,12 @@ SUBPACKAGES: dict[str, set[str]] = {
     "fixtures": {"cluster", "faults"},
     "http": set(),
     "internal_topics": set(),
+    "links": set(),
     "registry": {"internal_topics"},
     "rows": {"internal_topics"},
     "streams": {"internal_topics", "rows"},
 }
-SHARED = {"http"}
+SHARED = {"http", "links"}
 # Modules whose methods return each other's classes, so that their annotations form a circle.
 CHAINED = [
     {

@@ -263,6 +263,8 @@ private:
             return {ErrorCode::invalid_topic_exception,
                     "clients cannot write to the internal topic " + topic->name()};
         }
+        if (topic->config->link.refuses_writes() && !SABOTAGED("copy-accepts-writes"))
+            return topic->config->link.refusal(topic->name());
         return {ErrorCode::none, {}};
     }
 

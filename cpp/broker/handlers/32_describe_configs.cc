@@ -1,5 +1,6 @@
 // DescribeConfigs: returns the effective settings of a topic, a group or this broker, with their
-// sources. Contains only settings that have an effect.
+// sources. Contains only settings that have an effect. The key pabal.link.status of a broker
+// stands for the status of its links.
 //
 // 1     sources and synonyms (KIP-226) · 3 types and documentation (KIP-569)
 #include <algorithm>
@@ -108,10 +109,23 @@ io::Task<wire::DescribeConfigsResponse> handle_describe_configs(
     wire::DescribeConfigsResponse response;
     auto image = context->image();
     for (Resource& resource : message.resources) {
+        const bool wants_links =
+            ResourceType{resource.resource_type} == ResourceType::broker &&
+            resource.configuration_keys == std::vector<std::string>{"pabal.link.status"};
         response.results.push_back(describe(*context, access, *image, std::move(resource),
                                             message.include_synonyms,
                                             message.include_documentation));
-        request->failed(response.results.back().error_code);
+        Described& described = response.results.back();
+        request->failed(described.error_code);
+        if (!wants_links || described.error_code != ErrorCode::none || !context->link_status)
+            continue;
+        auto entries = co_await context->link_status();
+        for (auto& [name, value] : entries) {
+            auto& entry = described.configs.emplace_back();
+            entry.name = std::move(name);
+            entry.value = std::move(value);
+            entry.read_only = true;
+        }
     }
     co_return response;
 }

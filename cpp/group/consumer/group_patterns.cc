@@ -5,10 +5,10 @@
 
 #include "group/consumer/group.h"
 #include "group/consumer/member.h"
-#include "group/consumer/topic_pattern.h"
 #include "group/group_record.h"
 #include "metadata/acls.h"
 #include "metadata/cluster_image.h"
+#include "metadata/topic_pattern.h"
 
 namespace pabal::group {
 namespace {
@@ -33,7 +33,7 @@ bool all_may_describe(const Identities& subscribers, std::string_view topic, boo
 Status ConsumerGroup::check_pattern(const Request& request) const {
     const std::string expression = request.subscribed_topic_regex.value_or("");
     if (expression.empty() || matched_.count(expression) > 0) return Status();
-    const auto pattern = TopicPattern::parse(expression);
+    const auto pattern = metadata::TopicPattern::parse(expression);
     return pattern.ok() ? Status() : Status(pattern.error());
 }
 
@@ -54,7 +54,7 @@ bool ConsumerGroup::match_patterns(bool match_all, const metadata::ClusterImage&
         const auto previous = matched_.find(expression);
         if (previous != matched_.end() && !match_all) continue;
         std::set<std::string> names;
-        auto pattern = TopicPattern::parse(expression);
+        auto pattern = metadata::TopicPattern::parse(expression);
         if (pattern.ok()) {
             for (const auto& [name, topic] : image.topic_ids()) {
                 if (!pattern->matches(name)) continue;

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/probe.h"
-#include "group/consumer/topic_pattern.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
+#include "metadata/topic_pattern.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/replayed_transactions.h"
 #include "runtime/partitions/partitions.h"
@@ -376,9 +376,9 @@ io::Task<wire::ListTransactionsResponse> TransactionCoordinator::list(
     filter.producer_ids.insert(request.producer_id_filters.begin(),
                                request.producer_id_filters.end());
     filter.longer_than_ms = request.duration_filter;
-    std::optional<group::TopicPattern> pattern;
+    std::optional<metadata::TopicPattern> pattern;
     if (request.transactional_id_pattern && !request.transactional_id_pattern->empty()) {
-        auto parsed = group::TopicPattern::parse(*request.transactional_id_pattern);
+        auto parsed = metadata::TopicPattern::parse(*request.transactional_id_pattern);
         if (!parsed.ok()) {
             response.error_code = parsed.error().code;
             co_return response;

@@ -253,6 +253,12 @@ AppendOutcome TransactionMarkers::append(
     const wire::WriteTxnMarkersRequest::WritableTxnMarker& marker, Partition* partition) {
     const ErrorCode error = partition->check_leads(no_leader_epoch);
     if (error != ErrorCode::none) return {error};
+    // The transaction is older than the link, whose source has ended it.
+    if (partition->config()->link.is_copy()) {
+        AppendOutcome skipped;
+        skipped.reign = partition->reign();
+        return skipped;
+    }
     // A late marker must not end the producer's next transaction.
     if (marker.transaction_version >= transaction::version_with_epoch_bump &&
         partition->has_open_transaction(marker.producer_id, marker.producer_epoch))

@@ -78,9 +78,14 @@ std::optional<replication::EpochEnd> Partition::end_of_epoch(LeaderEpoch epoch) 
     return replication::EpochEnd{end->epoch, end->end_offset};
 }
 
-ErrorCode Partition::may_append(RequiredAcks acks) const {
-    const ErrorCode error = unavailable();
-    return error == ErrorCode::none ? leader_->prepare(acks) : error;
+ErrorCode Partition::may_append(RequiredAcks acks, log::AppendOrigin origin) const {
+    if (!log_) return unavailable();
+    const metadata::TopicLink& link = config_->link;
+    // Invariant: only-the-link-writes. The transactions of a sealed topic may still end.
+    const bool refuses =
+        origin == log::AppendOrigin::client ? link.refuses_writes() : link.is_copy();
+    if (refuses && !SABOTAGED("copy-accepts-writes")) return ErrorCode::policy_violation;
+    return awaits_reset_ ? ErrorCode::kafka_storage_error : leader_->prepare(acks);
 }
 
 bool Partition::has_open_transaction(ProducerId producer, ProducerEpoch epoch) const {
@@ -277,6 +282,7 @@ void Partition::judge_followers() {
 }
 
 void Partition::check_followers() {
+    if (awaits_reset_) complete_fail_over();
     if (leads() && !leader_->followers().empty()) want_isr_change();
 }
 
@@ -332,7 +338,11 @@ void Partition::lead(const replication::Leadership& leadership) {
     leadership_ = leadership;
     if (!log_) return;
     const bool led = leads();
-    leader_->lead(leadership_, bounds(), committable_end(), storage_->ports->clock.now());
+    const bool is_new_epoch =
+        leader_->lead(leadership_, bounds(), committable_end(), storage_->ports->clock.now());
+    if (!leads()) copy_.reset();
+    if (is_new_epoch) complete_fail_over();
+    if (!log_) return;
     if (led && !leads()) ++reign_;
     if (!leads()) refused_producers_.clear();
     wake(led && !leads());
@@ -342,7 +352,11 @@ void Partition::lead(const replication::Leadership& leadership) {
 }
 
 void Partition::set_config(std::shared_ptr<const TopicConfig> config) {
+    const auto earlier_consent = consent();
     config_ = std::move(config);
+    if (!config_->link.is_copy()) copy_.reset();
+    if (copy_ && consent() != earlier_consent) copy_->reconsider();
+    if (config_->link.is_copy()) awaits_reset_ = false;
     if (!log_) return;
     log_->set_config(config_->log);
     leader_->set_min_in_sync_replicas(config_->min_in_sync_replicas);

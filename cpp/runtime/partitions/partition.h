@@ -24,6 +24,7 @@
 #include "io/turnstile.h"
 #include "log/partition_log.h"
 #include "record/validation.h"
+#include "replication/copy.h"
 #include "replication/follower.h"
 #include "replication/leader.h"
 #include "runtime/partitions/partition_observer.h"
@@ -92,6 +93,8 @@ struct MovingPartition {
     std::optional<Offset> compacted_end;
     std::set<ProducerId> refused_producers;
     bool names_synced;
+    std::unique_ptr<replication::PartitionCopy> copy;
+    bool awaits_reset;
 };
 
 class Partition : public std::enable_shared_from_this<Partition>, public JournaledLog {
@@ -129,8 +132,9 @@ public:
     ErrorCode end_is_known() const;
 
     // Why an append would be rejected, whatever it contains: NOT_ENOUGH_REPLICAS,
-    // NOT_LEADER_OR_FOLLOWER, or why there is no log.
-    ErrorCode may_append(replication::RequiredAcks acks) const;
+    // NOT_LEADER_OR_FOLLOWER, POLICY_VIOLATION because of a link, or why there is no log.
+    ErrorCode may_append(replication::RequiredAcks acks,
+                         log::AppendOrigin origin = log::AppendOrigin::client) const;
     // Validates and appends a producer's batch. The records are in the log when the call returns.
     // If must_wait(), `acknowledged` says when they may be acknowledged.
     AppendOutcome append(const Bytes& records, replication::RequiredAcks acks, bool zstd_allowed);
@@ -197,13 +201,15 @@ public:
     BrokerId metadata_leader() const { return leadership_.leader; }
     // Another broker leads, and the log is open.
     bool follows() const { return log_ && leader() != no_broker && !leads(); }
-    // Where the next fetch from the leader begins.
-    replication::FollowerPlace ask(replication::PartitionFollower* follower) const;
-    // What to do with the log after the leader's response.
+    // Where the next fetch begins. `epoch` is the leader epoch of the broker that is asked.
+    replication::FollowerPlace ask(replication::PartitionFollower* follower,
+                                   LeaderEpoch epoch) const;
+    // What to do with the log after that broker's response.
     replication::FollowerStep answered(const replication::PartitionFollower& follower,
-                                       const replication::LeaderAnswer& answer) const;
+                                       const replication::LeaderAnswer& answer,
+                                       LeaderEpoch epoch) const;
     replication::FollowerStep bounds_told(const replication::PartitionFollower& follower,
-                                          replication::LogBounds leader) const;
+                                          replication::LogBounds leader, LeaderEpoch epoch) const;
     // Appends fetched batches unchanged, then takes over the leader's high watermark and log start
     // offset.
     ReplicateOutcome replicate(const Bytes& batches, const replication::LeaderAnswer& answer);
@@ -222,6 +228,22 @@ public:
     // Whether the next fetch may acknowledge the whole log. After a truncation, and with
     // flush.messages=1, that is false until the log is synced, which this call requests.
     bool may_claim_end();
+
+    // --- as the leader of a copy (partition_copy.cc)
+    // This broker leads, and a link is to fetch the partition from another cluster.
+    bool copies() const;
+    // What this leader knows about the source.
+    replication::PartitionCopy& copy();
+    // See PartitionCopy.
+    replication::FollowerStep restrain(replication::FollowerStep step);
+    void source_listed(const Result<Offset>& end, LeaderEpoch epoch, Instant asked, WallTime when);
+    // Like `replicate`, for batches of the source's leader in `source_epoch`.
+    ReplicateOutcome append_copied(const Bytes& batches, replication::LeaderAnswer answer,
+                                   LeaderEpoch source_epoch);
+    // The largest timestamp in the log, or when the link created the topic. Reads the disk.
+    WallTime last_written() const;
+    // The topic has failed over, but the disk refused the records that complete this.
+    bool awaits_reset() const { return awaits_reset_; }
 
     // --- the in-sync replicas
     // The change to request from the controller, if any. It is pending from then on.
@@ -309,6 +331,9 @@ private:
     void count_unflushed();
     void want_isr_change();
     io::Task<void> remove_segments_after(Duration delay);
+    replication::PartitionCopy::Consent consent() const;
+    bool lacks_reset() const;
+    void complete_fail_over();
 
     // --- what survives a loss of power (partition_durability.cc)
     // The high watermark may not pass this offset. With flush.messages=1 it is the end of the
@@ -359,6 +384,8 @@ private:
     RecentMarkers markers_;
     // Producers with a batch that could not be written, until they send it again.
     std::set<ProducerId> refused_producers_;
+    std::unique_ptr<replication::PartitionCopy> copy_;  // Null unless it leads a copy.
+    bool awaits_reset_ = false;
     bool flushing_ = false;
     bool flush_wanted_ = false;
     bool deleted_ = false;

@@ -103,7 +103,7 @@ AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zs
 AppendOutcome Partition::append_trusted(const Bytes& batch, RequiredAcks acks,
                                         log::AppendOrigin origin) {
     AppendOutcome outcome;
-    outcome.error = may_append(acks);
+    outcome.error = may_append(acks, origin);
     if (outcome.error != ErrorCode::none) return outcome;
     return append_validated(record::trusted(batch), origin, storage_->ports->clock.wall_now());
 }

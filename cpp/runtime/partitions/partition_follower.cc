@@ -11,22 +11,26 @@
 
 namespace pabal::runtime {
 
-replication::FollowerPlace Partition::ask(replication::PartitionFollower* follower) const {
-    return follower->ask(bounds(), leader_epoch(), log_->latest_epoch());
+replication::FollowerPlace Partition::ask(replication::PartitionFollower* follower,
+                                          LeaderEpoch epoch) const {
+    if (leads() && SABOTAGED("copy-ignores-divergence"))
+        return follower->ask(bounds(), epoch, std::nullopt);
+    return follower->ask(bounds(), epoch, log_->latest_epoch());
 }
 
 replication::FollowerStep Partition::answered(const replication::PartitionFollower& follower,
-                                              const replication::LeaderAnswer& answer) const {
-    if (!follows()) return {};
-    replication::FollowerLog log{bounds(), leader_epoch(), std::nullopt};
-    if (answer.diverging) log.diverging_here = end_of_epoch(answer.diverging->epoch);
+                                              const replication::LeaderAnswer& answer,
+                                              LeaderEpoch epoch) const {
+    replication::FollowerLog log{bounds(), epoch, std::nullopt};
+    const auto end = answer.diverging ? log_->end_of_epoch(answer.diverging->epoch) : std::nullopt;
+    if (end) log.diverging_here = replication::EpochEnd{end->epoch, end->end_offset};
     return follower.answered(answer, log);
 }
 
 replication::FollowerStep Partition::bounds_told(const replication::PartitionFollower& follower,
-                                                 replication::LogBounds leader) const {
-    if (!follows()) return {};
-    return follower.bounds_told(leader, {bounds(), leader_epoch(), std::nullopt});
+                                                 replication::LogBounds leader,
+                                                 LeaderEpoch epoch) const {
+    return follower.bounds_told(leader, {bounds(), epoch, std::nullopt});
 }
 
 ReplicateOutcome Partition::replicate(const Bytes& batches,

@@ -21,7 +21,7 @@ std::unique_ptr<MovingPartition> Partition::hand_over() {
         return nullptr;
     auto moving = std::make_unique<MovingPartition>(
         MovingPartition{nullptr, *leader_, leadership_, flush_target_, durable_end_, compacted_end_,
-                        refused_producers_, names_synced_});
+                        refused_producers_, names_synced_, std::move(copy_), awaits_reset_});
     deleted_ = moved_away_ = true;
     moving->log = shut();
     return moving;
@@ -40,6 +40,8 @@ void Partition::take_over(MovingPartition moving) {
     compacted_end_ = moving.compacted_end;
     refused_producers_ = std::move(moving.refused_producers);
     names_synced_ = moving.names_synced;
+    copy_ = std::move(moving.copy);
+    awaits_reset_ = moving.awaits_reset;
     // Resumes what the other shard had only planned.
     save_checkpoint();
     count_unflushed();

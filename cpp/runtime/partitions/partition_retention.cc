@@ -28,6 +28,7 @@ io::Task<ErrorCode> Partition::deleted_everywhere(Offset offset, Instant deadlin
 Result<Offset> Partition::delete_records(Offset offset) {
     const auto error = check_leads(no_leader_epoch);
     if (error != ErrorCode::none) return Error{error, {}};
+    if (config_->link.refuses_writes()) return config_->link.refusal(*topic_name_);
     if (config_->rules.compacted && !config_->log.retention_deletes) {
         return Error{ErrorCode::policy_violation, "records of " + *topic_name_ +
                                                       " cannot be deleted: its cleanup.policy is "

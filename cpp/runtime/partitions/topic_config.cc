@@ -96,6 +96,8 @@ TopicConfig make_topic_config(const metadata::ConfigView& view, std::string_view
         throttled(view.topic_list(topic, "leader.replication.throttled.replicas"));
     config.throttled_followers =
         throttled(view.topic_list(topic, "follower.replication.throttled.replicas"));
+    config.link = metadata::TopicLink::of(view.image(), topic);
+    log.linked = !config.link.name.empty();
     return config;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/ids.h"
 #include "log/partition_log.h"
+#include "metadata/links.h"
 #include "record/validation.h"
 
 namespace pabal::metadata {
@@ -36,6 +37,7 @@ struct TopicConfig {
     std::int32_t min_in_sync_replicas = 1;
     ThrottledReplicas throttled_leaders;
     ThrottledReplicas throttled_followers;
+    metadata::TopicLink link;
 };
 
 // For a topic that does not exist, the defaults.

@@ -20,7 +20,6 @@ using Do = replication::FollowerStep::Do;
 constexpr Duration first_back_off = Duration::milliseconds(5);
 // How long a throttled partition is not fetched.
 constexpr Duration quota_pause = Duration::milliseconds(100);
-constexpr Duration connect_timeout = Duration::seconds(2);
 // One fetch waits at the leader, a second makes the leader answer the first.
 constexpr std::size_t most_in_flight = 2;
 constexpr std::int64_t latest_timestamp = -1;
@@ -42,22 +41,17 @@ void FollowerFetchRequest::fill(int version) {
 }
 
 Fetcher::Fetcher(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-                 const Logger* log, BrokerId leader, std::int32_t number,
-                 std::shared_ptr<rpc::Credentials> credentials)
+                 const Logger* log, std::unique_ptr<FetchPeer> peer)
     : ports_(ports),
-      credentials_(std::move(credentials)),
-      config_(config),
+      peer_(std::move(peer)),
       partitions_(partitions),
-      log_(log),
-      leader_(leader),
-      client_id_("broker-" + std::to_string(config->node_id().value()) + "-fetcher-" +
-                 std::to_string(number)),
+      log_(peer_->options.link.empty()
+               ? log->with({{"leader", peer_->options.broker}})
+               : log->with({{"link", peer_->options.link}, {"leader", peer_->options.broker}})),
       max_bytes_(static_cast<std::int32_t>(config->integer("replica.fetch.max.bytes"))),
       response_max_bytes_(
           static_cast<std::int32_t>(config->integer("replica.fetch.response.max.bytes"))),
       min_bytes_(static_cast<std::int32_t>(config->integer("replica.fetch.min.bytes"))),
-      max_wait_milliseconds_(
-          static_cast<std::int32_t>(config->integer("replica.fetch.wait.max.ms"))),
       max_back_off_(Duration::milliseconds(config->integer("replica.fetch.backoff.ms"))),
       answer_timeout_(Duration::milliseconds(config->integer("replica.socket.timeout.ms"))) {}
 
@@ -217,21 +211,20 @@ io::Task<void> Fetcher::wait(Instant until) {
 }
 
 io::Task<bool> Fetcher::connect() {
-    const auto image = partitions_->image();
-    const auto* broker = image ? image->broker(leader_) : nullptr;
-    const auto* endpoint = broker ? broker->endpoint(config_->inter_broker_listener()) : nullptr;
-    if (!endpoint) co_return false;
-    address_ = {endpoint->host, endpoint->port};
-    io::Address address = address_;
-    std::string client_id = client_id_;
-    const auto deadline = ports_->clock.now() + connect_timeout;
+    auto known = peer_->address();
+    if (!known) co_return false;
+    io::Address address = *known;
+    std::string client_id = peer_->options.client_id;
+    const auto credentials = peer_->credentials();
+    const auto deadline = ports_->clock.now() + peer_->options.connect_timeout;
     auto opened = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
-                                                 deadline, credentials_);
+                                                 deadline, credentials);
     if (!opened.ok()) {
+        for (auto& [id, followed] : followed_)
+            peer_->failed(*followed->partition, opened.error().message);
         if (!unreachable_logged_) {
             unreachable_logged_ = true;
-            log_->warning("the leader cannot be reached",
-                          {{"leader", leader_}, {"why", opened.error().message}});
+            log_.warning("the leader cannot be reached", {{"why", opened.error().message}});
         }
         co_return false;
     }
@@ -245,7 +238,7 @@ io::Task<bool> Fetcher::connect() {
 }
 
 io::Task<void> Fetcher::disconnect(std::string why) {
-    log_->debug("closed a fetcher's connection", {{"leader", leader_}, {"why", why}});
+    log_.debug("closed a fetcher's connection", {{"why", why}});
     REACHED("fetcher-loses-its-leader");
     connection_->close();
     while (sending_) {
@@ -300,8 +293,7 @@ void Fetcher::drop_unfetchable() {
     std::erase_if(pending_, [&](const TopicPartition& id) {
         auto* followed = find(id);
         const bool askable = !followed->awaits_metadata && followed->not_before <= now &&
-                             followed->partition->follows() &&
-                             followed->partition->leader() == leader_;
+                             peer_->epoch_for(*followed->partition);
         // A fetch acknowledges everything below its offset.
         const bool claims = !askable || followed->partition->may_claim_end();
         if (!claims) pause(followed, first_back_off);
@@ -313,13 +305,14 @@ void Fetcher::drop_unfetchable() {
 FollowerFetchRequest Fetcher::build() {
     FollowerFetchRequest request;
     const auto image = partitions_->image();
-    const auto self = config_->node_id();
+    const auto self = peer_->options.replica_id;
     const auto* broker = image ? image->broker(self) : nullptr;
     request.replica_id = self;
     request.replica_state.replica_id = self;
     if (broker) request.replica_state.replica_epoch = broker->epoch;
     // The first fetch of a session does not wait, so that the session is open soon.
-    request.max_wait_ms = session_id_ == 0 && !sessionless_ ? 0 : max_wait_milliseconds_;
+    request.max_wait_ms =
+        session_id_ == 0 && !sessionless_ ? 0 : peer_->options.max_wait_milliseconds;
     request.min_bytes = min_bytes_;
     request.max_bytes = response_max_bytes_;
     request.session_id = session_id_;
@@ -366,8 +359,10 @@ FollowerFetchRequest Fetcher::build() {
 
 void Fetcher::add(wire::FetchRequest* request, Followed* followed) {
     const auto last_asked = followed->follower.asked();
-    const auto place = followed->partition->ask(&followed->follower);
+    const LeaderEpoch epoch = *peer_->epoch_for(*followed->partition);
+    const auto place = followed->partition->ask(&followed->follower, epoch);
     if (followed->in_session && last_asked == place) return;
+    if (last_asked && last_asked->leader_epoch != epoch) in_new_epoch_.push_back(followed->id);
     auto& topics = request->topics;
     if (topics.empty() || topics.back().topic_id != followed->id.topic) {
         topics.emplace_back();
@@ -379,9 +374,11 @@ void Fetcher::add(wire::FetchRequest* request, Followed* followed) {
     data.current_leader_epoch = place.leader_epoch;
     data.fetch_offset = place.offset;
     data.last_fetched_epoch = place.last_fetched_epoch;
-    data.log_start_offset = place.log_start;
     data.partition_max_bytes = max_bytes_;
-    data.high_watermark = followed->partition->high_watermark();
+    if (peer_->options.replica_id != no_broker) {
+        data.log_start_offset = place.log_start;
+        data.high_watermark = followed->partition->high_watermark();
+    }
     followed->asked_in = request_count_;
     if (!followed->in_session) {
         followed->in_session = true;
@@ -396,7 +393,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
     if (response.error_code != ErrorCode::none) {
         // The leader has dropped the session, or requests arrived out of order.
         const std::string why(error_name(response.error_code));
-        log_->debug("a fetch session ended", {{"leader", leader_}, {"why", why}});
+        log_.debug("a fetch session ended", {{"why", why}});
         const bool had_session = session_id_ != 0;
         forget_session();
         if (!had_session) {
@@ -434,6 +431,8 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
             // A newer request replaces this one.
             if (!followed || followed->asked_in > number) continue;
             auto& partition = *followed->partition;
+            const auto epoch = peer_->epoch_for(partition);
+            if (!epoch) continue;
             replication::LeaderAnswer answer;
             answer.error = data.error_code;
             answer.high_watermark = data.high_watermark;
@@ -442,25 +441,26 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
                 answer.diverging = replication::EpochEnd{data.diverging_epoch.epoch,
                                                          data.diverging_epoch.end_offset};
             }
-            const auto step = partition.answered(followed->follower, answer);
+            const auto step =
+                peer_->restrain(partition, partition.answered(followed->follower, answer, *epoch));
             if (step.what == Do::take) {
-                followed->back_off = Duration();
                 const bool has_records = data.records && !data.records->empty();
                 const auto records = has_records ? data.records->flatten() : std::nullopt;
                 const bool was_behind = answer.high_watermark > partition.log()->log_end_offset();
-                const auto outcome = partition.replicate(records ? *records : Bytes(), answer);
+                const auto outcome = peer_->append(partition, records ? *records : Bytes(), answer);
                 if (outcome.error != ErrorCode::none) {
                     back_off_from(followed, outcome.message);
                     continue;
                 }
+                followed->back_off = Duration();
                 if (outcome.start_moved) sync_checkpoints = true;
                 if (outcome.awaits_flush) {
                     flushing.push_back(
                         {partition.shared_from_this(), partition.log()->log_end_offset()});
                 }
                 followed->behind = answer.high_watermark > partition.log()->log_end_offset();
-                if (has_records && was_behind && partition.throttled_as_follower())
-                    partitions_->follower_quota().record(records->size(), ports_->clock.now());
+                if (auto* quota = has_records && was_behind ? peer_->quota(partition) : nullptr)
+                    quota->record(records->size(), ports_->clock.now());
                 if (over_quota(*followed)) {
                     pause(followed, quota_pause);
                 } else if (has_records || outcome.start_moved) {
@@ -486,6 +486,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
         }
     }
     response = wire::FetchResponse();
+    note_unchanged(number);
     // With flush.messages=1, the next fetch may only acknowledge what is durable.
     for (const auto& each : flushing) {
         const auto deadline = ports_->clock.now() + answer_timeout_;
@@ -496,7 +497,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
     if (sync_checkpoints && !stopping_) {
         const auto synced = co_await partitions_->checkpoints_synced();
         if (!synced.ok())
-            log_->warning("checkpoints cannot be written", {{"why", synced.error().message}});
+            log_.warning("checkpoints cannot be written", {{"why", synced.error().message}});
     }
     // The connection has to be free of fetches for this.
     if (in_flight_.empty() && !sending_) {
@@ -510,17 +511,30 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
     if (sessionless_) forget_session();
 }
 
+// A response within a session leaves out partitions without news (KIP-227).
+void Fetcher::note_unchanged(std::uint64_t number) {
+    std::erase_if(in_new_epoch_, [&](const TopicPartition& id) {
+        auto* followed = find(id);
+        if (!followed || !followed->in_session) return true;
+        if (followed->asked_in > number) return false;
+        const auto& asked = followed->follower.asked();
+        if (asked && asked->leader_epoch == peer_->epoch_for(*followed->partition) &&
+            !followed->pending && std::ranges::count(out_of_range_, id) == 0)
+            peer_->unchanged(*followed->partition);
+        return true;
+    });
+}
+
 void Fetcher::carry_out(Followed* followed, const replication::FollowerStep& step) {
     auto& partition = *followed->partition;
     const auto before = partition.log()->log_end_offset();
     const auto done = step.what == Do::restart ? partition.truncate_fully(step.offset)
                                                : partition.truncate(step.offset);
-    log_->info("truncated a follower's log where it diverges from its leader's",
-               {{"topic", partition.topic_name()},
-                {"partition", partition.id().partition.value()},
-                {"leader", leader_},
-                {"from", before.value()},
-                {"to", step.offset.value()}});
+    log_.info("truncated a follower's log where it diverges from its leader's",
+              {{"topic", partition.topic_name()},
+               {"partition", partition.id().partition.value()},
+               {"from", before.value()},
+               {"to", step.offset.value()}});
     if (!done.ok()) {
         back_off_from(followed, done.error().message);
     } else {
@@ -532,10 +546,11 @@ void Fetcher::carry_out(Followed* followed, const replication::FollowerStep& ste
 // with that error.
 io::Task<void> Fetcher::ask_bounds(TopicPartition id) {
     auto* followed = find(id);
-    if (!followed || !followed->partition->follows()) co_return;
+    const auto known = followed ? peer_->epoch_for(*followed->partition) : std::nullopt;
+    if (!known) co_return;
     const std::string topic = followed->partition->topic_name();
     const auto index = id.partition;
-    const auto epoch = followed->partition->leader_epoch();
+    const LeaderEpoch epoch = *known;
     auto start = co_await list_offset(topic, index, epoch, earliest_timestamp);
     Result<Offset> end = Offset(-1);
     if (start.ok() && !stopping_) {
@@ -548,7 +563,12 @@ io::Task<void> Fetcher::ask_bounds(TopicPartition id) {
         back_off_from(followed, start.ok() ? end.error().message : start.error().message);
         co_return;
     }
-    const auto step = followed->partition->bounds_told(followed->follower, {*start, *end});
+    auto& partition = *followed->partition;
+    replication::FollowerStep step;
+    if (const auto now = peer_->epoch_for(partition)) {
+        step = peer_->restrain(partition,
+                               partition.bounds_told(followed->follower, {*start, *end}, *now));
+    }
     if (step.what == Do::truncate || step.what == Do::restart) {
         carry_out(followed, step);
         const auto synced = co_await partitions_->checkpoints_synced();
@@ -562,7 +582,7 @@ io::Task<void> Fetcher::ask_bounds(TopicPartition id) {
 io::Task<Result<Offset>> Fetcher::list_offset(std::string topic, PartitionIndex index,
                                               LeaderEpoch epoch, std::int64_t timestamp) {
     wire::ListOffsetsRequest request;
-    request.replica_id = config_->node_id();
+    request.replica_id = peer_->options.replica_id;
     auto& asked_topic = request.topics.emplace_back();
     asked_topic.name = std::move(topic);
     auto& asked = asked_topic.partitions.emplace_back();
@@ -587,16 +607,18 @@ io::Task<Result<Offset>> Fetcher::list_offset(std::string topic, PartitionIndex 
 // Pauses the partition. Each further failure doubles the pause.
 void Fetcher::back_off_from(Followed* followed, std::string_view why) {
     followed->back_off = doubled(followed->back_off, max_back_off_);
-    log_->debug("paused fetching a partition", {{"topic", followed->partition->topic_name()},
-                                                {"partition", followed->id.partition.value()},
-                                                {"leader", leader_},
-                                                {"why", why}});
+    peer_->failed(*followed->partition, why);
+    log_.debug("paused fetching a partition", {{"topic", followed->partition->topic_name()},
+                                               {"partition", followed->id.partition.value()},
+                                               {"why", why}});
     pause(followed, followed->back_off);
 }
 
 bool Fetcher::over_quota(const Followed& followed) const {
-    return followed.behind && followed.partition->throttled_as_follower() &&
-           partitions_->follower_quota().exceeded(ports_->clock.now());
+    // Producers wait for a follower that has caught up, but never for a link.
+    const bool is_limited = followed.behind || !peer_->options.link.empty();
+    const auto* quota = is_limited ? peer_->quota(*followed.partition) : nullptr;
+    return quota && quota->exceeded(ports_->clock.now());
 }
 
 void Fetcher::pause(Followed* followed, Duration duration) {
@@ -648,7 +670,7 @@ void Fetcher::retry_due() {
     arm_retry();
 }
 
-io::Task<void> Fetcher::stop(bool killed) {
+void Fetcher::interrupt(bool killed) {
     stopping_ = true;
     killed_ = killed;
     if (retry_timer_ != 0) ports_->clock.cancel(retry_timer_);
@@ -661,6 +683,10 @@ io::Task<void> Fetcher::stop(bool killed) {
         }
     }
     wait_over_.notify_all();
+}
+
+io::Task<void> Fetcher::stop(bool killed) {
+    interrupt(killed);
     if (running_) co_await run_ended_.wait(&ports_->clock);
     followed_.clear();
     pending_.clear();

@@ -2,7 +2,8 @@
 // (KIP-227) and one fetch that waits at the leader for new records. Records are appended as soon as
 // they arrive, and the next fetch, which acknowledges them, is sent before anything else. Changes
 // to the session meanwhile go into a second fetch, which makes the leader answer the waiting one.
-// Owned by Fetchers; lives on the shard.
+// The leader is one of this cluster or of a link's source; FetchPeer has what differs. Owned by
+// Fetchers; lives on the shard.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/log.h"
 #include "base/time.h"
 #include "io/clock.h"
 #include "io/condition.h"
@@ -21,11 +23,9 @@
 #include "replication/follower.h"
 #include "rpc/connection.h"
 #include "runtime/partitions/partition.h"
+#include "runtime/replicas/fetch_peer.h"
 #include "wire/fetch.h"
 
-namespace pabal {
-class Logger;
-}
 namespace pabal::io {
 struct Ports;
 }
@@ -44,10 +44,9 @@ struct FollowerFetchRequest : wire::FetchRequest {
 
 class Fetcher {
 public:
-    // All arguments outlive this object. `number` distinguishes the fetchers of one leader.
+    // All arguments outlive this object.
     Fetcher(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-            const Logger* log, BrokerId leader, std::int32_t number,
-            std::shared_ptr<rpc::Credentials> credentials);
+            const Logger* log, std::unique_ptr<FetchPeer> peer);
     ~Fetcher();
     Fetcher(const Fetcher&) = delete;
     Fetcher& operator=(const Fetcher&) = delete;
@@ -63,6 +62,8 @@ public:
 
     // Ends when no task is running. `killed` resets the connection.
     io::Task<void> stop(bool killed);
+    // Begins that without waiting.
+    void interrupt(bool killed);
 
 private:
     // One partition that is fetched.
@@ -101,6 +102,7 @@ private:
     void drop_unfetchable();
     void add(wire::FetchRequest* request, Followed* followed);
     void carry_out(Followed* followed, const replication::FollowerStep& step);
+    void note_unchanged(std::uint64_t number);
     void enqueue(Followed* followed);
     void send_changes();
     void back_off_from(Followed* followed, std::string_view why);
@@ -113,16 +115,12 @@ private:
     bool has_changes() const { return !pending_.empty() || !forgotten_.empty(); }
 
     io::Ports* ports_;
-    std::shared_ptr<rpc::Credentials> credentials_;
-    const metadata::BrokerConfig* config_;
+    std::unique_ptr<FetchPeer> peer_;
     Partitions* partitions_;
-    const Logger* log_;
-    BrokerId leader_;
-    std::string client_id_;
+    Logger log_;  // Names the leader.
     std::int32_t max_bytes_;
     std::int32_t response_max_bytes_;
     std::int32_t min_bytes_;
-    std::int32_t max_wait_milliseconds_;
     Duration max_back_off_;
     Duration answer_timeout_;
 
@@ -133,11 +131,12 @@ private:
     // Out of range: the leader's offsets are to be listed once no fetch is in progress. No fetch is
     // sent until then.
     std::vector<TopicPartition> out_of_range_;
+    // Asked for in another leader epoch than before, without a response so far.
+    std::vector<TopicPartition> in_new_epoch_;
     io::TimerId retry_timer_ = 0;
     Instant retry_due_;
 
     std::unique_ptr<rpc::Connection> connection_;
-    io::Address address_;
     std::deque<InFlight> in_flight_;
     std::uint64_t request_count_ = 0;
     BrokerEpoch sent_epoch_{-1};  // This broker's epoch in the last request.

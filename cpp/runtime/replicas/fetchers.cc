@@ -53,10 +53,15 @@ void Fetchers::apply(const metadata::ClusterDelta& delta) {
     }
     for (const auto broker : delta.brokers) {
         for (auto& [key, fetcher] : fetchers_) {
-            if (key.first == broker) fetcher->leader_changed();
+            if (key.link.empty() && key.leader == broker) fetcher->leader_changed();
         }
     }
     if (delta.configs.empty()) return;
+    for (const auto& resource : delta.configs) {
+        if (resource.type != metadata::ResourceType::topic) continue;
+        const Topic* topic = partitions_->topic(resource.name);
+        if (topic && !topic->config->link.name.empty()) assign_all(*topic);
+    }
     const metadata::ConfigView view(*config_, *partitions_->image());
     const auto count = static_cast<std::int32_t>(view.broker_integer("num.replica.fetchers"));
     if (count == per_leader_) return;
@@ -66,22 +71,49 @@ void Fetchers::apply(const metadata::ClusterDelta& delta) {
     for (const auto& id : all) assign(id);
 }
 
+void Fetchers::set_source(const std::string& name, std::shared_ptr<const LinkSource> source,
+                          std::function<void()> refresh) {
+    if (stopping_) return;
+    links_[name] = {std::move(source), std::move(refresh)};
+    for (const Topic* topic : partitions_->topics()) {
+        if (topic->config->link.name == name) assign_all(*topic);
+    }
+    for (auto& [key, fetcher] : fetchers_) {
+        if (key.link == name) fetcher->leader_changed();
+    }
+}
+
+std::optional<Fetchers::Key> Fetchers::key_of(const Partition& partition) const {
+    if (partition.deleted() || partition.metadata_leader() == no_broker) return std::nullopt;
+    const auto number = static_cast<std::int32_t>(std::hash<TopicPartition>{}(partition.id()) %
+                                                  static_cast<std::size_t>(per_leader_));
+    if (partition.metadata_leader() != config_->node_id())
+        return Key{"", partition.metadata_leader(), number};
+    const auto link = links_.find(partition.config()->link.name);
+    const auto* leader = link == links_.end() ? nullptr : link->second.leader_for(partition);
+    if (!leader) return std::nullopt;
+    return Key{link->first, leader->broker, number};
+}
+
+void Fetchers::assign_all(const Topic& topic) {
+    for (const auto& partition : topic.partitions) {
+        if (partition) assign(partition->id());
+    }
+}
+
 void Fetchers::assign(const TopicPartition& id) {
     const auto partition = partitions_->find(id);
-    const bool follows = partition && !partition->deleted() &&
-                         partition->metadata_leader() != no_broker &&
-                         partition->metadata_leader() != config_->node_id();
-    if (!follows) {
+    const auto key = partition ? key_of(*partition) : std::nullopt;
+    if (!key) {
         withdraw(id);
         return;
     }
-    const auto number = static_cast<std::int32_t>((std::hash<TopicPartition>{}(id)) %
-                                                  static_cast<std::size_t>(per_leader_));
-    const Key key{partition->metadata_leader(), number};
-    auto& fetcher = fetchers_[key];
+    auto& fetcher = fetchers_[*key];
     if (!fetcher) {
-        fetcher = std::make_unique<Fetcher>(ports_, config_, partitions_, log_, key.first, number,
-                                            credentials_);
+        auto peer = key->link.empty()
+                        ? leader_peer(config_, partitions_, key->leader, key->number, credentials_)
+                        : source_peer(key->link, &links_[key->link], key->leader);
+        fetcher = std::make_unique<Fetcher>(ports_, config_, partitions_, log_, std::move(peer));
     }
     const auto found = assigned_.find(id);
     if (found != assigned_.end() && found->second != fetcher.get()) withdraw(id);
@@ -100,13 +132,15 @@ std::set<BrokerId> Fetchers::lost_leaders(Instant since) const {
     std::set<BrokerId> lost;
     for (const auto& [key, fetcher] : fetchers_) {
         const auto when = fetcher->lost_since();
-        if (when && *when >= since) lost.insert(key.first);
+        if (key.link.empty() && when && *when >= since) lost.insert(key.leader);
     }
     return lost;
 }
 
 io::Task<void> Fetchers::end(bool killed) {
     stopping_ = true;
+    // All begin to stop at once: an attempt to connect ends only at its deadline.
+    for (auto& [key, fetcher] : fetchers_) fetcher->interrupt(killed);
     for (auto& [key, fetcher] : fetchers_) {
         co_await fetcher->stop(killed);
     }

@@ -1,5 +1,6 @@
-// The fetchers of one shard: num.replica.fetchers of them for each leader that it follows.
-// Applies metadata after Partitions. Owned by the node; lives on the shard.
+// The fetchers of one shard: num.replica.fetchers of them for each leader that it follows, and
+// for each leader in the source of a link. Applies metadata after Partitions.
+// Owned by the node; lives on the shard.
 #pragma once
 
 #include <cstdint>
@@ -10,12 +11,15 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "io/siblings.h"
 #include "io/task.h"
 #include "metadata/cluster_delta.h"
 #include "rpc/credentials.h"
 #include "runtime/replicas/fetcher.h"
 
 namespace pabal::runtime {
+
+struct Topic;
 
 class Fetchers {
 public:
@@ -29,6 +33,10 @@ public:
     // After Partitions::apply of the same delta.
     void apply(const metadata::ClusterDelta& delta);
 
+    // Replaces what is known about the source of a link. `refresh` asks for newer knowledge.
+    void set_source(const std::string& link, std::shared_ptr<const LinkSource> source,
+                    std::function<void()> refresh);
+
     // Leaders that may be dead: their connection was lost after `since` and not opened again.
     std::set<BrokerId> lost_leaders(Instant since) const;
 
@@ -36,10 +44,19 @@ public:
     io::Task<void> stop();
     io::Task<void> kill();
 
-private:
-    using Key = std::pair<BrokerId, std::int32_t>;
+    io::Siblings<Fetchers> siblings{this};
 
+private:
+    struct Key {
+        std::string link;  // Empty within this cluster.
+        BrokerId leader;
+        std::int32_t number;
+        auto operator<=>(const Key&) const = default;
+    };
+
+    std::optional<Key> key_of(const Partition& partition) const;
     void assign(const TopicPartition& id);
+    void assign_all(const Topic& topic);
     void withdraw(const TopicPartition& id);
     io::Task<void> end(bool killed);
 
@@ -49,6 +66,7 @@ private:
     Partitions* partitions_;
     const Logger* log_;
     std::int32_t per_leader_ = 1;
+    std::map<std::string, LinkOfShard> links_;  // Never removed, because fetchers point to them.
     std::map<Key, std::unique_ptr<Fetcher>> fetchers_;
     std::map<TopicPartition, Fetcher*> assigned_;
     bool stopping_ = false;

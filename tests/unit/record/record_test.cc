@@ -166,7 +166,7 @@ TEST(ControlRecord, HasATypeAndAnEpoch) {
         EXPECT_EQ(control_record_type(key), static_cast<ControlRecordType>(type));
         EXPECT_FALSE(control_record_type(ByteView(key).first(3)));
     }
-    EXPECT_FALSE(control_record_type(golden::bytes_of("00000007")));
+    EXPECT_FALSE(control_record_type(golden::bytes_of("00000008")));
     EXPECT_FALSE(control_record_type(golden::bytes_of("ffff0001")));
     EXPECT_EQ(marker_coordinator_epoch(golden::bytes_of("000000000009")), 9);
     EXPECT_FALSE(marker_coordinator_epoch(golden::bytes_of("0000000000")));

@@ -1,8 +1,8 @@
-#include "group/consumer/topic_pattern.h"
+#include "metadata/topic_pattern.h"
 
 #include <re2/re2.h>
 
-namespace pabal::group {
+namespace pabal::metadata {
 namespace {
 
 constexpr std::int64_t memory_bytes = 1 << 20;
@@ -25,11 +25,11 @@ TopicPattern::TopicPattern(std::unique_ptr<Compiled> compiled) : compiled_(std::
 TopicPattern::TopicPattern(TopicPattern&&) noexcept = default;
 TopicPattern::~TopicPattern() = default;
 
-Result<TopicPattern> TopicPattern::parse(const std::string& expression) {
+Result<TopicPattern> TopicPattern::parse(const std::string& expression, const std::string& name) {
     auto compiled = std::make_unique<Compiled>(expression);
     if (!compiled->pattern.ok()) {
         return Error{ErrorCode::invalid_regular_expression,
-                     "SubscribedTopicRegex `" + expression +
+                     name + " `" + expression +
                          "` is not a valid regular expression: " + compiled->pattern.error() + "."};
     }
     return TopicPattern(std::move(compiled));
@@ -39,4 +39,4 @@ bool TopicPattern::matches(std::string_view topic) const {
     return RE2::FullMatch(re2::StringPiece(topic.data(), topic.size()), compiled_->pattern);
 }
 
-}  // namespace pabal::group
+}  // namespace pabal::metadata

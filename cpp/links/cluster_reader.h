@@ -1,0 +1,67 @@
+// Reads topics, settings, end offsets and group offsets from a cluster, as its client: from the
+// source of a link, or from this cluster. Each call is tried once, because the link's next round
+// repeats it. Lives on the first shard.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "client/brokers.h"
+#include "metadata/cluster_image.h"
+#include "metadata/topic_pattern.h"
+
+namespace pabal::links {
+
+struct SeenTopic {
+    TopicId id;
+    ErrorCode error = ErrorCode::none;
+    bool internal = false;
+    std::size_t replica_count = 0;
+    std::vector<client::Brokers::Partition> partitions;
+};
+
+struct SeenCluster {
+    std::string id;
+    std::map<BrokerId, io::Address> brokers;
+    std::map<std::string, SeenTopic> topics;
+};
+
+struct SeenSetting {
+    std::string value;
+    bool is_set = false;  // For the topic itself; otherwise it is a default.
+};
+using SeenSettings = std::map<std::string, SeenSetting>;
+
+struct GroupOffset {
+    Offset offset;
+    LeaderEpoch epoch;
+    std::string metadata;
+};
+using GroupOffsets = std::map<client::NamedPartition, GroupOffset>;
+
+// Returns an error with the code's name, or with the missing right.
+Error refusal(ErrorCode code, std::string_view operation, const std::string& name);
+
+class ClusterReader {
+public:
+    static constexpr Duration timeout = Duration::seconds(5);
+
+    ClusterReader(const io::Ports* ports, std::vector<io::Address> bootstrap, std::string client_id,
+                  std::shared_ptr<rpc::Credentials> credentials);
+
+    // Describes these topics, or all. Fails for a cluster that cannot fetch by topic id.
+    io::Task<Result<SeenCluster>> describe(std::optional<std::vector<std::string>> topics);
+    io::Task<Result<std::map<std::string, Result<SeenSettings>>>> settings(
+        std::vector<std::string> topics);
+    // Returns the high watermark of each partition, or why it is unknown.
+    io::Task<std::map<client::NamedPartition, Result<Offset>>> ends(
+        const SeenCluster* cluster, std::vector<client::NamedPartition> partitions);
+    // Returns the committed offsets of the groups that match. `cluster` has all topics.
+    io::Task<Result<std::map<std::string, GroupOffsets>>> groups(
+        const SeenCluster* cluster, const metadata::TopicPattern* pattern);
+
+    client::Brokers brokers;
+};
+
+}  // namespace pabal::links

@@ -1,0 +1,112 @@
+#include "links/group_copy.h"
+
+#include "base/probe.h"
+#include "client/find_coordinator.h"
+#include "metadata/links.h"
+#include "wire/offset_commit.h"
+
+namespace pabal::links {
+namespace {
+
+using client::NamedPartition;
+using Kind = Finding::Kind;
+
+// Removes the offsets that need no commit, and notes a group that is ahead here.
+void keep_news(const std::string& group, const GroupOffsets& here, GroupOffsets* offsets,
+               Findings* findings) {
+    std::erase_if(*offsets, [&](const auto& entry) {
+        const auto& [name, there] = entry;
+        const auto stored = here.find(name);
+        if (stored == here.end() || SABOTAGED("copied-offsets-go-backwards")) return false;
+        if (stored->second.offset <= there.offset)
+            return stored->second.offset == there.offset &&
+                   stored->second.metadata == there.metadata;
+        (*findings)[group] = {Kind::note,
+                              "it is ahead here, and offsets never go backwards: " + text(name) +
+                                  " has " + std::to_string(stored->second.offset.value()) +
+                                  ", the source " + std::to_string(there.offset.value())};
+        return true;
+    });
+}
+
+io::Task<Status> commit(ClusterReader* home, const SeenCluster* cluster, std::string group,
+                        GroupOffsets offsets) {
+    wire::OffsetCommitRequest request;
+    request.group_id = group;
+    request.member_id = metadata::link_member_id;
+    for (const auto& [name, each] : offsets) {
+        if (request.topics.empty() || request.topics.back().name != name.topic)
+            request.topics.push_back({name.topic, cluster->topics.at(name.topic).id, {}});
+        request.topics.back().partitions.push_back(
+            {name.partition, each.offset, each.epoch, each.metadata});
+    }
+    const Duration timeout = ClusterReader::timeout;
+    std::string key = group;
+    auto coordinator = co_await client::find_coordinator(
+        &home->brokers, client::CoordinatorKind::group, std::move(key), timeout);
+    if (!coordinator.ok()) co_return coordinator.error();
+    const BrokerId broker = *coordinator;
+    auto response = co_await home->brokers.call<wire::OffsetCommitResponse>(
+        broker, std::move(request), timeout);
+    if (!response.ok()) co_return response.error();
+    for (const auto& topic : response->topics) {
+        for (const auto& partition : topic.partitions) {
+            if (partition.error_code != ErrorCode::none)
+                co_return refusal(partition.error_code, "READ", group);
+        }
+    }
+    co_return Status();
+}
+
+Finding finding_of(const Error& error) {
+    if (error.code == ErrorCode::unknown_member_id) return {Kind::note, "it has members here"};
+    return {client::may_succeed_later(error.code) ? Kind::pending : Kind::problem, error.message};
+}
+
+}  // namespace
+
+io::Task<Result<Findings>> copy_groups(GroupCopy copy) {
+    Findings findings;
+    for (auto& [group, offsets] : copy.at_source)
+        std::erase_if(offsets, [&](const auto& e) { return !copy.topics.contains(e.first.topic); });
+    std::erase_if(copy.at_source, [](const auto& group) { return group.second.empty(); });
+    if (copy.at_source.empty()) co_return findings;
+
+    std::optional<std::vector<std::string>> all_topics;
+    auto cluster = co_await copy.home->describe(std::move(all_topics));
+    if (!cluster.ok()) co_return cluster.error();
+    const SeenCluster* seen = &*cluster;
+    auto here = co_await copy.home->groups(seen, copy.pattern);
+    if (!here.ok()) co_return here.error();
+    std::set<NamedPartition> needed;
+    for (auto& [group, offsets] : copy.at_source) {
+        keep_news(group, (*here)[group], &offsets, &findings);
+        for (const auto& [name, each] : offsets) needed.insert(name);
+    }
+    std::vector<NamedPartition> partitions(needed.begin(), needed.end());
+    auto ends = co_await copy.home->ends(seen, std::move(partitions));
+
+    for (auto& entry : copy.at_source) {
+        GroupOffsets limited;
+        for (auto& [name, each] : entry.second) {
+            const auto end = ends.find(name);
+            if (end == ends.end() || !end->second.ok()) {
+                findings[entry.first] = {Kind::pending, "the end of " + text(name) + " is unknown"};
+                continue;
+            }
+            // Invariant: copied-offsets-never-regress.
+            if (each.offset > *end->second && !SABOTAGED("copied-offsets-pass-the-end"))
+                each = {*end->second, no_leader_epoch, ""};
+            limited[name] = each;
+        }
+        Findings ignored;
+        keep_news(entry.first, (*here)[entry.first], &limited, &ignored);
+        if (limited.empty()) continue;
+        std::string group = entry.first;
+        const Status done = co_await commit(copy.home, seen, std::move(group), std::move(limited));
+        if (!done.ok()) findings[entry.first] = finding_of(done.error());
+    }
+    co_return findings;
+}
+
+}  // namespace pabal::links

@@ -1,0 +1,187 @@
+#include "links/topic_plan.h"
+
+#include <algorithm>
+#include <set>
+
+#include "metadata/cordon.h"
+#include "runtime/partitions/internal_topics.h"
+
+namespace pabal::links {
+namespace {
+
+using metadata::ConfigMap;
+using metadata::LinkState;
+using metadata::ResourceType;
+using metadata::TopicLink;
+using Kind = Finding::Kind;
+namespace setting = metadata::link_setting;
+
+// These decide what a log holds, so a copy takes them over even from the source's defaults.
+constexpr std::string_view content_settings[] = {
+    "cleanup.policy",        "compression.type",  "delete.retention.ms",
+    "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type",
+    "min.compaction.lag.ms", "retention.bytes",   "retention.ms",
+};
+
+LeaderEpoch highest_epoch(const SeenTopic& topic) {
+    LeaderEpoch highest(0);
+    for (const auto& partition : topic.partitions)
+        highest = std::max(highest, partition.leader_epoch);
+    return highest;
+}
+
+}  // namespace
+
+std::vector<std::string> copies_of(const std::string& link, const metadata::ClusterImage& image) {
+    std::vector<std::string> copies;
+    for (const auto& [resource, settings] : image.configs()) {
+        if (resource.type != ResourceType::topic) continue;
+        const TopicLink topic = TopicLink::of(settings);
+        if (topic.is_copy() && topic.name == link) copies.push_back(resource.name);
+    }
+    return copies;
+}
+
+std::string why_not_original(const metadata::TopicImage& copy, const SeenCluster& source) {
+    const auto found = source.topics.find(copy.name);
+    if (found == source.topics.end() ||
+        found->second.error == ErrorCode::unknown_topic_or_partition)
+        return "the source no longer has the topic, or hides it from the link; the copy is kept";
+    if (found->second.error != ErrorCode::none)
+        return refusal(found->second.error, "DESCRIBE", copy.name).message;
+    if (found->second.id == copy.id) return "";
+    return "the source's topic was created anew: it has the id " + found->second.id.value().text() +
+           ", the copy has " + copy.id.value().text();
+}
+
+std::vector<std::string> TopicPlanner::matching() const {
+    const std::vector<std::string> copies = copies_of(name_, here_.image());
+    std::set<std::string> names(copies.begin(), copies.end());
+    const auto pattern = metadata::TopicPattern::parse(link_.topics);
+    for (const auto& [name, topic] : source_.topics) {
+        if (topic.internal || runtime::is_internal_topic(name)) continue;
+        if (pattern.ok() && pattern->matches(name)) names.insert(name);
+    }
+    return {names.begin(), names.end()};
+}
+
+std::optional<Finding> TopicPlanner::exception_for(const std::string& topic) const {
+    const auto here = here_.image().topic(topic);
+    const TopicLink link = TopicLink::of(here_.image(), topic);
+    if (link.is_copy() && link.name == name_) {
+        const std::string why = why_not_original(*here, source_);
+        return why.empty() ? std::nullopt : std::optional(Finding{Kind::problem, why});
+    }
+    const SeenTopic& there = source_.topics.at(topic);
+    if (there.error != ErrorCode::none || there.partitions.empty())
+        return Finding{Kind::pending, refusal(there.error, "DESCRIBE", topic).message};
+    if (here && here->id != there.id)
+        return Finding{Kind::problem, "another topic of that name exists here"};
+    if (link.is_copy()) return Finding{Kind::note, "link " + link.name + " copies the topic"};
+    if (here) return Finding{Kind::note, "the topic is written here"};
+    if (link_.deleted.contains(topic)) return Finding{Kind::note, "the copy was deleted here"};
+    return std::nullopt;
+}
+
+std::vector<std::string> TopicPlanner::wanted() const {
+    std::vector<std::string> topics = matching();
+    std::erase_if(topics, [&](const std::string& topic) { return exception_for(topic); });
+    return topics;
+}
+
+TopicPlan TopicPlanner::plan(const SettingsOfTopics& settings, WallTime now) const {
+    TopicPlan plan;
+    for (const std::string& topic : matching()) {
+        const auto seen = settings.find(topic);
+        if (const auto exception = exception_for(topic)) {
+            plan.findings.emplace(topic, *exception);
+        } else if (seen == settings.end() || !seen->second.ok()) {
+            const Error error = seen == settings.end() ? Error() : seen->second.error();
+            const bool lasts = error.code == ErrorCode::topic_authorization_failed;
+            plan.findings[topic] = {lasts ? Kind::problem : Kind::pending,
+                                    "its settings cannot be read: " + error.message};
+        } else if (here_.image().topic(topic)) {
+            adjust(topic, settings_of_copy(topic, *seen->second, &plan.findings), &plan);
+        } else {
+            create(topic, settings_of_copy(topic, *seen->second, &plan.findings), now, &plan);
+        }
+    }
+    return plan;
+}
+
+ConfigMap TopicPlanner::settings_of_copy(const std::string& topic, const SeenSettings& seen,
+                                         Findings* findings) const {
+    ConfigMap settings;
+    for (const auto& [name, each] : seen) {
+        if (metadata::is_local_setting(name)) continue;
+        const bool decides_content = std::ranges::count(content_settings, name) > 0;
+        if (!each.is_set && (!decides_content || here_.topic_value("", name) == each.value))
+            continue;
+        const Status valid = metadata::validate_config(ResourceType::topic, name, each.value);
+        if (valid.ok()) {
+            settings[name] = each.value;
+        } else {
+            std::string& text = findings->try_emplace(topic, Kind::note, "").first->second.text;
+            text +=
+                (text.empty() ? "settings that are not copied: " : "; ") + valid.error().message;
+        }
+    }
+    const SeenTopic& there = source_.topics.at(topic);
+    settings[setting::source_partitions] = std::to_string(there.partitions.size());
+    settings[setting::source_epoch] = std::to_string(highest_epoch(there).value());
+    return settings;
+}
+
+void TopicPlanner::create(const std::string& topic, ConfigMap settings, WallTime now,
+                          TopicPlan* plan) const {
+    const SeenTopic& there = source_.topics.at(topic);
+    settings[setting::link] = name_;
+    settings[setting::state] = text(LinkState::copying);
+    settings[setting::source_id] = there.id.value().text();
+    settings[setting::since] = std::to_string(now.milliseconds);
+    std::int64_t broker_count = 0;
+    for (const auto& [id, broker] : here_.image().brokers())
+        broker_count += metadata::is_cordoned(here_.image(), id) ? 0 : 1;
+    const std::int64_t wanted = std::max(static_cast<std::int64_t>(there.replica_count),
+                                         here_.broker_integer("default.replication.factor"));
+    auto& created = plan->created.emplace_back();
+    created.name = topic;
+    created.num_partitions = static_cast<std::int32_t>(there.partitions.size());
+    created.replication_factor = static_cast<std::int16_t>(std::min(wanted, broker_count));
+    for (const auto& [name, value] : settings) created.configs.push_back({name, value});
+    plan->findings[topic] = {Kind::pending, "the copy is not created yet"};
+}
+
+void TopicPlanner::adjust(const std::string& topic, ConfigMap settings, TopicPlan* plan) const {
+    constexpr std::int8_t set = 0;
+    constexpr std::int8_t remove = 1;
+    const auto copy = here_.image().topic(topic);
+    const SeenTopic& there = source_.topics.at(topic);
+    const LeaderEpoch least = highest_epoch(there) + metadata::leader_epoch_lead / 2;
+    bool differs = there.partitions.size() > copy->partitions.size() ||
+                   std::ranges::any_of(copy->partitions,
+                                       [&](const auto& each) { return each.leader_epoch < least; });
+    // New epochs interrupt the consumers, so the copy does not follow each election of the source.
+    if (!differs) settings.erase(setting::source_epoch);
+
+    wire::IncrementalAlterConfigsRequest::AlterConfigsResource change;
+    change.resource_type = static_cast<std::int8_t>(ResourceType::topic);
+    change.resource_name = topic;
+    const ConfigMap& current = here_.image().config(ResourceType::topic, topic);
+    for (const auto& [name, value] : settings) {
+        const auto found = current.find(name);
+        const bool is_same = found != current.end() && found->second == value;
+        differs = differs || (!is_same && !metadata::is_link_setting(name));
+        change.configs.push_back({name, set, value});
+    }
+    for (const auto& [name, value] : current) {
+        if (metadata::is_local_setting(name) || settings.contains(name)) continue;
+        differs = true;
+        change.configs.push_back({name, remove, std::nullopt});
+    }
+    if (!differs) return;
+    plan->changed.push_back(std::move(change));
+    plan->findings[topic] = {Kind::pending, "the copy's settings or partitions are behind"};
+}
+
+}  // namespace pabal::links

@@ -1,0 +1,58 @@
+// Compares the topics of a link's source with this cluster's, and returns the requests that make
+// the copies alike. Pure.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "links/cluster_reader.h"
+#include "links/finding.h"
+#include "metadata/broker_config.h"
+#include "metadata/links.h"
+#include "wire/create_topics.h"
+#include "wire/incremental_alter_configs.h"
+
+namespace pabal::links {
+
+using SettingsOfTopics = std::map<std::string, Result<SeenSettings>>;
+
+struct TopicPlan {
+    std::vector<wire::CreateTopicsRequest::CreatableTopic> created;
+    std::vector<wire::IncrementalAlterConfigsRequest::AlterConfigsResource> changed;
+    Findings findings;
+};
+
+// Returns the topics that are copies of this link, ordered by name.
+std::vector<std::string> copies_of(const std::string& link, const metadata::ClusterImage& image);
+// Returns why the source's topic of that name is not the original of this copy; empty if it is.
+std::string why_not_original(const metadata::TopicImage& copy, const SeenCluster& source);
+
+class TopicPlanner {
+public:
+    // All arguments outlive this object.
+    TopicPlanner(const std::string& name, const metadata::LinkSettings& link,
+                 const SeenCluster& source, const metadata::ConfigView& here)
+        : name_(name), link_(link), source_(source), here_(here) {}
+
+    // The source's topics that are copied or should be. `plan` needs their settings.
+    std::vector<std::string> wanted() const;
+    TopicPlan plan(const SettingsOfTopics& settings, WallTime now) const;
+
+private:
+    std::vector<std::string> matching() const;
+    // Returns why a matching topic is left alone, or nothing if it is copied.
+    std::optional<Finding> exception_for(const std::string& topic) const;
+    metadata::ConfigMap settings_of_copy(const std::string& topic, const SeenSettings& seen,
+                                         Findings* findings) const;
+    void create(const std::string& topic, metadata::ConfigMap settings, WallTime now,
+                TopicPlan* plan) const;
+    void adjust(const std::string& topic, metadata::ConfigMap settings, TopicPlan* plan) const;
+
+    const std::string& name_;
+    const metadata::LinkSettings& link_;
+    const SeenCluster& source_;
+    const metadata::ConfigView& here_;
+};
+
+}  // namespace pabal::links

@@ -1,0 +1,129 @@
+// A partition as the copy of one in another cluster: its leader appends what a link fetches, and
+// after a fail-over ends the source's transactions before it accepts writes.
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/probe.h"
+#include "io/ports.h"
+#include "log/batch_scanner.h"
+#include "record/control_record.h"
+#include "record/legacy_message.h"
+#include "record/record_batch.h"
+#include "runtime/partitions/partition.h"
+#include "runtime/partitions/partition_context.h"
+
+namespace pabal::runtime {
+namespace {
+
+// The coordinator epoch of the markers of a fail-over. A producer that still has it shows a new
+// leader that the reset, which follows these markers, is missing.
+constexpr std::int32_t fail_over_coordinator_epoch = INT32_MAX;
+
+// Returns whether compaction has removed records between `from` and the end of the batches.
+bool lacks_records(const Bytes& batches, Offset from) {
+    record::BatchWalker walker(batches, record::Formats::all);
+    for (auto next = walker.next(); next.ok() && *next; next = walker.next()) {
+        const record::RecordBatchView& batch = **next;
+        if (record::first_offset_of(batch, log::max_inflated_bytes) > from) return true;
+        if (batch.record_count() <= batch.last_offset_delta()) return true;
+        from = batch.next_offset();
+    }
+    return false;
+}
+
+}  // namespace
+
+bool Partition::copies() const {
+    return log_ && leads() && config_->link.state == metadata::LinkState::copying;
+}
+
+replication::PartitionCopy& Partition::copy() {
+    if (!copy_) copy_ = std::make_unique<replication::PartitionCopy>();
+    return *copy_;
+}
+
+replication::PartitionCopy::Consent Partition::consent() const {
+    const auto found = config_->link.consents.find(id_.partition);
+    if (found == config_->link.consents.end()) return {};
+    return {found->second.from, found->second.to};
+}
+
+WallTime Partition::last_written() const {
+    const auto newest = log_->find_max_timestamp(log_->log_end_offset());
+    const WallTime now = storage_->ports->clock.wall_now();
+    // A timestamp in the future says nothing.
+    const bool is_known = newest.ok() && *newest && (*newest)->timestamp <= now;
+    return std::max(is_known ? (*newest)->timestamp : WallTime(), config_->link.since);
+}
+
+replication::FollowerStep Partition::restrain(replication::FollowerStep step) {
+    return copy().restrain(step, bounds(), consent());
+}
+
+void Partition::source_listed(const Result<Offset>& end, LeaderEpoch epoch, Instant asked,
+                              WallTime when) {
+    if (log_ && leads() && config_->link.is_copy())
+        copy().source_listed(end, epoch, asked, when, bounds());
+}
+
+// Invariant: copy-is-prefix.
+ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::LeaderAnswer answer,
+                                          LeaderEpoch source_epoch) {
+    const WallTime now = storage_->ports->clock.wall_now();
+    const bool is_empty = log_->log_end_offset() == log_->log_start_offset();
+    if (config_->log.compacted && !batches.empty() &&
+        (is_empty || lacks_records(batches, log_->log_end_offset()))) {
+        const WallTime written = copy().complete_at() ? now : last_written();
+        if (!copy().may_take_compacted(bounds(), consent(), written,
+                                       config_->log.delete_retention_milliseconds, now))
+            return {ErrorCode::policy_violation, "the source may have removed tombstones"};
+    }
+    const Offset source_end = answer.high_watermark;
+    // What is committed here depends on this cluster's replicas alone.
+    answer.high_watermark = high_watermark();
+    answer.log_start = std::min(answer.log_start, high_watermark());
+    ReplicateOutcome outcome = replicate(batches, answer);
+    if (!log_ || outcome.error != ErrorCode::none) return outcome;
+    copy().agreed(source_epoch);
+    copy().source_ends_at(source_end, now, bounds());
+    outcome.awaits_flush = false;  // The next fetch acknowledges nothing.
+    advance();
+    return outcome;
+}
+
+bool Partition::lacks_reset() const {
+    const LeaderEpoch epoch = config_->link.fail_over_epoch;
+    if (epoch == no_leader_epoch || log_->log_end_offset() == Offset(0)) return false;
+    if (log_->latest_epoch().value_or(no_leader_epoch) < epoch) return true;
+    return std::ranges::any_of(log_->active_producers(), [](const log::ActiveProducer& producer) {
+        return producer.coordinator_epoch == fail_over_coordinator_epoch;
+    });
+}
+
+// Invariant: no-transaction-stays-open, no-write-taken-for-repetition.
+void Partition::complete_fail_over() {
+    awaits_reset_ = log_ && leads() && lacks_reset();
+    if (!awaits_reset_) return;
+    REACHED("copy-fails-over");
+    const WallTime now = storage_->ports->clock.wall_now();
+    const auto write = [&](const Bytes& batch) {
+        return append_validated(record::trusted(batch), log::AppendOrigin::coordinator, now)
+                   .error == ErrorCode::none;
+    };
+    for (const log::ActiveProducer& producer : log_->active_producers()) {
+        if (!producer.transaction_start || SABOTAGED("fail-over-aborts-nothing")) continue;
+        storage_->log->info("a fail-over aborts a transaction",
+                            {{"topic", topic_name()},
+                             {"partition", id_.partition},
+                             {"producer", producer.producer},
+                             {"first_offset", *producer.transaction_start}});
+        if (!write(record::end_transaction_marker(record::ControlRecordType::abort,
+                                                  producer.producer, producer.epoch,
+                                                  fail_over_coordinator_epoch, now)))
+            return;
+    }
+    awaits_reset_ = !write(record::producer_reset_batch(now));
+}
+
+}  // namespace pabal::runtime
