@@ -22,6 +22,7 @@ if TYPE_CHECKING:
         errors,
         explore,
         faults,
+        links,
         registry,
         schemas,
         serializers,
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from pabal.consumer import Consumer
     from pabal.faults import Fault
     from pabal.group import Group
+    from pabal.links import Link
     from pabal.producer import Producer, RecordMetadata
     from pabal.records import Record, TopicPartition
     from pabal.simulation import InvariantViolated, Simulation, SimulationResult
@@ -51,6 +53,7 @@ __all__ = [
     "Fault",
     "Group",
     "InvariantViolated",
+    "Link",
     "PartitionState",
     "Producer",
     "Rack",
@@ -69,6 +72,7 @@ __all__ = [
     "errors",
     "explore",
     "faults",
+    "links",
     "registry",
     "schemas",
     "serializers",
@@ -89,6 +93,7 @@ _ORIGINS = {
     "Fault": "pabal.faults",
     "Group": "pabal.group",
     "InvariantViolated": "pabal.simulation",
+    "Link": "pabal.links",
     "PartitionState": "pabal.cluster",
     "Producer": "pabal.producer",
     "Rack": "pabal.cluster",

@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from types import TracebackType
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from pabal import _core, ending
 from pabal.acls import Acl, AclFilter
@@ -64,6 +64,8 @@ from pabal.reset import Place
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
+    from pabal.links import Link
+    from pabal.links.session import Site
     from pabal.settings import AdminSettings
 
 __all__ = [
@@ -132,6 +134,7 @@ class Admin(SecurityAdmin):
         options = resolve("Admin", ADMIN, config)
         self._call_seconds = options["default_api_timeout_ms"] / 1000
         self._bootstrap = bootstrap_text(bootstrap_servers)
+        self._given = {**config, "bootstrap_servers": bootstrap_servers}
         self._closed = False
         self._security = ClientSecurity(bootstrap_servers, config)
         self._core = _core.Admin(
@@ -614,6 +617,69 @@ class Admin(SecurityAdmin):
         limit = self._limit(timeout)
         for topic, indexes in _by_topic(partitions).items():
             self._core.delete_offsets(text(group_id, "group_id"), topic, indexes, limit)
+
+    def create_link(
+        self,
+        name: str,
+        source: str | Sequence[str],
+        *,
+        topics: str | Iterable[str] = ".*",
+        groups: str | Iterable[str] = (),
+        source_config: Mapping[str, Any] | None = None,
+        throttle: int | None = None,
+        timeout: Duration | None = None,
+    ) -> Link:
+        """Let this pabal cluster copy topics from another one, or from Apache Kafka.
+
+        Parameters
+        ----------
+        name : str
+            Of the link: letters, digits, hyphens and underscores.
+        source : str or list of str
+            ``host:port`` of some brokers of the source, as this cluster's brokers reach them.
+        topics, groups : str or list of str
+            Regular expressions for whole names, also of topics and groups that are created later.
+        source_config : mapping, optional
+            A client's settings for TLS and the login at the source.
+        throttle : int, optional
+            The bytes per second that each broker may copy.
+
+        Raises
+        ------
+        pabal.links.LinkError
+            If the brokers cannot use the source, or one of its topics has the name of another
+            topic here. Nothing has changed then.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster() as tokyo, tokyo.admin() as admin:
+        ...     admin.create_link("seoul", cluster.bootstrap_servers, topics="orders.*")
+        <pabal.Link seoul>
+        """
+        from pabal.links.link import create_link
+        from pabal.links.session import Site
+
+        site = Site.of(source, source_config or {})
+        return create_link(self._site(), site, name, topics, groups, throttle, self._limit(timeout))
+
+    def links(self, *, timeout: Duration | None = None) -> dict[str, Link]:
+        """Return the links by which this cluster copies from others, by name.
+
+        Examples
+        --------
+        >>> with cluster.admin() as admin:
+        ...     admin.links()
+        {}
+        """
+        from pabal.links.link import list_links
+
+        return list_links(self._site(), self._limit(timeout))
+
+    def _site(self) -> Site:
+        from pabal.links.session import Site
+
+        return Site.of(self._given["bootstrap_servers"], self._given)
 
     def close(self) -> None:
         """Close the client. Closing it again has no effect."""

@@ -33,6 +33,7 @@ _APIS = {
     "AlterClientQuotas": _Api("managing quotas", "2.6", "ALTER_CONFIGS on the cluster"),
     "DescribeUserScramCredentials": _Api("managing users", "2.7", "DESCRIBE on the cluster"),
     "AlterUserScramCredentials": _Api("managing users", "2.7", "ALTER on the cluster"),
+    "IncrementalAlterConfigs": _Api("changing single settings", "2.3"),
     "LeaveGroup": _Api("removing members", "2.4", lowest_version=3),
     "InitProducerId": _Api("fencing producers", "0.11"),
     "StreamsGroupHeartbeat": _Api("streams groups", "4.1"),

@@ -16,7 +16,7 @@ from pabal import _core
 from pabal.client_config import SECURITY, bootstrap_protocol, checked_value
 from pabal.properties import property_text, read_properties
 
-__all__ = ["ClientSecurity", "with_defaults"]
+__all__ = ["ClientSecurity", "broker_settings", "with_defaults"]
 
 _Settings = dict[str, Any]
 
@@ -97,6 +97,20 @@ class ClientSecurity:
         """Stop renewing tokens."""
         if self._stop is not None:
             self._stop()
+
+
+def broker_settings(servers: object, given: Mapping[str, object]) -> dict[str, str]:
+    """Return a client's settings under Java's names, for brokers that are to connect as it does.
+
+    Examples
+    --------
+    >>> broker_settings("SSL://seoul:9093", {})
+    {'security.protocol': 'SSL'}
+    """
+    settings = _in_effect(_collected(servers, given))
+    if settings.keys() & _CALLBACKS:
+        raise ValueError(f"brokers cannot call a token callback: give them {_TOKEN_ENDPOINT}")
+    return _for_the_core(settings)
 
 
 def with_defaults(given: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:

@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import html
-from collections.abc import Iterable, Sequence
+import sys
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
+
+from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -18,6 +22,7 @@ __all__ = [
     "percent",
     "plot_axes",
     "printable",
+    "progress_line",
     "rich_table",
     "size_text",
     "text_table",
@@ -27,6 +32,7 @@ __all__ = [
 COLORS = ("#0072B2", "#E69F00", "#009E73", "#CC79A7", "#56B4E9", "#D55E00", "#F0E442")
 WARNING_COLOR = "#D55E00"
 _BAR_PIXELS = 200
+_BAR_CHARACTERS = 30
 
 
 def html_table(
@@ -132,6 +138,34 @@ def percent(share: float) -> str:
     """
     rounded = f"{share:.0%}"
     return {"0%": "<1%", "100%": ">99%"}.get(rounded, rounded) if 0 < share < 1 else rounded
+
+
+@contextmanager
+def progress_line() -> Iterator[Callable[[float, str], None]]:
+    """Yield a function that shows a share and a text in one line of a terminal or notebook.
+
+    Work that takes only a moment shows nothing.
+
+    Examples
+    --------
+    >>> with progress_line() as show:
+    ...     show(0.5, "3 of 6 partitions")
+    """
+    is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
+    due, width = monotonic() + 0.5, 0
+
+    def show(share: float, text: str) -> None:
+        nonlocal due, width
+        if is_watched and monotonic() >= due:
+            line = f"{'█' * round(_BAR_CHARACTERS * share):░<{_BAR_CHARACTERS}} {text}"
+            print(f"\r{line:{width}}", end="", file=sys.stderr, flush=True)
+            due, width = monotonic() + 0.25, max(width, len(line))
+
+    try:
+        yield show
+    finally:
+        if width:
+            print(f"\r{'':{width}}\r", end="", file=sys.stderr, flush=True)
 
 
 def legend_below(axes: Axes) -> None:

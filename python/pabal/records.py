@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
+import base64
+from typing import Any
+
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.display import html_table
 from pabal.plurals import counted
 
-__all__ = ["ArrowBatch", "OffsetAndMetadata", "Record", "TopicPartition", "batch_table"]
+__all__ = [
+    "ArrowBatch",
+    "OffsetAndMetadata",
+    "Record",
+    "TopicPartition",
+    "batch_table",
+    "json_of_bytes",
+    "json_of_record",
+]
 
 _ROWS_SHOWN = 10
 _TEXT_SHOWN = 60
@@ -54,3 +65,32 @@ def batch_table(batch: ArrowBatch) -> str:
     )
     more = len(batch) - _ROWS_SHOWN
     return f"{table}<p>and {more:,} more</p>" if more > 0 else table
+
+
+def json_of_record(record: Record) -> dict[str, Any]:
+    """A record as a JSON object, which ``pabal produce --format json`` reads back."""
+    return {
+        "topic": record.topic,
+        "partition": record.partition,
+        "offset": record.offset,
+        "timestamp": record.timestamp,
+        "key": json_of_bytes(record.key),
+        "value": json_of_bytes(record.value),
+        "headers": [[name, json_of_bytes(value)] for name, value in record.headers],
+    }
+
+
+def json_of_bytes(data: bytes | None) -> object:
+    """UTF-8 as text, other bytes as ``{"base64": …}``.
+
+    Examples
+    --------
+    >>> json_of_bytes(b"tea"), json_of_bytes(b"\\xff")
+    ('tea', {'base64': '/w=='})
+    """
+    if data is None:
+        return None
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return {"base64": base64.b64encode(data).decode()}

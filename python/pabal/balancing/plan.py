@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import sys
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -16,7 +15,7 @@ from pabal.balancing.planner import plan_replicas
 from pabal.balancing.state import CORDON, ClusterState, read_state
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import TopicPartition
-from pabal.display import html_table, size_text, text_table
+from pabal.display import html_table, progress_line, size_text, text_table
 from pabal.duration import Duration, seconds
 from pabal.errors import PabalError
 from pabal.plurals import counted
@@ -31,7 +30,6 @@ DEFAULT_THROTTLE = 50_000_000
 _MOVES_SHOWN = 20
 _MOST_REPLICAS = 32_767
 _NOTICEABLE_BYTES = 1 << 20  # Less is copied before a producer has tried again.
-_BAR_WIDTH = 30
 _SETTLING_SECONDS = 10.0
 _BROKER_COLUMNS = ("broker", "rack", "replicas", "leaders", "size")
 _MOVE_COLUMNS = ("partition", "from", "to", "copies")
@@ -330,23 +328,14 @@ def _cordon(admin: Admin, broker: int, undo: ExitStack) -> None:
 @contextmanager
 def _bar() -> Iterator[Callable[[Progress], None]]:
     """Show progress in one line of a terminal or notebook, once the moves take a moment."""
-    is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
-    due, width = monotonic() + 0.5, 0
+    with progress_line() as draw:
 
-    def show(progress: Progress) -> None:
-        nonlocal due, width
-        if is_watched and monotonic() >= due:
+        def show(progress: Progress) -> None:
             moved, moves, copied, total = progress
-            done = round(_BAR_WIDTH * (copied / total if total else moved / max(moves, 1)))
-            line = (
-                f"{'█' * done:░<{_BAR_WIDTH}} {moved} of {counted(moves, 'partition')}, "
-                f"{size_text(copied)} of {size_text(total)}"
+            draw(
+                copied / total if total else moved / max(moves, 1),
+                f"{moved} of {counted(moves, 'partition')}, "
+                f"{size_text(copied)} of {size_text(total)}",
             )
-            print(f"\r{line:{width}}", end="", file=sys.stderr, flush=True)
-            due, width = monotonic() + 0.25, max(width, len(line))
 
-    try:
         yield show
-    finally:
-        if width:
-            print(f"\r{'':{width}}\r", end="", file=sys.stderr, flush=True)

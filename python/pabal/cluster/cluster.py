@@ -17,6 +17,7 @@ from pabal.cluster.defaults import default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
 from pabal.cluster.keyring import Keyring
 from pabal.cluster.layout import Layout, Ports
+from pabal.cluster.linking import ClusterLinking
 from pabal.cluster.network import BrokerNetwork
 from pabal.cluster.overview import overview_html
 from pabal.cluster.process import ServerProcess
@@ -46,7 +47,7 @@ __all__ = ["Cluster"]
 T = TypeVar("T")
 
 
-class Cluster(ClusterClients, ClusterResizing, FaultInjection):
+class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
     Parameters

@@ -5,14 +5,12 @@ from __future__ import annotations
 import base64
 import json
 import re
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal.command.parser import did_you_mean
+from pabal.records import json_of_bytes, json_of_record
 from pabal.rows.file_rows import strict_json
 from pabal.rows.json_values import to_json
-
-if TYPE_CHECKING:
-    from pabal.records import Record
 
 __all__ = ["json_of_bytes", "json_of_record", "record_of"]
 
@@ -114,32 +112,3 @@ def _bytes_of(value: Any) -> bytes | None:
 def _respelled(match: re.Match[str]) -> str:
     """A token as `json.dumps` writes it. With other bytes, a key would change its partition."""
     return f"{match[0]} " if len(match[0]) == 1 else json.dumps(json.loads(match[0]))
-
-
-def json_of_record(record: Record) -> dict[str, Any]:
-    """A record as a JSON object, which `record_of` reads back."""
-    return {
-        "topic": record.topic,
-        "partition": record.partition,
-        "offset": record.offset,
-        "timestamp": record.timestamp,
-        "key": json_of_bytes(record.key),
-        "value": json_of_bytes(record.value),
-        "headers": [[name, json_of_bytes(value)] for name, value in record.headers],
-    }
-
-
-def json_of_bytes(data: bytes | None) -> object:
-    """UTF-8 as text, other bytes as ``{"base64": …}``.
-
-    Examples
-    --------
-    >>> json_of_bytes(b"tea"), json_of_bytes(b"\\xff")
-    ('tea', {'base64': '/w=='})
-    """
-    if data is None:
-        return None
-    try:
-        return data.decode()
-    except UnicodeDecodeError:
-        return {"base64": base64.b64encode(data).decode()}

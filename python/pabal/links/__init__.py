@@ -1,0 +1,26 @@
+"""Links, which copy topics and group offsets from another cluster, and the ways to move over.
+
+`pabal.Cluster.link`, `pabal.Admin.create_link` and ``pabal link`` return or use a `Link`.
+"""
+
+from pabal.links.link import Link
+from pabal.links.reports import (
+    AbortedTransaction,
+    FailOver,
+    Lag,
+    LinkStatus,
+    LostRecords,
+    PartitionLag,
+)
+from pabal.links.session import LinkError
+
+__all__ = [
+    "AbortedTransaction",
+    "FailOver",
+    "Lag",
+    "Link",
+    "LinkError",
+    "LinkStatus",
+    "LostRecords",
+    "PartitionLag",
+]

@@ -1,0 +1,142 @@
+"""Creates a link, or changes its source. The brokers try the source before anything is copied."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from pabal import _core
+from pabal.arguments import items, text
+from pabal.client_config import bootstrap_text
+from pabal.client_security import broker_settings
+from pabal.errors import InvalidRegularExpressionError
+from pabal.links.session import Changes, LinkError, Session, listed
+from pabal.links.survey import Survey, survey
+from pabal.real_time import monotonic
+
+__all__ = ["Patterns", "change_link", "link_name", "new_link", "pattern_of", "source_settings"]
+
+Patterns = str | Iterable[str]
+
+_LONGEST_VALUE = 32_000
+# Files that the brokers get as text, because they may run on other machines.
+_TEXT_OF_FILE = {
+    "ssl.truststore.location": "ssl.truststore.certificates",
+    "ssl.certificate.location": "ssl.keystore.certificate.chain",
+    "ssl.key.location": "ssl.keystore.key",
+}
+
+
+def link_name(name: object) -> str:
+    """The name, if it is valid.
+
+    Examples
+    --------
+    >>> link_name("seoul")
+    'seoul'
+    """
+    if not re.fullmatch(r"[A-Za-z0-9_-]{1,249}", given := text(name, "name")):
+        raise ValueError(f"a link's name has only letters, digits, '-' and '_', unlike {given!r}")
+    return given
+
+
+def pattern_of(patterns: Patterns, name: str) -> str:
+    """One regular expression for all of ``patterns``.
+
+    Examples
+    --------
+    >>> pattern_of(["orders.*", "(?i)payments"], "topics")
+    'orders.*|(?:(?i)payments)'
+    """
+    parts = [patterns] if isinstance(patterns, str) else items(patterns, name)
+    for part in parts:
+        try:
+            _core.check_topic_pattern(text(part, f"a pattern of {name}"))
+        except InvalidRegularExpressionError as error:
+            reason = str(error).rpartition("expression: ")[2].rstrip(".")
+            hint = "; for all, write '.*'" if part.startswith("*") else ""
+            raise ValueError(
+                f"{name}: {part!r} is not a regular expression: {reason}{hint}"
+            ) from None
+    joined = "|".join(f"(?:{part})" if "(?" in part or r"\Q" in part else part for part in parts)
+    if len(joined.encode()) > _LONGEST_VALUE:
+        raise ValueError(f"the patterns of {name} have more than {_LONGEST_VALUE:,} bytes together")
+    return joined
+
+
+def source_settings(client: Mapping[str, Any]) -> dict[str, str]:
+    """The settings of a link for a source that a client reaches with these keyword arguments."""
+    servers = client["bootstrap_servers"]
+    settings = broker_settings(servers, client)
+    for location in settings.keys() & _TEXT_OF_FILE:
+        path = Path(settings[location])
+        content = path.read_bytes() if path.is_file() else b""
+        if b"-----BEGIN" in content and len(content) <= _LONGEST_VALUE:
+            settings[_TEXT_OF_FILE[location]] = content.decode(errors="replace")
+            del settings[location]
+    return {"bootstrap.servers": bootstrap_text(servers), **settings}
+
+
+@contextmanager
+def new_link(session: Session, name: str, settings: Changes) -> Iterator[Survey]:
+    """Create a link that only looks at its source, and yield what the brokers find there.
+
+    It copies once it has a ``cluster.id``. If the block raises, the link is removed again.
+    """
+    if not survey(session).is_pabal:
+        raise LinkError("only a pabal cluster can be the copy of a link; this one has no links")
+    if name in session.links():
+        raise LinkError(f"the cluster already has a link {name}: choose another name")
+    try:
+        session.alter_link(name, settings)
+        found = _tried(session, name)
+        if found.sources(name)[0].text("cluster.id") == session.admin.describe_cluster()[0]:
+            raise LinkError("the source of a link must be another cluster, but it is this one")
+        if problems := [str(one) for one in found.findings.get(name, ()) if one.kind == "problem"]:
+            raise LinkError(f"cannot copy {listed(problems)}; change the patterns or the topics")
+        yield found
+    except BaseException:
+        session.alter_link(name, dict.fromkeys([*settings, "cluster.id"]))
+        raise
+
+
+def _tried(session: Session, name: str) -> Survey:
+    """Wait until every broker has reached the source."""
+    began, found = monotonic(), Survey()
+
+    def missing() -> list[str]:
+        nonlocal found
+        found = survey(session)
+        sources = found.sources(name)
+        for source in sources:
+            if source.text("problem") and source.is_after("failed", began):
+                raise LinkError(f"the brokers cannot use the source: {source.text('problem')}")
+        has_all = len(sources) == len(found.brokers) and found.has_checked(name, began)
+        is_heard = has_all and all(one.is_after("heard", began) for one in sources)
+        return [] if is_heard else ["it does not answer"]
+
+    session.wait("the brokers did not reach the source", missing)
+    return found
+
+
+def change_link(
+    session: Session, name: str, changes: Changes, source: Mapping[str, str] | None
+) -> None:
+    """Change settings of a link. A new way to the source is tried first."""
+    current = session.link(name)
+    if source is not None:
+        # A link of its own tries them, because the old secrets cannot be read and set back.
+        trial = f"{name[:200]}-trial-{int(monotonic() * 1000)}"
+        with new_link(session, trial, source) as found:
+            found_id = found.sources(trial)[0].text("cluster.id")
+        session.alter_link(trial, dict.fromkeys(source))
+        if found_id != current.get("cluster.id"):
+            raise LinkError(
+                f"link {name} was made for cluster {current.get('cluster.id')}, not for {found_id}"
+            )
+        old = [key for key in current if key.startswith(("ssl.", "sasl.", "security."))]
+        changes = {**dict.fromkeys(old), **source, **changes}
+    session.alter_link(name, changes)

@@ -1,0 +1,164 @@
+"""Cuts the end off logs that a link is to overwrite, after saving the records there."""
+
+from __future__ import annotations
+
+import filecmp
+import json
+import os
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import closing
+from pathlib import Path
+from typing import NamedTuple
+
+from pabal.descriptions import TopicPartition
+from pabal.errors import GroupIdNotFoundError
+from pabal.links.reports import LostRecords
+from pabal.links.session import LinkError, Session, listed
+from pabal.links.survey import Survey, name_of, survey
+from pabal.real_time import monotonic
+from pabal.records import Record, json_of_record
+
+__all__ = ["CONSENT", "Cut", "consents", "read", "rewinds", "save", "settle"]
+
+CONSENT = "pabal.link.consent"
+
+
+class Cut(NamedTuple):
+    """The offsets of a partition that are given up: from ``start`` to before ``end``."""
+
+    start: int
+    end: int
+
+
+def consents(cuts: Mapping[TopicPartition, Cut]) -> dict[str, str]:
+    """The value of `CONSENT` for each topic.
+
+    Examples
+    --------
+    >>> consents({TopicPartition("orders", 2): Cut(100, 120)})
+    {'orders': '2:100:120'}
+    """
+    parts: dict[str, list[str]] = {}
+    for (topic, index), cut in cuts.items():
+        parts.setdefault(topic, []).append(f"{index}:{cut.start}:{cut.end}")
+    return {topic: ",".join(entries) for topic, entries in parts.items()}
+
+
+def read(session: Session, partition: TopicPartition, cut: Cut) -> Iterator[Record]:
+    """The committed records within ``cut``. The time limit counts from the last progress."""
+    if cut.start >= cut.end:
+        return
+    with closing(session.consumer()) as consumer:
+        consumer.assign([partition])
+        position = max(cut.start, consumer.beginning_offsets(partition)[partition])
+        consumer.seek(partition, position)
+        while position < cut.end:
+            yield from (record for record in consumer.poll(0.02) if record.offset < cut.end)
+            if (reached := consumer.position(partition)) > position:
+                position, session.deadline = reached, monotonic() + session.timeout
+            elif monotonic() > session.deadline:
+                raise TimeoutError(
+                    f"{name_of(partition)} cannot be read beyond offset {position}: a transaction "
+                    "may still be open there"
+                )
+
+
+def save(
+    records: Mapping[TopicPartition, Iterable[Record]], folder: str | os.PathLike[str] | None
+) -> LostRecords:
+    """Count the records and, with a ``folder``, write them there durably."""
+    counts, files = {}, []
+    for partition, lost in records.items():
+        if folder is None:
+            count = sum(1 for _ in lost)
+        else:
+            count, file = _write(Path(folder), partition, lost)
+            files += [file] if file else []
+        if count:
+            counts[partition] = count
+    return LostRecords(counts, tuple(files))
+
+
+def _write(
+    folder: Path, partition: TopicPartition, records: Iterable[Record]
+) -> tuple[int, Path | None]:
+    folder.mkdir(parents=True, exist_ok=True)
+    draft = folder / f".{os.getpid()}.part"
+    count, first, last = 0, -1, -1
+    try:
+        with draft.open("w", encoding="utf-8") as file:
+            for record in records:
+                print(json.dumps(json_of_record(record), ensure_ascii=False), file=file)
+                count, first, last = count + 1, first if count else record.offset, record.offset
+            file.flush()
+            os.fsync(file.fileno())
+        if not count:
+            return 0, None
+        path = folder / f"{name_of(partition)[-200:]}.{first}-{last}.jsonl"
+        # An interrupted run has written the same file.
+        if path.exists() and not filecmp.cmp(draft, path, shallow=False):
+            raise FileExistsError(f"{path} has other records: save to another folder")
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+    return count, path
+
+
+def rewinds(
+    session: Session, cuts: Mapping[TopicPartition, Cut]
+) -> dict[str, list[tuple[str, int, int]]]:
+    """The offsets that groups must go back to, since later ones will mean other records.
+
+    Raises
+    ------
+    LinkError
+        If a group that reads these partitions has members.
+    """
+    starts = {partition: cut.start for partition, cut in cuts.items() if cut.start < cut.end}
+    found: dict[str, list[tuple[str, int, int]]] = {}
+    running = []
+    for group, *_ in session.admin.list_groups(session.left) if starts else ():
+        try:
+            committed = session.admin.committed_offsets(group, session.left)
+            members = session.admin.describe_group(group, session.left)[-1]
+        except GroupIdNotFoundError:
+            continue
+        offsets = {TopicPartition(topic, index): at for topic, index, at in committed}
+        assigned = {TopicPartition(*one) for member in members for one in member[-1]}
+        if members and starts.keys() & (offsets.keys() | assigned):
+            running.append(group)
+        if back := [(*one, starts[one]) for one in starts if offsets.get(one, -1) > starts[one]]:
+            found[group] = back
+    if running:
+        raise LinkError(
+            f"the logs cannot be cut while these groups read them: {listed(running, ', ')}; stop "
+            "their members, or wait until they have timed out"
+        )
+    return found
+
+
+def settle(session: Session, topics: Collection[str], cuts: Collection[TopicPartition]) -> Survey:
+    """Wait until each partition agrees with its source or has stopped anew; end the consents."""
+    found = Survey()
+
+    def missing() -> list[str]:
+        nonlocal found
+        found = survey(session)
+        reasons = []
+        for partition, entry in found.of(topics):
+            if entry is None or entry.text("state") != "copying":
+                reasons.append(f"{name_of(partition)} has no leader that copies")
+            elif partition in cuts and "consent" not in entry.values:
+                reasons.append(f"{name_of(partition)} does not know the consent yet")
+            elif entry.text("agreed") != "true" and not entry.text("stop"):
+                reasons.append(f"{name_of(partition)} is not compared with the source yet")
+        return reasons
+
+    session.wait("the copies did not go on", missing)
+    session.alter_topics({topic: {CONSENT: None} for topic in topics}, {})
+    return found

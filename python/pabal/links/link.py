@@ -1,0 +1,480 @@
+"""A link between two clusters, as seen from the one that holds the copies."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from itertools import chain
+from typing import TYPE_CHECKING, Any
+
+from pabal.arguments import Connected, flag, items, text, whole
+from pabal.duration import Duration, seconds
+from pabal.errors import PabalError
+from pabal.links import switching
+from pabal.links.creation import (
+    Patterns,
+    change_link,
+    link_name,
+    new_link,
+    pattern_of,
+    source_settings,
+)
+from pabal.links.cutting import save, settle
+from pabal.links.lag import await_sync, status_of
+from pabal.links.reports import FailOver, LinkStatus, LostRecords
+from pabal.links.resumption import copy_again, end_stops
+from pabal.links.session import LinkError, Session, Site, listed
+from pabal.links.survey import COPY_STATES, STATE, await_state, survey
+from pabal.links.way_back import WayBack
+
+if TYPE_CHECKING:
+    from pabal.records import Record
+
+__all__ = ["Link", "create_link", "list_links"]
+
+Topics = str | Iterable[str] | None
+Folder = str | os.PathLike[str] | None
+
+_TIMEOUT = 30.0
+_PATIENCE = 1.0
+
+
+def create_link(
+    home: Site,
+    source: Site,
+    name: str,
+    topics: Patterns,
+    groups: Patterns,
+    throttle: int | None,
+    timeout: float,
+) -> Link:
+    """Create a link once the brokers have tried its source."""
+    settings = {"topics": pattern_of(topics, "topics"), "groups": pattern_of(groups, "groups")}
+    if not settings["topics"]:
+        raise ValueError("topics must have a pattern; for all, write '.*'")
+    if throttle is not None:
+        settings["bytes.per.second"] = str(whole(throttle, "throttle", 1))
+    settings |= source_settings(source.link_settings())
+    with home.session(timeout) as session, new_link(session, link_name(name), settings) as found:
+        session.alter_link(name, {"cluster.id": found.sources(name)[0].text("cluster.id")})
+    return Link(name, home, source)
+
+
+def list_links(home: Site, timeout: float) -> dict[str, Link]:
+    """The links of a cluster by name."""
+    with home.session(timeout) as session:
+        return {name: Link(name, home, None) for name in sorted(session.links())}
+
+
+class Link(Connected):
+    """Copies topics from a source cluster: the same bytes at the same offsets.
+
+    The brokers do the work, so a link goes on when this object is gone. Methods that take
+    ``topics`` act on these topics only, given by name; by default on the whole link.
+
+    Attributes
+    ----------
+    name : str
+    lost : LostRecords
+        What `reverse` has cut off, on the link that it returns.
+
+    Examples
+    --------
+    >>> import pabal
+    >>> _ = producer.send("orders", b"tea").result()
+    >>> with pabal.Cluster() as tokyo:
+    ...     link = tokyo.link(cluster, topics="orders")
+    ...     link.wait_until_in_sync()
+    ...     print(link.promote().missing)
+    none
+    """
+
+    def __init__(self, name: str, home: Site, source: Site | None) -> None:
+        self.name = name
+        self.lost = LostRecords()
+        self._home = home
+        self._source = source
+        self._line_faults: list[Callable[[], None]] = []
+
+    def status(self, *, patience: Duration = _PATIENCE, timeout: Duration = _TIMEOUT) -> LinkStatus:
+        """The state, the lag and the problems.
+
+        Parameters
+        ----------
+        patience : timedelta or float
+            How long to wait for news from the source. After that, the lag is a lower bound.
+        """
+        with self._session(timeout) as session:
+            return status_of(session, self.name, seconds(patience, "patience"))
+
+    def wait_until_in_sync(self, topics: Topics = None, *, timeout: Duration = _TIMEOUT) -> None:
+        """Return when this cluster has the topics, records and group offsets of the call's moment.
+
+        Raises
+        ------
+        LinkError
+            If that needs you: a partition has stopped, the link is paused, a name is taken.
+        TimeoutError
+            If it takes too long. The message says what is behind.
+        """
+        with self._session(timeout) as session:
+            if session.link(self.name).get("paused") == "true" and topics is None:
+                raise LinkError(f"link {self.name} is paused or has failed over")
+            names = None if topics is None else _names(topics)
+            found = await_sync(session, self.name, names)
+            self._check_among(names or (), found.topics_of(self.name, COPY_STATES), "copy")
+
+    def alter(
+        self,
+        *,
+        topics: Patterns | None = None,
+        groups: Patterns | None = None,
+        throttle: int | None = None,
+        source: str | Sequence[str] | None = None,
+        source_config: Mapping[str, Any] | None = None,
+        timeout: Duration = _TIMEOUT,
+    ) -> None:
+        """Change what is given. Copies go on even if they no longer match ``topics``.
+
+        Parameters
+        ----------
+        throttle : int, optional
+            Bytes per second for each broker; 0 for no limit.
+        source, source_config : optional
+            New addresses or a new login of the same cluster, which replace all earlier security
+            settings. The brokers try them first.
+        """
+        changes: dict[str, str | None] = {}
+        for key, patterns in (("topics", topics), ("groups", groups)):
+            if patterns is not None:
+                changes[key] = pattern_of(patterns, key)
+        if throttle is not None:
+            changes["bytes.per.second"] = str(throttle) if whole(throttle, "throttle") else None
+        with self._session(timeout) as session:
+            site = None
+            if source is not None or source_config is not None:
+                servers = source or session.link(self.name)["bootstrap.servers"]
+                site = Site.of(servers, source_config or {})
+            elif not changes:
+                raise TypeError("alter() needs something to change")
+            change_link(session, self.name, changes, site and source_settings(site.link_settings()))
+        if site is not None and (self._source is None or self._source.disturb is None):
+            self._source = site
+
+    def pause(self, topics: Topics = None, *, timeout: Duration = _TIMEOUT) -> None:
+        """Stop copying until `resume`. The copies stay readable, and the lag is still measured."""
+        with self._session(timeout) as session:
+            names = self._chosen(session, topics, COPY_STATES)
+            if topics is None:
+                session.alter_link(self.name, {"paused": "true"})
+            session.alter_topics({topic: {STATE: "paused"} for topic in names}, {})
+            await_state(session, names, "paused", is_idle=False)
+
+    def resume(
+        self,
+        topics: Topics = None,
+        *,
+        truncate: bool = False,
+        skip: bool = False,
+        save_to: Folder = None,
+        timeout: Duration = _TIMEOUT,
+    ) -> LostRecords:
+        """Go on copying, and return what was cut off for that.
+
+        A copy that was deleted here is created anew if ``topics`` names it.
+
+        Parameters
+        ----------
+        truncate : bool
+            Cut off the records that the source no longer has. A compacted topic that may have
+            missed deletions is copied again.
+        skip : bool
+            Go on although the source has deleted records or tombstones that the copy lacks.
+        save_to : path, optional
+            A folder for the records that ``truncate`` cuts off.
+
+        Raises
+        ------
+        LinkError
+            If a partition has stopped and needs one of the two.
+        """
+        truncate, skip = flag(truncate, "truncate"), flag(skip, "skip")
+        with self._session(timeout) as session:
+            settings = session.link(self.name)
+            named = [] if topics is None else _names(topics)
+            deleted = [topic for topic in named if f"deleted.{topic}" in settings]
+            others = None if topics is None else [one for one in named if one not in deleted]
+            names = self._chosen(session, others, COPY_STATES)
+            if deleted:
+                copy_again(session, self.name, deleted)
+            if topics is None:
+                session.alter_link(self.name, {"paused": None})
+            session.alter_topics({topic: {STATE: "copying"} for topic in names}, {})
+            if truncate or skip:
+                found = settle(session, names, ())
+            else:
+                found = await_state(session, names, "copying", is_idle=False)
+            return end_stops(
+                session, self.name, found, names, truncate=truncate, skip=skip, save_to=save_to
+            )
+
+    def fail_over(
+        self, topics: Topics = None, *, dry_run: bool = False, timeout: Duration = _TIMEOUT
+    ) -> FailOver:
+        """Accept writes here at once, because the source is lost. Open transactions are aborted.
+
+        Parameters
+        ----------
+        dry_run : bool
+            Only report what would be missing.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with pabal.Cluster() as tokyo:
+        ...     link = tokyo.link(cluster, topics="orders")
+        ...     link.wait_until_in_sync()
+        ...     link.fail_over().topics
+        ('orders',)
+        """
+        with self._session(timeout) as session:
+            names = self._copies(session, topics)
+            if flag(dry_run, "dry_run"):
+                return switching.preview(session, self.name, names, _PATIENCE)
+            return switching.fail_over(session, self.name, names, is_all=topics is None)
+
+    def promote(
+        self,
+        topics: Topics = None,
+        *,
+        writers_stopped: bool = False,
+        source_config: Mapping[str, Any] | None = None,
+        dry_run: bool = False,
+        timeout: Duration = _TIMEOUT,
+    ) -> FailOver:
+        """Move the writes here and lose nothing: seal the source, copy the rest, accept writes.
+
+        If that fails before the last step, the source accepts writes again.
+
+        Parameters
+        ----------
+        writers_stopped : bool
+            Your word that nothing writes to the source any more, which is then not sealed. Apache
+            Kafka cannot be. The promotion is refused if the source grows within a second.
+        source_config : mapping, optional
+            A client's security settings for the source, if this object was not created with them.
+        dry_run : bool
+            Only check that the source can be sealed, and report the lag.
+        """
+        with self._session(timeout) as session:
+            if flag(dry_run, "dry_run") or topics is not None:
+                names = self._copies(session, topics)
+            else:
+                names = []
+            if flag(writers_stopped, "writers_stopped"):
+                return self._promote(session, None, names, is_all=topics is None, dry_run=dry_run)
+            with self._source_session(session, source_config) as source:
+                if not survey(source).is_pabal:
+                    raise LinkError(
+                        "the source is not a pabal cluster and cannot be sealed: stop its writers, "
+                        "and say so with writers_stopped"
+                    )
+                return self._promote(session, source, names, is_all=topics is None, dry_run=dry_run)
+
+    def _promote(
+        self,
+        session: Session,
+        source: Session | None,
+        names: list[str],
+        *,
+        is_all: bool,
+        dry_run: bool,
+    ) -> FailOver:
+        if dry_run:
+            return switching.preview(session, self.name, names, _PATIENCE)
+        if is_all and session.link(self.name).get("paused") == "true":
+            raise LinkError(f"link {self.name} is paused or has failed over")
+        return switching.promote(session, source, self.name, names, is_all=is_all)
+
+    def lost_records(
+        self,
+        topics: Topics = None,
+        *,
+        source_config: Mapping[str, Any] | None = None,
+        timeout: Duration = _TIMEOUT,
+    ) -> list[Record]:
+        """After `fail_over`, with the old source running again: the records that only it has."""
+        with self._way_back(topics, source_config, timeout) as way:
+            return list(chain.from_iterable(way.lost_records().values()))
+
+    def count_lost(
+        self,
+        topics: Topics = None,
+        *,
+        save_to: Folder = None,
+        source_config: Mapping[str, Any] | None = None,
+        timeout: Duration = _TIMEOUT,
+    ) -> LostRecords:
+        """Count the `lost_records`, and save them if asked, without holding them in memory."""
+        with self._way_back(topics, source_config, timeout) as way:
+            return save(way.lost_records(), save_to)
+
+    def reverse(
+        self,
+        topics: Topics = None,
+        *,
+        save_to: Folder = None,
+        discard: bool = False,
+        name: str | None = None,
+        source_config: Mapping[str, Any] | None = None,
+        timeout: Duration = _TIMEOUT,
+    ) -> Link:
+        """Make the old source the copy of this cluster, and return its link.
+
+        The old source's logs are cut where they differ, and the offsets of its groups are set back
+        to there. The new link logs in here as this object does.
+
+        Parameters
+        ----------
+        save_to : path, optional
+            A folder for the records that only the old source has, one file of JSON lines for each
+            partition.
+        discard : bool
+            Remove them without saving.
+        name : str, optional
+            Of the new link. By default that of the old source's link to this cluster, if it has
+            one, and otherwise this link's name with ``-back``.
+
+        Raises
+        ------
+        LinkError
+            If records would be lost without ``save_to`` or ``discard``, or groups with members
+            still read them. Nothing has changed then.
+        """
+        if flag(discard, "discard") and save_to is not None:
+            raise TypeError("give either save_to or discard")
+        chosen = None if name is None else link_name(name)
+        home = source_settings(self._home.link_settings())
+        with self._way_back(topics, source_config, timeout) as way:
+            found, lost = way.take(chosen, home, save_to, discard=discard)
+            back = Link(found, self._source_site(way.home, source_config), self._home)
+        back.lost = lost
+        return back
+
+    def delete(self, *, timeout: Duration = _TIMEOUT) -> None:
+        """Remove the link. Its topics stay.
+
+        Raises
+        ------
+        pabal.errors.PolicyViolationError
+            If it still has copies: promote them, fail over or delete them first.
+        """
+        with self._session(timeout) as session:
+            session.alter_link(self.name, dict.fromkeys(session.link(self.name)))
+        self.heal()
+
+    def cut(self) -> None:
+        """Cut the line to the source until `heal`, if the copy is a `pabal.Cluster`.
+
+        Clients still reach both clusters.
+        """
+        self._disturb("cut", None)
+
+    def delay(self, duration: Duration) -> None:
+        """Add this many seconds to each round trip to the source; as `cut`."""
+        self._disturb("delay", seconds(duration, "duration"))
+
+    def heal(self) -> None:
+        """End `cut` and `delay`."""
+        while self._line_faults:
+            self._line_faults.pop()()
+
+    def _disturb(self, verb: str, delay: float | None) -> None:
+        if self._home.disturb is None:
+            raise LinkError(f"{verb}() needs a link of a pabal.Cluster")
+        with self._session(_TIMEOUT) as session:
+            addresses = (session.link(self.name)["bootstrap.servers"] or "").split(",")
+            for source in survey(session).sources(self.name):
+                addresses += source.below("broker.").values()
+        ports = {int(address.rpartition(":")[2]) for address in addresses}
+        call = f"links[{self.name!r}].{verb}({'' if delay is None else delay})"
+        self._line_faults.append(self._home.disturb(call, ports, delay))
+
+    def _session(self, timeout: Duration) -> AbstractContextManager[Session]:
+        return self._home.session(seconds(timeout, "timeout"))
+
+    def _source_site(self, session: Session, config: Mapping[str, Any] | None) -> Site:
+        if self._source is not None and config is None:
+            return self._source
+        settings = session.link(self.name)
+        if config is None and settings.get("security.protocol", "PLAINTEXT") != "PLAINTEXT":
+            raise LinkError(
+                "the source is secured: give a client's settings for it as source_config"
+            )
+        return Site.of(settings["bootstrap.servers"], config or {"security_protocol": "PLAINTEXT"})
+
+    @contextmanager
+    def _source_session(
+        self, session: Session, config: Mapping[str, Any] | None
+    ) -> Iterator[Session]:
+        with self._source_site(session, config).session(session.timeout) as source:
+            found, made_for = (
+                source.admin.describe_cluster()[0],
+                session.link(self.name).get("cluster.id"),
+            )
+            if found != made_for:
+                raise LinkError(
+                    f"the source is another cluster now: it has the id {found}, the link was made "
+                    f"for {made_for}"
+                )
+            yield source
+
+    @contextmanager
+    def _way_back(
+        self, topics: Topics, config: Mapping[str, Any] | None, timeout: Duration
+    ) -> Iterator[WayBack]:
+        with self._session(timeout) as session:
+            if not (names := self._chosen(session, topics, ["failed-over"])):
+                raise LinkError(f"no topic of link {self.name} has failed over or been promoted")
+            with self._source_session(session, config) as source:
+                yield WayBack(session, source, self.name, names)
+
+    def _copies(self, session: Session, topics: Topics) -> list[str]:
+        if not (names := self._chosen(session, topics, COPY_STATES)):
+            raise LinkError(
+                f"link {self.name} has no copies: none was made, or all have failed over"
+            )
+        return names
+
+    def _chosen(self, session: Session, topics: Topics, states: Collection[str]) -> list[str]:
+        session.link(self.name)
+        known = survey(session).topics_of(self.name, states)
+        if topics is None:
+            return known
+        names = _names(topics)
+        self._check_among(names, known, "copy" if "copying" in states else "failed-over topic")
+        return names
+
+    def _check_among(self, names: Collection[str], known: Collection[str], what: str) -> None:
+        if unknown := sorted({*names} - {*known}):
+            others = f", only {listed(known, ', ')}" if known else ""
+            raise LinkError(f"link {self.name} has no {what} {unknown[0]}{others}")
+
+    def __repr__(self) -> str:
+        return f"<pabal.Link {self.name}>"
+
+    def __str__(self) -> str:
+        return str(self.status())
+
+    def _repr_html_(self) -> str | None:
+        try:
+            return self.status(timeout=_PATIENCE)._repr_html_()
+        except (PabalError, RuntimeError):
+            return None
+
+
+def _names(topics: str | Iterable[str]) -> list[str]:
+    given = [topics] if isinstance(topics, str) else items(topics, "topics")
+    return sorted({text(topic, "a topic") for topic in given})

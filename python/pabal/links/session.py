@@ -1,0 +1,172 @@
+"""One operation's connection to one of the two clusters of a link."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from pabal import _core
+from pabal.client_config import SECURITY, bootstrap_text
+from pabal.client_security import ClientSecurity
+from pabal.errors import PabalError
+from pabal.properties import CONFIG_RESOURCES, ConfigOperation
+from pabal.real_time import attempts, monotonic, time_until
+
+if TYPE_CHECKING:
+    from pabal.consumer import Consumer
+
+__all__ = ["Changes", "LinkError", "Session", "Site", "listed"]
+
+Changes = Mapping[str, str | None]  # None deletes a setting.
+
+_SHOWN = 5
+_MOST_RECORDS = 5000  # In one request to the controller, which takes twice as many.
+
+
+class LinkError(PabalError):
+    """A link cannot do what was asked. The message says why, and what to do."""
+
+
+def listed(texts: Collection[str], separator: str = "; ") -> str:
+    """The first few texts, and how many more there are.
+
+    Examples
+    --------
+    >>> listed("abcdefg", ", ")
+    'a, b, c, d, e, and 2 more'
+    """
+    more = [f"and {len(texts) - _SHOWN} more"] if len(texts) > _SHOWN else []
+    return separator.join([*[*texts][:_SHOWN], *more])
+
+
+@dataclass(frozen=True)
+class Site:
+    """How to reach a cluster.
+
+    Attributes
+    ----------
+    settings : callable
+        Returns the keyword arguments of a client in this process, with ``bootstrap_servers``.
+    link_settings : callable
+        The same for the brokers of another cluster.
+    disturb : callable, optional
+        Cuts (delay None) or delays the connections of its brokers to some ports, and returns what
+        ends that. Only a `pabal.Cluster` has it.
+    """
+
+    settings: Callable[[], Mapping[str, Any]]
+    link_settings: Callable[[], Mapping[str, Any]]
+    disturb: Callable[[str, Collection[int], float | None], Callable[[], None]] | None = None
+
+    @classmethod
+    def of(cls, servers: object, settings: Mapping[str, Any]) -> Site:
+        """A cluster at these addresses."""
+        given = {**settings, "bootstrap_servers": servers}
+        return cls(lambda: given, lambda: given)
+
+    @contextmanager
+    def session(self, timeout: float) -> Iterator[Session]:
+        """Connect for an operation that may take ``timeout`` seconds."""
+        with ExitStack() as stack:
+            yield Session(self.settings(), timeout, stack)
+
+
+class Session:
+    """The requests that the operations of links share, within one time limit."""
+
+    def __init__(self, settings: Mapping[str, Any], timeout: float, stack: ExitStack) -> None:
+        self.timeout = timeout
+        self.deadline = monotonic() + timeout
+        self._settings = {
+            name: value
+            for name, value in settings.items()
+            if name in SECURITY or name in {"bootstrap_servers", "client_id"}
+        }
+        servers = settings["bootstrap_servers"]
+        self._security = stack.enter_context(closing(ClientSecurity(servers, settings)))
+        self.admin = stack.enter_context(closing(self.connect(bootstrap_text(servers))))
+
+    def connect(self, servers: str) -> _core.Admin:
+        """Another admin client, whose first request goes to ``servers``."""
+        client_id = self._settings.get("client_id", "pabal-admin")
+        return _core.Admin(servers, client_id, credentials=self._security.credentials)
+
+    def consumer(self) -> Consumer:
+        """A consumer of committed records, without a group."""
+        from pabal.consumer import Consumer
+
+        return Consumer(
+            isolation_level="read_committed", auto_offset_reset="earliest", **self._settings
+        )
+
+    def fence(self, transactional_id: str) -> None:
+        """Abort the transaction of this id, as the first one of a new producer does."""
+        from pabal.producer import Producer
+
+        successor = Producer(transactional_id=transactional_id, **self._settings)
+        with successor, successor.transaction():
+            pass
+
+    @property
+    def left(self) -> float:
+        """The time for one request: what is left, but enough to undo something."""
+        return max(time_until(self.deadline), 5.0)
+
+    def wait(self, what: str, missing: Callable[[], Collection[str]]) -> None:
+        """Return when ``missing`` names nothing any more."""
+        reasons: Collection[str] = ()
+        for _ in attempts(self.deadline, 0.002, 0.1):
+            if not (reasons := missing()):
+                return
+        raise TimeoutError(f"{what} within {self.timeout:g} s: {listed(reasons)}")
+
+    def links(self) -> dict[str, dict[str, str | None]]:
+        """The settings of each link, without their prefix. Secrets are None."""
+        links: dict[str, dict[str, str | None]] = {}
+        for name, value, *_ in self.admin.describe_configs(
+            CONFIG_RESOURCES["broker"], "", self.left
+        ):
+            if name.startswith("pabal.link."):
+                link, _, key = name.removeprefix("pabal.link.").partition(".")
+                links.setdefault(link, {})[key] = value
+        return links
+
+    def link(self, name: str) -> dict[str, str | None]:
+        """The settings of a link that must exist."""
+        links = self.links()
+        if name not in links:
+            others = f", only {', '.join(links)}" if links else ""
+            raise LinkError(f"the cluster has no link {name}{others}")
+        return links[name]
+
+    def alter_link(self, name: str, changes: Changes) -> None:
+        """Change settings of a link, all or none."""
+        altered = [
+            ConfigOperation.change(f"pabal.link.{name}.{key}", changes[key]) for key in changes
+        ]
+        self.admin.alter_configs(CONFIG_RESOURCES["broker"], "", altered, self.left)
+
+    def alter_topics(self, changes: Mapping[str, Changes], sizes: Mapping[str, int]) -> None:
+        """Change the settings of topics with these numbers of partitions, in few requests."""
+        from pabal import admin_requests  # Slow to import.
+
+        requests: list[list[dict[str, Any]]] = []
+        room = 0
+        for topic, settings in changes.items():
+            needed = sizes.get(topic, 0) + 10
+            if needed > room:
+                requests.append([])
+                room = _MOST_RECORDS
+            room -= needed
+            configs = [
+                dict(zip(("name", "configOperation", "value"), change, strict=True))
+                for change in map(ConfigOperation.change, settings, settings.values())
+            ]
+            kind = CONFIG_RESOURCES["topic"]
+            requests[-1].append({"resourceType": kind, "resourceName": topic, "configs": configs})
+        for resources in requests:
+            admin_requests.send(
+                self.admin, "IncrementalAlterConfigs", {"resources": resources}, self.left
+            )

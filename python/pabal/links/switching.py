@@ -1,0 +1,173 @@
+"""Moves the writes of topics to their copies: after a loss of the source, or as planned."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+
+from pabal.errors import PabalError
+from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
+from pabal.links.reports import AbortedTransaction, FailOver, Lag
+from pabal.links.session import LinkError, Session, listed
+from pabal.links.survey import COPY_STATES, STATE, Survey, await_state, name_of, survey
+from pabal.real_time import attempts, monotonic
+
+__all__ = ["await_transactions", "fail_over", "preview", "promote", "sealed"]
+
+_QUIET_SECONDS = 1.0  # For this long, a source that cannot be sealed must not grow.
+_LEADER_SECONDS = 2.0  # A fail-over does not wait longer for a report than this.
+
+
+def _report(
+    session: Session, link: str, found: Survey, topics: Collection[str], began: float
+) -> FailOver:
+    partitions = tuple(partition_lags(found, topics, began))
+    aborted = tuple(
+        AbortedTransaction(*partition, int(producer), int(first))
+        for partition, entry in found.of(topics)
+        for producer, first in (entry.below("open.") if entry else {}).items()
+    )
+    problems = problems_of(found, link, partitions)
+    problems += [
+        f"{name_of(partition)} has {more} more open transactions"
+        for partition, entry in found.of(topics)
+        if entry and (more := entry["open"] - len(entry.below("open.")))
+    ]
+    problems += [str(one) for one in found.findings.get(link, ()) if one.kind == "pending"]
+    missing = Lag.total(one.lag for one in partitions)
+    programs = _programs(session, topics)
+    return FailOver(tuple(topics), False, missing, partitions, aborted, programs, tuple(problems))
+
+
+def _programs(session: Session, topics: Collection[str]) -> tuple[str, ...]:
+    """The Streams programs that own some of the topics, or else these topics."""
+    internal = [topic for topic in topics if topic.endswith(("-changelog", "-repartition"))]
+    groups: list[str] = []
+    with suppress(PabalError):
+        groups = (
+            [group for group, *_ in session.admin.list_groups(_LEADER_SECONDS)] if internal else []
+        )
+    owners = (
+        max(
+            (one for one in groups if topic.startswith(f"{one}-")),
+            key=len,
+            default=f"behind {topic}",
+        )
+        for topic in internal
+    )
+    return tuple(sorted(set(owners)))
+
+
+def preview(session: Session, link: str, topics: Collection[str], patience: float) -> FailOver:
+    """What a fail-over would leave behind now."""
+    found, began = fresh_survey(session, link, patience)
+    return replace(_report(session, link, found, topics, began), is_dry_run=True)
+
+
+def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: bool) -> FailOver:
+    """Let the copies accept writes. They pause first, so that the report is that of their ends."""
+    if is_all:
+        session.alter_link(link, {"paused": "true"})
+        topics = survey(session).topics_of(
+            link, COPY_STATES
+        )  # One may have been created meanwhile.
+    session.alter_topics({topic: {STATE: "paused"} for topic in topics}, {})
+    for _ in attempts(monotonic() + _LEADER_SECONDS):
+        found = survey(session)
+        if all(
+            entry and entry.text("state") == "paused" and entry["committed"] == entry["end"]
+            for _, entry in found.of(topics)
+        ):
+            break
+    session.alter_topics({topic: {STATE: "failed-over"} for topic in topics}, found.sizes)
+    # The source may have accepted more at any time since it was last heard.
+    report = _report(session, link, found, topics, float("inf"))
+    led = [partition for partition, entry in found.of(topics) if entry]
+
+    def missing() -> list[str]:
+        now = survey(session).partitions
+        return [
+            f"{name_of(one)} has no leader that accepts writes"
+            for one in led
+            if one not in now or now[one].text("state") != "failed-over"
+        ]
+
+    session.wait("the topics have failed over, but did not all accept writes", missing)
+    return report
+
+
+@contextmanager
+def sealed(session: Session, topics: Collection[str]) -> Iterator[Survey]:
+    """Make topics refuse writes, and yield their final ends. An exception undoes that."""
+    before = survey(session).topics
+    if copies := [one for one in topics if one in before and before[one].state in COPY_STATES]:
+        raise LinkError(
+            f"the source only has copies of {listed(copies, ', ')}: promote these first"
+        )
+    try:
+        session.alter_topics({topic: {STATE: "sealed"} for topic in topics}, {})
+        yield await_state(session, topics, "sealed")
+    except BaseException:
+        still = survey(session).topics
+        session.alter_topics(
+            {
+                topic: {STATE: before[topic].state if topic in before else None}
+                for topic in topics
+                if topic in still and still[topic].state == "sealed"
+            },
+            {},
+        )
+        raise
+
+
+def await_transactions(session: Session, topics: Collection[str]) -> Survey:
+    """Wait until the sealed topics have no open transactions."""
+
+    def still_open() -> list[str]:
+        return [
+            f"{name_of(partition)} has one of producer {', '.join(entry.below('open.'))}"
+            for partition, entry in await_state(session, topics, "sealed").of(topics)
+            if entry and entry["open"]
+        ]
+
+    session.wait("the transactions at the source did not end", still_open)
+    return await_state(session, topics, "sealed")
+
+
+def promote(
+    session: Session, source: Session | None, link: str, topics: Collection[str], *, is_all: bool
+) -> FailOver:
+    """Let the copies accept writes once they have everything. Only a ``source`` is sealed."""
+    chosen = None if is_all else topics
+    # Most of the lag is copied while the source still accepts writes.
+    found = await_sync(session, link, chosen)
+    if is_all:
+        topics = found.topics_of(link, COPY_STATES)
+    if source is None:
+        _check_quiet(session, link, topics, found)
+    else:
+        with sealed(source, topics):
+            await_transactions(source, topics)
+            await_sync(session, link, topics)
+    # From here on the source stays sealed, whatever happens: both sides must not accept writes.
+    report = fail_over(session, link, topics, is_all=False)
+    if is_all:
+        session.alter_link(link, {"paused": "true"})
+    nothing = Lag(0, 0, 0.0, True, report.missing.as_of)
+    partitions = tuple(one._replace(state="failed-over", lag=nothing) for one in report.partitions)
+    return replace(report, missing=nothing, partitions=partitions, programs=())
+
+
+def _check_quiet(session: Session, link: str, topics: Collection[str], before: Survey) -> None:
+    time.sleep(_QUIET_SECONDS)
+    reasons = []
+    for partition, entry in await_sync(session, link, topics).of(topics):
+        earlier = before.partitions.get(partition)
+        if not entry or not earlier or entry.number("source.end") != earlier.number("source.end"):
+            reasons.append(f"{name_of(partition)} is still growing")
+        elif entry["open"]:
+            reasons.append(f"{name_of(partition)} has an open transaction")
+    if reasons:
+        raise LinkError(f"the writers at the source have not stopped: {listed(reasons)}")

@@ -1,0 +1,229 @@
+"""Makes the old source of topics that have failed over the copy of their new home."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, closing
+from dataclasses import dataclass, replace
+from functools import partial
+
+from pabal import _core
+from pabal.admin_cluster import address_text
+from pabal.arguments import LOG_END
+from pabal.descriptions import TopicPartition
+from pabal.errors import RetriableError, UnknownTopicOrPartitionError
+from pabal.links.creation import change_link, new_link
+from pabal.links.cutting import CONSENT, Cut, consents, read, rewinds, save, settle
+from pabal.links.reports import LostRecords
+from pabal.links.resumption import end_stops, joined
+from pabal.links.session import LinkError, Session, listed
+from pabal.links.survey import COPY_STATES, STATE, Entry, Survey, await_state, name_of, survey
+from pabal.links.switching import await_transactions, sealed
+from pabal.records import Record
+
+__all__ = ["WayBack"]
+
+
+@dataclass
+class WayBack:
+    """``home`` has the link whose ``topics`` have failed over; ``old`` is its source."""
+
+    home: Session
+    old: Session
+    link: str
+    topics: Collection[str]
+
+    def __post_init__(self) -> None:
+        self._settings = self.home.link(self.link)
+        self._at_home = await_state(self.home, self.topics, "failed-over", is_idle=False)
+        at_old = survey(self.old)
+        if not at_old.is_pabal:
+            raise LinkError("the old source is not a pabal cluster, so it cannot become a copy")
+        # An interrupted run has turned some topics already, and others may be deleted there.
+        copies = {name for name, one in at_old.topics.items() if one.state in COPY_STATES}
+        self._turned = [topic for topic in self.topics if topic in copies]
+        self._kept = [one for one in self.topics if one not in copies and self._is_original(one)]
+
+    def _is_original(self, topic: str) -> bool:
+        try:
+            there = self.old.admin.describe_topic(topic, self.old.left)
+        except UnknownTopicOrPartitionError:
+            return False
+        here = self._at_home.topics[topic]
+        if there.id != self.home.admin.describe_topic(topic, self.home.left).id:
+            raise LinkError(f"the old source has another topic {topic} now: delete it there")
+        if len(there.partitions) > here.partitions:
+            raise LinkError(
+                f"topic {topic} has {len(there.partitions)} partitions at the old source and "
+                f"{here.partitions} here: add the missing ones here"
+            )
+        return True
+
+    def _ends(self) -> dict[TopicPartition, int]:
+        return {
+            TopicPartition(topic, index): end
+            for topic in self._kept
+            for index, end in self.old.admin.list_offsets(topic, LOG_END, self.old.left)
+        }
+
+    def _cuts(self, ends: dict[TopicPartition, int]) -> dict[TopicPartition, Cut]:
+        return {
+            partition: Cut(0 if _is_uncertain(entry) else entry["copied.end"], end)
+            for partition, end in ends.items()
+            for entry in [self._at_home.partitions[partition]]
+        }
+
+    def _lost(self, partition: TopicPartition, cut: Cut) -> Iterator[Record]:
+        """Those that the fail-over aborted and the old source committed, then those beyond it."""
+        entry = self._at_home.partitions[partition]
+        shared = Cut(
+            max(entry.number("aborted.from") or 0, entry["start"]), min(cut.start, cut.end)
+        )
+        kept = (record.offset for record in read(self.home, partition, shared))
+        next_kept = -1
+        for record in read(self.old, partition, shared):
+            while next_kept < record.offset:
+                next_kept = next(kept, cut.end)
+            if next_kept != record.offset:
+                yield record
+        yield from read(self.old, partition, cut)
+
+    def lost_records(self) -> dict[TopicPartition, Iterator[Record]]:
+        """The lost records of each partition. Nothing is changed."""
+        cuts = self._cuts(self._ends())
+        read_ones = [
+            one for one, cut in cuts.items() if cut.start < cut.end or self._has_aborted(one)
+        ]
+        with closing(self.old.consumer()) as consumer:
+            stable = consumer.end_offsets(*read_ones) if read_ones else {}
+        if blocked := [name_of(one) for one in stable if stable[one] < cuts[one].end]:
+            raise LinkError(
+                f"the old source still has open transactions in {listed(blocked, ', ')}; a reverse "
+                "that saves or discards the lost records aborts them"
+            )
+        return {partition: self._lost(partition, cut) for partition, cut in cuts.items()}
+
+    def _has_aborted(self, partition: TopicPartition) -> bool:
+        entry = self._at_home.partitions[partition]
+        return entry.number("aborted.from") != entry.number("copied.end")
+
+    def take(
+        self,
+        name: str | None,
+        home: dict[str, str],
+        save_to: str | os.PathLike[str] | None,
+        *,
+        discard: bool,
+    ) -> tuple[str, LostRecords]:
+        """Turn the topics, and return the old source's link, which gets the settings ``home``."""
+        may_lose = discard or save_to is not None
+        self._check_epochs()
+        rewinds(self.old, self._cuts(self._ends()))
+        if not may_lose:
+            _refuse_loss(save(self.lost_records(), None))
+        with ExitStack() as stack:
+            name = self._link_back(name, home, stack)
+            found = stack.enter_context(sealed(self.old, self._kept))
+            if may_lose:
+                self._abort_transactions(found)
+            found = await_transactions(self.old, self._kept)
+            ends = {one: entry["end"] for one, entry in found.of(self._kept) if entry}
+            cuts = self._cuts(ends)
+            back = rewinds(self.old, cuts)
+            lost = save({one: self._lost(one, cut) for one, cut in cuts.items()}, save_to)
+            if not may_lose:
+                _refuse_loss(lost)
+        # From here on the old source stays sealed or becomes a copy, whatever happens.
+        for group, offsets in back.items():
+            self.old.admin.commit_offsets(group, offsets, self.old.left)
+        cuts = {one: cut for one, cut in cuts.items() if cut.start < cut.end}
+        allowed = consents(cuts)
+        changes = {"pabal.link": name, STATE: "copying"}
+        self.old.alter_link(
+            name, {"cluster.id": self.home.admin.describe_cluster()[0], "paused": None}
+        )
+        self.old.alter_topics(
+            {one: {**changes, CONSENT: allowed.get(one)} for one in self._kept}, {}
+        )
+        turned = [*self._kept, *self._turned]
+        found = settle(self.old, turned, cuts)
+        uncertain = tuple(one for one in cuts if _is_uncertain(self._at_home.partitions[one]))
+        more = end_stops(
+            self.old, name, found, turned, truncate=may_lose, skip=True, save_to=save_to
+        )
+        return name, joined(replace(lost, uncertain=uncertain, rewound=tuple(back)), more)
+
+    def _check_epochs(self) -> None:
+        """Replicas tell the two histories apart by their leader epochs."""
+        for topic in self._kept:
+            epochs = [
+                one[2] for one in self.old.admin.describe_topic(topic, self.old.left).partitions
+            ]
+            if max(epochs) >= (self._at_home.topics[topic].epoch or 0):
+                raise LinkError(
+                    f"the leader epochs of topic {topic} at the old source have passed those "
+                    "of the fail-over: save what you need of it there, delete it, and reverse again"
+                )
+
+    def _link_back(self, name: str | None, home: dict[str, str], stack: ExitStack) -> str:
+        """Find or create the old source's link to this cluster."""
+        home_id = self.home.admin.describe_cluster()[0]
+        patterns = {key: self._settings.get(key) for key in ("topics", "groups")}
+        links = self.old.links()
+        for known, settings in links.items():
+            if name in {None, known} and settings.get("cluster.id") == home_id:
+                own = {key: _either(settings.get(key), patterns[key]) for key in patterns}
+                change_link(self.old, known, own, home)
+                return known
+        name = name or f"{self.link[:240]}-back"
+        stack.enter_context(new_link(self.old, name, {**home, **patterns}))
+        return name
+
+    def _abort_transactions(self, found: Survey) -> None:
+        """Fence their producers, which would otherwise block the reading until they time out."""
+        from pabal import admin_requests  # Slow to import.
+
+        open_ones = [entry.below("open.") for _, entry in found.of(self._kept) if entry]
+        if not (producers := sorted({int(one) for each in open_ones for one in each})):
+            return
+        request = {
+            "stateFilters": ["Ongoing"],
+            "producerIdFilters": producers,
+            "durationFilter": -1,
+        }
+
+        def fence(admin: _core.Admin) -> list[str]:
+            try:
+                response = admin_requests.send(admin, "ListTransactions", request, self.old.left)
+            except RetriableError as error:
+                return [str(error)]
+            for transaction in response["transactionStates"]:
+                self.old.fence(transaction["transactionalId"])
+            return []
+
+        for _, host, port, *_ in self.old.admin.describe_cluster(timeout=self.old.left)[2]:
+            with closing(self.old.connect(address_text(host, port))) as admin:
+                self.old.wait("the open transactions were not listed", partial(fence, admin))
+
+
+def _either(one: str | None, other: str | None) -> str | None:
+    """A pattern that matches what either of them does."""
+    if one and other and other not in one:
+        return other if one in other else f"{one}|{other}"
+    return one or other
+
+
+def _is_uncertain(entry: Entry) -> bool:
+    """Whether retention has deleted the place of the fail-over."""
+    copied_end = entry.number("copied.end")
+    return copied_end is None or 0 < entry["start"] == copied_end
+
+
+def _refuse_loss(lost: LostRecords) -> None:
+    if lost:
+        places = [f"{count:,} in {name_of(one)}" for one, count in lost.counts.items()]
+        raise LinkError(
+            f"the old source has records that this cluster lacks: {listed(places, ', ')}; the way "
+            "back removes them, so give a folder to save them to, or discard them"
+        )
