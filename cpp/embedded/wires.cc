@@ -95,7 +95,9 @@ public:
         if (!state_->network->wires_->is_undisturbed() && state_->is_held_back()) {
             return io::ReadSome();
         }
-        return state_->below->read_some(into);
+        auto read = state_->below->read_some(into);
+        state_->may_have_more = read.ok() && read->count == into.size();
+        return read;
     }
     io::Task<IoStatus> write(Rope rope, Instant deadline) override {
         return state_->below->write(std::move(rope), deadline);
@@ -145,6 +147,7 @@ private:
         std::int32_t peer;
         bool accepted;
         bool closed = false;
+        bool may_have_more = false;  // The last read has filled its buffer.
     };
 
     void end() {
@@ -156,11 +159,15 @@ private:
     static io::Task<IoResult<bool>> readable_over_wire(std::shared_ptr<State> state,
                                                        Instant deadline) {
         const IoError ended{ECANCELED, "waiting for data: the connection was closed by this side"};
+        const Instant asked = state->network->clock_.now();
         auto ready = co_await state->below->readable(deadline);
         if (!ready.ok() || !*ready) co_return ready;
         // Checked after the wait, because the connection may have been cut meanwhile.
         if (state->closed || state->network->wires_->is_undisturbed()) co_return ready;
-        const Instant arrival = state->network->clock_.now() + state->lateness();
+        // What was already waiting behind a full buffer has had its delay.
+        const Instant now = state->network->clock_.now();
+        const bool is_rest = state->may_have_more && now - asked < Duration::milliseconds(1);
+        const Instant arrival = is_rest ? now : now + state->lateness();
         while (state->network->clock_.now() < arrival) {
             co_await state->network->wait_until_healed(arrival);
             if (state->closed || state->network->dead_) co_return ended;

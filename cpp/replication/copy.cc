@@ -20,9 +20,13 @@ FollowerStep PartitionCopy::stop_at(CopyStop::Why why, Offset offset) {
 }
 
 // Invariant: link-never-jumps.
-FollowerStep PartitionCopy::restrain(FollowerStep step, LogBounds log, Consent consent) {
+FollowerStep PartitionCopy::restrain(FollowerStep step, LogBounds log, Consent consent,
+                                     bool is_current) {
+    if (divergence_ && step.what == FollowerStep::Do::take) step = *divergence_;
     if (step.what != FollowerStep::Do::truncate && step.what != FollowerStep::Do::restart)
         return step;
+    if (divergence_ && divergence_->offset < step.offset) step = *divergence_;
+    if (is_current && step.offset < log.end) divergence_ = step;
     const bool is_new = log.end == Offset(0);
     const bool covered = consent.from <= std::min(step.offset, log.end) &&
                          std::max(step.offset, log.end) <= consent.to;
@@ -31,6 +35,7 @@ FollowerStep PartitionCopy::restrain(FollowerStep step, LogBounds log, Consent c
                        step.offset);
     }
     stop_.reset();
+    divergence_.reset();
     agreed_in_ = no_leader_epoch;
     return step;
 }

@@ -35,7 +35,8 @@ public:
     };
 
     // Returns `step` if it loses nothing, or only what `consent` covers. Otherwise the copy stops.
-    FollowerStep restrain(FollowerStep step, LogBounds log, Consent consent);
+    // `is_current` says that the source's leader is not older than the log's last batch.
+    FollowerStep restrain(FollowerStep step, LogBounds log, Consent consent, bool is_current);
     // Returns whether batches may be appended that compaction has thinned out; if not, the copy
     // stops. `retention_milliseconds` is delete.retention.ms. `last_written` stands in for the time
     // at which the copy was last complete, if this leader has not seen that.
@@ -70,6 +71,9 @@ private:
     FollowerStep stop_at(CopyStop::Why why, Offset offset);
 
     std::optional<CopyStop> stop_;
+    // The step that a divergence calls for. A source that was restored from a backup uses its
+    // leader epochs again, and would seem to agree once it has grown past the copy's end.
+    std::optional<FollowerStep> divergence_;
     std::string problem_;   // Why the last fetch failed.
     std::string unlisted_;  // Why the source did not say where it ends.
     std::optional<Offset> source_end_;

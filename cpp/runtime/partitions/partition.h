@@ -235,7 +235,7 @@ public:
     // What this leader knows about the source.
     replication::PartitionCopy& copy();
     // See PartitionCopy.
-    replication::FollowerStep restrain(replication::FollowerStep step);
+    replication::FollowerStep restrain(replication::FollowerStep step, LeaderEpoch source_epoch);
     void source_listed(const Result<Offset>& end, LeaderEpoch epoch, Instant asked, WallTime when);
     // Like `replicate`, for batches of the source's leader in `source_epoch`.
     ReplicateOutcome append_copied(const Bytes& batches, replication::LeaderAnswer answer,

@@ -57,8 +57,9 @@ WallTime Partition::last_written() const {
     return std::max(is_known ? (*newest)->timestamp : WallTime(), config_->link.since);
 }
 
-replication::FollowerStep Partition::restrain(replication::FollowerStep step) {
-    return copy().restrain(step, bounds(), consent());
+replication::FollowerStep Partition::restrain(replication::FollowerStep step,
+                                              LeaderEpoch source_epoch) {
+    return copy().restrain(step, bounds(), consent(), source_epoch >= log_->latest_epoch());
 }
 
 void Partition::source_listed(const Result<Offset>& end, LeaderEpoch epoch, Instant asked,

@@ -66,7 +66,7 @@ public:
                                        replication::FollowerStep step) override {
         using Do = replication::FollowerStep::Do;
         if (step.what == Do::await_leader || step.what == Do::await_metadata) link_->refresh();
-        return partition.restrain(step);
+        return partition.restrain(step, *epoch_for(partition));
     }
     ReplicateOutcome append(Partition& partition, const Bytes& batches,
                             const replication::LeaderAnswer& answer) override {
