@@ -129,3 +129,22 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} is nearly full"
           description: "Lower the retention, delete topics, or enlarge the volume."
+
+      - alert: PabalLinkLag
+        expr: max by (job, link) (pabal_link_lag_seconds{job="pabal"}) > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: "Link {{ $labels.link }} is {{ $value }} s behind"
+          description: "A fail-over would lose that much. pabal link describe shows the cause."
+
+      - alert: PabalLinkStopped
+        expr: |
+          max by (job, link) (pabal_link_stopped_partitions{job="pabal"}) > 0
+            or max by (job, link) (pabal_link_problems{job="pabal"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Link {{ $labels.link }} cannot copy everything"
+          description: "pabal link describe says why, and the way out."

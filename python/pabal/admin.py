@@ -660,7 +660,7 @@ class Admin(SecurityAdmin):
         from pabal.links.link import create_link
         from pabal.links.session import Site
 
-        site = Site.of(source, source_config or {})
+        site = Site.of_source(source, source_config)
         return create_link(self._site(), site, name, topics, groups, throttle, self._limit(timeout))
 
     def links(self, *, timeout: Duration | None = None) -> dict[str, Link]:
@@ -679,7 +679,7 @@ class Admin(SecurityAdmin):
     def _site(self) -> Site:
         from pabal.links.session import Site
 
-        return Site.of(self._given["bootstrap_servers"], self._given)
+        return Site(lambda: self._given, lambda: self._given)
 
     def close(self) -> None:
         """Close the client. Closing it again has no effect."""

@@ -10,6 +10,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_worker``                  runs connectors for one test
 ``pabal_streams``                 runs a `pabal.Streams` in memory, on virtual time
 ``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
+``pabal_linked_clusters``         two clusters for one test, of which one copies the other
 ``pabal_async_topic_factory``     the same as a coroutine, for async tests
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests
 ================================  ==========================================================
@@ -40,7 +41,7 @@ import re
 import uuid
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 from weakref import WeakKeyDictionary
 
 import pytest
@@ -55,17 +56,20 @@ if TYPE_CHECKING:
     from pabal.cluster.layout import Ports
     from pabal.connect.worker import Worker
     from pabal.fixtures.sharing import SharedClusters
+    from pabal.links import Link
     from pabal.streams import TestDriver
 
 __all__ = [
     "AsyncClusterFactory",
     "AsyncTopicFactory",
     "ClusterFactory",
+    "LinkedClusters",
     "TopicFactory",
     "pabal_async_cluster_factory",
     "pabal_async_topic_factory",
     "pabal_cluster",
     "pabal_cluster_factory",
+    "pabal_linked_clusters",
     "pabal_secure_cluster",
     "pabal_streams",
     "pabal_topic",
@@ -142,6 +146,14 @@ class AsyncClusterFactory(Protocol):
     ) -> Cluster:
         """Start a cluster as `ClusterFactory` does, without blocking the event loop."""
         ...
+
+
+class LinkedClusters(NamedTuple):
+    """The type of the fixture ``pabal_linked_clusters``."""
+
+    source: Cluster
+    copy: Cluster
+    link: Link
 
 
 @dataclass
@@ -381,6 +393,16 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
     yield start
     while used.clusters:
         used.clusters.pop().close()
+
+
+@pytest.fixture
+def pabal_linked_clusters(pabal_cluster_factory: ClusterFactory) -> LinkedClusters:
+    """Two clusters for one test, and the link by which ``copy`` copies all of ``source``.
+
+    Unpack it: ``seoul, tokyo, link = pabal_linked_clusters``.
+    """
+    source, copy = pabal_cluster_factory(), pabal_cluster_factory()
+    return LinkedClusters(source, copy, copy.link(source, topics=".*", groups=".*"))
 
 
 @pytest.fixture

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from pabal.cluster.access import ClusterAccess
@@ -58,13 +59,12 @@ class ClusterLinking(ClusterAccess):
         from pabal.links.session import Site
 
         if not isinstance(source, ClusterLinking):
-            site = Site.of(source, source_config or {})
+            site = Site.of_source(source, source_config)
         elif source_config is None:
             site = source._site()
         else:
-            own, login = source._site(), {**source_config}
-            login.setdefault("bootstrap_servers", source.bootstrap_servers)
-            site = Site(own.settings, lambda: login, own.disturb)
+            login = Site.of_source(source.bootstrap_servers, source_config)
+            site = replace(source._site(), link_settings=login.link_settings)
         return create_link(
             self._site(), site, name, topics, groups, throttle, seconds(timeout, "timeout")
         )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import re
 import signal
 import warnings
@@ -13,25 +12,12 @@ from typing import Any
 from pabal.balancing import Plan, cancel_moves, plan_balance
 from pabal.balancing.plan import DEFAULT_THROTTLE
 from pabal.command.connection import administrator, user_errors
-from pabal.command.parser import CommandParser, node_id, replication_factor
+from pabal.command.parser import CommandParser, byte_rate, node_id, replication_factor
 from pabal.command.terminal import print_json
 from pabal.errors import PabalError
 from pabal.plurals import counted
 
 __all__ = ["add_options"]
-
-_UNITS = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9, "ki": 2**10, "mi": 2**20, "gi": 2**30}
-
-
-def _rate(text: str) -> int | None:
-    if text.lower() == "none":
-        return None
-    found = re.fullmatch(r"(\d{1,12}(?:\.\d{1,9})?) ?([kmg]i?|)b?(?:/s)?", text.lower(), re.ASCII)
-    if not found or not 1 <= (rate := round(float(found[1]) * _UNITS[found[2]])) < 2**63:
-        raise argparse.ArgumentTypeError(
-            f"invalid rate {text[:40]!r}: expected bytes per second such as 50MB or 1GiB, or none"
-        )
-    return rate
 
 
 def add_options(parser: CommandParser) -> None:
@@ -54,7 +40,7 @@ def add_options(parser: CommandParser) -> None:
     )
     parser.add_argument(
         "--throttle",
-        type=_rate,
+        type=byte_rate,
         default=DEFAULT_THROTTLE,
         metavar="RATE",
         help="bytes per second that each broker may send and receive, or none; default: 50MB",

@@ -4,10 +4,18 @@ from __future__ import annotations
 
 import argparse
 import math
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NoReturn
 
-__all__ = ["CommandParser", "did_you_mean", "name_value_pairs", "topic_partitions", "whole"]
+__all__ = [
+    "CommandParser",
+    "byte_rate",
+    "did_you_mean",
+    "name_value_pairs",
+    "topic_partitions",
+    "whole",
+]
 
 _INT16 = 2**15 - 1
 _INT32 = 2**31 - 1
@@ -181,6 +189,25 @@ def topic_partitions(word: str) -> tuple[str, list[int] | None]:
 
 def _refuse(text: str, expected: str) -> NoReturn:
     raise argparse.ArgumentTypeError(f"invalid value {text[:40]!r}: expected {expected}")
+
+
+def byte_rate(text: str) -> int | None:
+    """Bytes per second, or None for ``none``.
+
+    Examples
+    --------
+    >>> byte_rate("50MB"), byte_rate("1KiB/s")
+    (50000000, 1024)
+    """
+    if text.lower() == "none":
+        return None
+    units = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9, "ki": 2**10, "mi": 2**20, "gi": 2**30}
+    found = re.fullmatch(r"(\d{1,12}(?:\.\d{1,9})?) ?([kmg]i?|)b?(?:/s)?", text.lower(), re.ASCII)
+    if not found or not 1 <= (rate := round(float(found[1]) * units[found[2]])) < 2**63:
+        raise argparse.ArgumentTypeError(
+            f"invalid rate {text[:40]!r}: expected bytes per second such as 50MB or 1GiB, or none"
+        )
+    return rate
 
 
 def whole(least: int, most: int) -> Callable[[str], int]:

@@ -35,6 +35,7 @@ _CONTROLS = (
     "SNAPSHOT_FOOTER",
     "KRAFT_VERSION",
     "KRAFT_VOTERS",
+    "MIRROR_PID_RESET",
 )
 _CONTROL_LAYOUTS = {
     "LEADER_CHANGE": "LeaderChangeMessage",
@@ -251,6 +252,8 @@ class Batch:
             (version,) = struct.unpack(">h", value[:2])
             if kind < 2:
                 return _CONTROLS[kind], decode(DATA["EndTxnMarker"], 0, Cursor(value, 2))
+            if _CONTROLS[kind] not in _CONTROL_LAYOUTS:
+                return _CONTROLS[kind], {}
             layout = DATA[_CONTROL_LAYOUTS[_CONTROLS[kind]]]
             return _CONTROLS[kind], decode(layout, min(max(version, 0), layout.high), Cursor(value))
         except (Malformed, struct.error) as error:

@@ -155,7 +155,7 @@ class Link(Connected):
             site = None
             if source is not None or source_config is not None:
                 servers = source or session.link(self.name)["bootstrap.servers"]
-                site = Site.of(servers, source_config or {})
+                site = Site.of_source(servers, source_config)
             elif not changes:
                 raise TypeError("alter() needs something to change")
             change_link(session, self.name, changes, site and source_settings(site.link_settings()))
@@ -197,7 +197,7 @@ class Link(Connected):
         Raises
         ------
         LinkError
-            If a partition has stopped and needs one of the two.
+            If a partition is known to have stopped, and needs one of the two.
         """
         truncate, skip = flag(truncate, "truncate"), flag(skip, "skip")
         with self._session(timeout) as session:
@@ -210,11 +210,10 @@ class Link(Connected):
                 copy_again(session, self.name, deleted)
             if topics is None:
                 session.alter_link(self.name, {"paused": None})
+            found = survey(session)
             session.alter_topics({topic: {STATE: "copying"} for topic in names}, {})
             if truncate or skip:
                 found = settle(session, names, ())
-            else:
-                found = await_state(session, names, "copying", is_idle=False)
             return end_stops(
                 session, self.name, found, names, truncate=truncate, skip=skip, save_to=save_to
             )
@@ -413,7 +412,7 @@ class Link(Connected):
             raise LinkError(
                 "the source is secured: give a client's settings for it as source_config"
             )
-        return Site.of(settings["bootstrap.servers"], config or {"security_protocol": "PLAINTEXT"})
+        return Site.of_source(settings["bootstrap.servers"], config)
 
     @contextmanager
     def _source_session(

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.client_config import SECURITY, bootstrap_text
+from pabal.arguments import mapping_of
+from pabal.client_config import SECURITY, bootstrap_protocol, bootstrap_text, resolve
 from pabal.client_security import ClientSecurity
 from pabal.errors import PabalError
 from pabal.properties import CONFIG_RESOURCES, ConfigOperation
@@ -61,9 +62,14 @@ class Site:
     disturb: Callable[[str, Collection[int], float | None], Callable[[], None]] | None = None
 
     @classmethod
-    def of(cls, servers: object, settings: Mapping[str, Any]) -> Site:
-        """A cluster at these addresses."""
-        given = {**settings, "bootstrap_servers": servers}
+    def of_source(cls, servers: object, config: Mapping[str, Any] | None) -> Site:
+        """A source at these addresses, with a client's security settings."""
+        given = {} if config is None else {**mapping_of(config, "source_config")}
+        given.pop("bootstrap_servers", None)
+        resolve("source_config", SECURITY, given)
+        if not given and not bootstrap_protocol(servers):
+            given["security_protocol"] = "PLAINTEXT"  # The environment's login is not for it.
+        given["bootstrap_servers"] = servers
         return cls(lambda: given, lambda: given)
 
     @contextmanager

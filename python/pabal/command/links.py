@@ -1,0 +1,262 @@
+"""``pabal link``: copies topics from another cluster, and moves their writes here."""
+
+from __future__ import annotations
+
+import sys
+from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import fields, is_dataclass
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from pabal.admin import Admin
+from pabal.client_config import SECURITY
+from pabal.command.client_properties import settings_of
+from pabal.command.connection import administrator
+from pabal.command.parser import CommandParser, byte_rate, did_you_mean
+from pabal.command.terminal import print_json, print_table
+from pabal.errors import PabalError
+from pabal.links import Link
+from pabal.plurals import counted
+
+__all__ = ["add_options"]
+
+_UNSET = object()
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the subcommands of ``pabal link``."""
+    parser.add_request("list", "list the links with their state and lag", _list)
+    commands = {
+        name: parser.add_request(name, text, run)
+        for name, text, run in (
+            ("create", "start to copy topics and group offsets from another cluster", _create),
+            ("describe", "show the lag and the problems; exit with 1 if there are any", _describe),
+            ("wait", "wait until the copies have what the source has now", _wait),
+            ("alter", "change the patterns, the throttle or the way to the source", _alter),
+            ("pause", "stop copying for a while", _pause),
+            ("resume", "go on copying, also after a partition has stopped", _resume),
+            ("promote", "move the writes here as planned, and lose nothing", _promote),
+            ("fail-over", "accept writes here at once, because the source is lost", _fail_over),
+            ("reverse", "make the old source the copy of this cluster", _reverse),
+            ("delete", "remove a link that has no copies left", _delete),
+        )
+    }
+
+    def add(names: str, *flags: str, **options: Any) -> None:
+        for name in names.split():
+            commands[name].add_argument(*flags, **options)
+
+    def add_flag(names: str, flag: str, text: str) -> None:
+        add(names, flag, action="store_true", help=text)
+
+    add(" ".join(commands), "name", metavar="LINK")
+    commands["create"].add_argument(
+        "--source", required=True, metavar="HOST:PORT", help="its brokers"
+    )
+    add("alter", "--source", metavar="HOST:PORT", help="new addresses of the same cluster")
+    add(
+        "create alter promote reverse",
+        "--source-config",
+        metavar="FILE",
+        help="a properties file with Kafka's settings for TLS and the login at the source",
+    )
+    many: dict[str, Any] = {"action": "extend", "nargs": "+"}
+    for option, default in (("--topics", "all"), ("--groups", "none")):
+        text = f"regular expressions for whole names; at first: {default}"
+        add("create alter", option, metavar="PATTERN", help=text, **many)
+    text = "only these topics, by name"
+    add(
+        "wait pause resume promote fail-over reverse",
+        "--topics",
+        metavar="TOPIC",
+        help=text,
+        **many,
+    )
+    text = "bytes per second that each broker may copy, such as 50MB, or none"
+    add("create alter", "--throttle", type=byte_rate, default=_UNSET, metavar="RATE", help=text)
+    add_flag("create", "--acls", "also copy the source's ACLs, once")
+    add_flag("resume", "--truncate", "cut off what the source no longer has, or copy it again")
+    add_flag("resume", "--skip", "go on although the source has deleted what the copy lacks")
+    add_flag("promote", "--writers-stopped", "nothing writes to the source; needed for Kafka")
+    add_flag("promote fail-over reverse", "--dry-run", "only report what would be missing")
+    add("resume reverse", "--save-to", metavar="FOLDER", help="save the records that are cut off")
+    add_flag("reverse", "--discard", "remove the records that only the old source has")
+    add("reverse", "--as", dest="new_name", metavar="LINK", help="name of the old source's link")
+
+
+@contextmanager
+def _named(options: Namespace) -> Iterator[Link]:
+    with administrator(options) as admin:
+        links = admin.links()
+        if options.name not in links:
+            raise PabalError(f"there is no link {options.name}{did_you_mean(options.name, links)}")
+        yield links[options.name]
+
+
+def _source_config(options: Namespace) -> dict[str, Any] | None:
+    if options.source_config is None:
+        return None
+    settings = settings_of(SECURITY, options.source_config)
+    return {name: value for name, value in settings.items() if name in SECURITY}
+
+
+def _document(value: object) -> object:
+    """A report as JSON."""
+    if is_dataclass(value):
+        return {field.name: _document(getattr(value, field.name)) for field in fields(value)}
+    if isinstance(value, tuple) and hasattr(value, "_asdict"):
+        return {name: _document(one) for name, one in value._asdict().items()}
+    if isinstance(value, dict):  # Counts by partition.
+        return [{**partition._asdict(), "records": count} for partition, count in value.items()]
+    if isinstance(value, tuple | list):
+        return [*map(_document, value)]
+    if isinstance(value, datetime):
+        return value.isoformat()
+    return str(value) if isinstance(value, Path) else value
+
+
+def _show(options: Namespace, report: object) -> int:
+    if options.json:
+        return print_json(_document(report))
+    print(report)
+    return 0
+
+
+def _done(options: Namespace, state: str) -> int:
+    if options.json:
+        return print_json({"name": options.name, "state": state})
+    print(f"link {options.name} is {state}")
+    return 0
+
+
+def _list(options: Namespace) -> int:
+    with administrator(options) as admin:
+        statuses = [link.status(timeout=options.timeout) for link in admin.links().values()]
+    if options.json:
+        return print_json(_document(statuses))
+    rows = [
+        (
+            one.name,
+            one.source,
+            one.state,
+            str(len({part.topic for part in one.partitions})),
+            str(one.lag),
+        )
+        for one in statuses
+    ]
+    print_table(("LINK", "SOURCE", "STATE", "TOPICS", "LAG"), rows)
+    return 0
+
+
+def _create(options: Namespace) -> int:
+    config = _source_config(options)
+    with administrator(options) as admin:
+        acls = []
+        if options.acls:
+            with Admin(options.source, **config or {}) as source:
+                acls = source.describe_acls(timeout=options.timeout)
+            admin.describe_acls()  # Fails without an authorizer, before anything has changed.
+        admin.create_link(
+            options.name,
+            options.source,
+            topics=options.topics or ".*",
+            groups=options.groups or (),
+            source_config=config,
+            throttle=None if options.throttle is _UNSET else options.throttle,
+        )
+        if acls:
+            admin.create_acls(acls)
+            print(f"{counted(len(acls), 'ACL')} copied", file=sys.stderr)
+    return _done(options, "created")
+
+
+def _describe(options: Namespace) -> int:
+    with _named(options) as link:
+        status = link.status(timeout=options.timeout)
+    return _show(options, status) or int(bool(status.problems))
+
+
+def _wait(options: Namespace) -> int:
+    with _named(options) as link:
+        link.wait_until_in_sync(options.topics, timeout=options.timeout)
+    return _done(options, "in sync")
+
+
+def _alter(options: Namespace) -> int:
+    throttle = None if options.throttle is _UNSET else options.throttle or 0
+    given = (options.topics, options.groups, throttle, options.source, options.source_config)
+    if all(one is None for one in given):
+        raise PabalError("give --topics, --groups, --throttle, --source or --source-config")
+    with _named(options) as link:
+        link.alter(
+            topics=options.topics,
+            groups=options.groups,
+            throttle=throttle,
+            source=options.source,
+            source_config=_source_config(options),
+            timeout=options.timeout,
+        )
+    return _done(options, "changed")
+
+
+def _pause(options: Namespace) -> int:
+    with _named(options) as link:
+        link.pause(options.topics, timeout=options.timeout)
+    return _done(options, "paused")
+
+
+def _resume(options: Namespace) -> int:
+    with _named(options) as link:
+        lost = link.resume(
+            options.topics,
+            truncate=options.truncate,
+            skip=options.skip,
+            save_to=options.save_to,
+            timeout=options.timeout,
+        )
+    return _show(options, lost) if options.truncate else _done(options, "copying")
+
+
+def _promote(options: Namespace) -> int:
+    with _named(options) as link:
+        report = link.promote(
+            options.topics,
+            writers_stopped=options.writers_stopped,
+            source_config=_source_config(options),
+            dry_run=options.dry_run,
+            timeout=options.timeout,
+        )
+    return _show(options, report)
+
+
+def _fail_over(options: Namespace) -> int:
+    with _named(options) as link:
+        report = link.fail_over(options.topics, dry_run=options.dry_run, timeout=options.timeout)
+    return _show(options, report)
+
+
+def _reverse(options: Namespace) -> int:
+    shared = {"source_config": _source_config(options), "timeout": options.timeout}
+    with _named(options) as link:
+        if options.dry_run:
+            return _show(options, link.count_lost(options.topics, **shared))
+        back = link.reverse(
+            options.topics,
+            save_to=options.save_to,
+            discard=options.discard,
+            name=options.new_name,
+            **shared,
+        )
+    if options.json:
+        return print_json({"name": back.name, "lost": _document(back.lost)})
+    print(f"{back.lost}\nthe old source now copies from this cluster, by its link {back.name}")
+    return 0
+
+
+def _delete(options: Namespace) -> int:
+    with _named(options) as link:
+        link.delete(timeout=options.timeout)
+    return _done(options, "deleted")
