@@ -528,6 +528,8 @@ class Admin(_Client[blocking_admin.Admin]):
     alter_group_offsets = _awaited(blocking_admin.Admin.alter_group_offsets)
     reset_group_offsets = _awaited(blocking_admin.Admin.reset_group_offsets)
     delete_group_offsets = _awaited(blocking_admin.Admin.delete_group_offsets)
+    create_link = _awaited(blocking_admin.Admin.create_link)
+    links = _awaited(blocking_admin.Admin.links)
     elect_leaders = _awaited(blocking_admin.Admin.elect_leaders)
     alter_partition_reassignments = _awaited(blocking_admin.Admin.alter_partition_reassignments)
     list_partition_reassignments = _awaited(blocking_admin.Admin.list_partition_reassignments)

@@ -10,6 +10,7 @@ import pabal
 from links.looking import commit, committed, saved, send, stored, values
 from pabal.links import LinkError
 from pabal.registry_client import RegistryClient
+from pabal.serializers import RegistryUnavailableError
 
 
 def test_a_data_centre_is_lost_and_comes_back(pabal_linked_clusters, tmp_path):
@@ -206,7 +207,7 @@ def test_a_registry_on_the_copy_reads_and_later_writes(seoul, tokyo, link):
     with tokyo.registry() as registry:
         client = RegistryClient(registry.url)
         assert client.schema(first.id).text == '"string"'
-        with pytest.raises(pabal.errors.PabalError, match="a copy"):
+        with pytest.raises(RegistryUnavailableError, match="a copy"):
             client.register("payments-value", '"long"')
         link.fail_over()
         assert client.register("payments-value", '"long"').id == first.id + 1

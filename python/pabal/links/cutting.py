@@ -6,7 +6,7 @@ import filecmp
 import json
 import os
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import closing
+from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
@@ -48,53 +48,50 @@ def read(session: Session, partition: TopicPartition, cut: Cut) -> Iterator[Reco
     """The committed records within ``cut``. The time limit counts from the last progress."""
     if cut.start >= cut.end:
         return
-    with closing(session.consumer()) as consumer:
-        consumer.assign([partition])
-        position = max(cut.start, consumer.beginning_offsets(partition)[partition])
-        consumer.seek(partition, position)
-        while position < cut.end:
-            yield from (record for record in consumer.poll(0.02) if record.offset < cut.end)
-            if (reached := consumer.position(partition)) > position:
-                position, session.deadline = reached, monotonic() + session.timeout
-            elif monotonic() > session.deadline:
-                raise TimeoutError(
-                    f"{name_of(partition)} cannot be read beyond offset {position}: a transaction "
-                    "may still be open there"
-                )
+    consumer = session.consumer
+    consumer.assign([partition])
+    position = max(cut.start, consumer.beginning_offsets(partition)[partition])
+    consumer.seek(partition, position)
+    while position < cut.end:
+        yield from (record for record in consumer.poll(0.02) if record.offset < cut.end)
+        if (reached := consumer.position(partition)) > position:
+            position, session.deadline = reached, monotonic() + session.timeout
+        elif monotonic() > session.deadline:
+            raise TimeoutError(
+                f"{name_of(partition)} cannot be read beyond offset {position}: a transaction "
+                "may still be open there"
+            )
 
 
 def save(
-    records: Mapping[TopicPartition, Iterable[Record]], folder: str | os.PathLike[str] | None
+    records: Mapping[TopicPartition, Iterator[Record]], folder: str | os.PathLike[str] | None
 ) -> LostRecords:
     """Count the records and, with a ``folder``, write them there durably."""
     counts, files = {}, []
     for partition, lost in records.items():
+        if (first := next(lost, None)) is None:
+            continue
         if folder is None:
-            count = sum(1 for _ in lost)
+            counts[partition] = 1 + sum(1 for _ in lost)
         else:
-            count, file = _write(Path(folder), partition, lost)
-            files += [file] if file else []
-        if count:
-            counts[partition] = count
+            counts[partition], file = _write(Path(folder), first, lost)
+            files.append(file)
     return LostRecords(counts, tuple(files))
 
 
-def _write(
-    folder: Path, partition: TopicPartition, records: Iterable[Record]
-) -> tuple[int, Path | None]:
+def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, Path]:
     folder.mkdir(parents=True, exist_ok=True)
     draft = folder / f".{os.getpid()}.part"
-    count, first, last = 0, -1, -1
+    count, last = 0, first
     try:
         with draft.open("w", encoding="utf-8") as file:
-            for record in records:
-                print(json.dumps(json_of_record(record), ensure_ascii=False), file=file)
-                count, first, last = count + 1, first if count else record.offset, record.offset
+            for last in chain([first], others):
+                print(json.dumps(json_of_record(last)), file=file)
+                count += 1
             file.flush()
             os.fsync(file.fileno())
-        if not count:
-            return 0, None
-        path = folder / f"{name_of(partition)[-200:]}.{first}-{last}.jsonl"
+        # A file's name has at most 255 bytes.
+        path = folder / f"{first.topic[-190:]}-{first.partition}.{first.offset}-{last.offset}.jsonl"
         # An interrupted run has written the same file.
         if path.exists() and not filecmp.cmp(draft, path, shallow=False):
             raise FileExistsError(f"{path} has other records: save to another folder")

@@ -42,7 +42,9 @@ def why_stopped(entry: Entry) -> str:
 def fresh_survey(session: Session, link: str, patience: float) -> tuple[Survey, float]:
     """Survey until the brokers have heard from the source, and return since when that counts."""
     began = monotonic()
-    for _ in attempts(began + patience, 0.002, 0.05):
+    found = survey(session)
+    # The first survey only sets the brokers going, and with many partitions each takes long.
+    for _ in attempts(began + patience * max(1, 5 * (monotonic() - began)), 0.002, 0.05):
         found = survey(session)
         copies = [entry for _, entry in found.of(found.topics_of(link, COPY_STATES)) if entry]
         is_fresh = all(one.is_after("listed", began) or one.text("problem") for one in copies)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
@@ -83,6 +84,7 @@ class Session:
     """The requests that the operations of links share, within one time limit."""
 
     def __init__(self, settings: Mapping[str, Any], timeout: float, stack: ExitStack) -> None:
+        self._stack = stack
         self.timeout = timeout
         self.deadline = monotonic() + timeout
         self._settings = {
@@ -99,13 +101,14 @@ class Session:
         client_id = self._settings.get("client_id", "pabal-admin")
         return _core.Admin(servers, client_id, credentials=self._security.credentials)
 
+    @cached_property
     def consumer(self) -> Consumer:
         """A consumer of committed records, without a group."""
         from pabal.consumer import Consumer
 
-        return Consumer(
-            isolation_level="read_committed", auto_offset_reset="earliest", **self._settings
-        )
+        # A fetch that waits at the end of one partition would hold up that of the next.
+        settings = {"isolation_level": "read_committed", "fetch_max_wait_ms": 1, **self._settings}
+        return self._stack.enter_context(Consumer(auto_offset_reset="earliest", **settings))
 
     def fence(self, transactional_id: str) -> None:
         """Abort the transaction of this id, as the first one of a new producer does."""

@@ -95,8 +95,7 @@ class WayBack:
         read_ones = [
             one for one, cut in cuts.items() if cut.start < cut.end or self._has_aborted(one)
         ]
-        with closing(self.old.consumer()) as consumer:
-            stable = consumer.end_offsets(*read_ones) if read_ones else {}
+        stable = self.old.consumer.end_offsets(*read_ones) if read_ones else {}
         if blocked := [name_of(one) for one in stable if stable[one] < cuts[one].end]:
             raise LinkError(
                 f"the old source still has open transactions in {listed(blocked, ', ')}; a reverse "

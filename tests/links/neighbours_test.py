@@ -1,0 +1,168 @@
+"""Links together with other features, and with what has troubled the users of other tools."""
+
+import json
+import time
+from dataclasses import dataclass
+
+import pytest
+
+import pabal
+from links.looking import commit, committed, records, send, stored, values
+from pabal.links import LinkError
+from pabal.streams import col
+from servers_world import Servers, start
+
+RESTLESS_SHARDS = {
+    "pabal.shards": 3,
+    "pabal.shards.balance.interval.ms": 10,
+    "pabal.shards.balance.busy.percent": 0,
+}
+
+
+@dataclass
+class Order:
+    customer: str
+    amount: int
+
+
+def test_a_stream_program_moves_with_its_state(seoul, tokyo, link):
+    shop = pabal.Streams("shop")
+    shop.stream("orders", Order).group_by("customer").agg(total=col("amount").sum()).table("spent")
+
+    def total_after(cluster, amount):
+        send(cluster, json.dumps({"customer": "ann", "amount": amount}))
+        with shop.start(cluster) as running:
+            running.wait_until_caught_up()
+            return running.table("spent")["ann"]["total"]
+
+    assert total_after(seoul, 1) == 1
+    link.promote()
+    assert total_after(tokyo, 10) == 11
+    link.reverse().promote()
+    assert total_after(seoul, 100) == 111
+
+
+def test_copies_move_between_shards_and_brokers(seoul):
+    seoul.create_topic("events", partitions=6)
+    with pabal.Cluster(config=RESTLESS_SHARDS) as tokyo, seoul.producer() as producer:
+        link = tokyo.link(seoul)
+        for turn in range(40):
+            producer.send_many("events", [b"x" * 1000] * 100, partition=turn // 10)
+            producer.flush()
+            if turn == 20:
+                tokyo.add_broker()
+                tokyo.balance(replication_factors={"events": 2})
+        link.wait_until_in_sync()
+        for index in range(6):
+            for broker in tokyo.brokers:
+                assert stored(broker, f"events-{index}") == stored(
+                    seoul.broker(0), f"events-{index}"
+                )
+
+
+def test_large_records_and_odd_timestamps_are_copied(seoul, tokyo, link):
+    config = {"max.message.bytes": 20_000_000, "message.timestamp.after.max.ms": 2**62}
+    seoul.create_topic("files", config=config)
+    seoul.create_topic("stamped", config={"message.timestamp.type": "LogAppendTime"})
+    with seoul.producer(max_request_size=20_000_000) as producer:
+        producer.send("files", b"x" * 15_000_000)
+        producer.send("files", b"next year", timestamp=int(time.time() + 3e7) * 1000)
+        producer.send("stamped", b"tea")
+    link.wait_until_in_sync()
+    for partition in ("files-0", "stamped-0"):
+        assert stored(tokyo.broker(0), partition) == stored(seoul.broker(0), partition)
+
+
+def test_a_group_keeps_its_offset_in_a_partition_that_is_empty_by_now(seoul, tokyo):
+    send(seoul, *"abc")
+    commit(seoul, "billing", 3)
+    with seoul.admin() as admin:
+        admin.delete_records({("orders", 0): 3})
+    tokyo.link(seoul, groups=".*").promote()
+    send(tokyo, "d")
+    assert committed(tokyo, "billing") == 3
+    assert [(record.offset, record.value) for record in records(tokyo)] == [(4, b"d")]
+
+
+def test_records_and_groups_go_on_while_brokers_are_down():
+    with pabal.Cluster(brokers=3) as seoul, pabal.Cluster(brokers=3) as tokyo:
+        seoul.create_topic("orders")
+        link = tokyo.link(seoul, groups=".*")
+        for turn in range(3):
+            for cluster in (seoul, tokyo):
+                cluster.broker(turn).kill()
+            seoul.create_topic(f"topic-{turn}", replication_factor=2)
+            send(seoul, str(turn))
+            commit(seoul, "billing", turn + 1)
+            link.wait_until_in_sync()
+            assert committed(tokyo, "billing") == turn + 1
+            for cluster in (seoul, tokyo):
+                cluster.start()
+                cluster.wait_until_in_sync()
+        assert (values(tokyo), len(tokyo.topics())) == (["0", "1", "2"], 4)
+
+
+def test_a_partition_without_a_leader_here_fails_over_later(seoul):
+    with pabal.Cluster(brokers=3, config={"default.replication.factor": 1}) as tokyo:
+        send(seoul, "tea")
+        link = tokyo.link(seoul)
+        link.wait_until_in_sync()
+        tokyo.topic("orders").leader(0).kill()
+        assert "orders-0: no leader answers" in link.fail_over().problems
+        tokyo.start()
+        send(tokyo, "coffee")
+        assert values(tokyo) == ["tea", "coffee"]
+
+
+def test_names_that_collide_in_metrics_are_a_problem(seoul, tokyo, link):
+    tokyo.create_topic("eu.orders")
+    seoul.create_topic("eu_orders")
+    with pytest.raises(LinkError, match="collides with topic"):
+        link.wait_until_in_sync()
+
+
+def test_two_sources_fill_one_cluster(seoul, tokyo, link):
+    with pabal.Cluster() as osaka:
+        osaka.create_topic("payments")
+        second = tokyo.link(osaka, name="osaka")
+        second.wait_until_in_sync()
+        second.cut()
+        send(seoul, "tea")
+        link.wait_until_in_sync()
+        assert second.fail_over().topics == ("payments",)
+        assert link.status().state == "copying"
+
+
+def test_an_old_consumer_of_the_copy_reads_across_the_fail_over(seoul, tokyo, link):
+    send(seoul, "a")
+    with tokyo.consumer("orders", auto_offset_reset="earliest") as consumer:
+        assert [record.value for record in consumer.poll(30)] == [b"a"]
+        link.fail_over()
+        send(tokyo, "b")
+        assert [record.value for record in consumer.poll(30)] == [b"b"]
+
+
+def test_a_link_survives_the_restart_of_its_cluster(seoul, tmp_path):
+    with pabal.Cluster(data_dir=tmp_path) as tokyo:
+        tokyo.link(seoul).wait_until_in_sync()
+    send(seoul, "tea")
+    with pabal.Cluster(data_dir=tmp_path) as tokyo:
+        tokyo.links()["source"].promote()
+        assert values(tokyo) == ["tea"]
+
+
+def test_servers_with_a_controller_of_its_own(seoul, tmp_path):
+    send(seoul, "tea")
+    commit(seoul, "billing", 1)
+    with Servers(tmp_path) as servers:
+        controller, broker = servers.cluster("controller", "broker")
+        start(controller, broker)
+        with pabal.Admin(broker.address) as admin:
+            link = admin.create_link("seoul", seoul.bootstrap_servers, groups=".*")
+            link.wait_until_in_sync()
+            assert broker.metric("pabal_link_lag_records") == 0
+            assert controller.get("/metrics")[0] == 200
+            link.promote()
+            assert admin.list_group_offsets("billing") == {("orders", 0): 1}
+            with pytest.raises(LinkError, match=r"needs a link of a pabal\.Cluster"):
+                link.cut()
