@@ -158,7 +158,8 @@ class Link(Connected):
                 site = Site.of_source(servers, source_config)
             elif not changes:
                 raise TypeError("alter() needs something to change")
-            change_link(session, self.name, changes, site and source_settings(site.link_settings()))
+            way = None if site is None else source_settings(site.link_settings())
+            change_link(session, self.name, changes, way)
         if site is not None and (self._source is None or self._source.disturb is None):
             self._source = site
 

@@ -327,6 +327,23 @@ TEST(PartitionLogTest, RecordsBelowTheLogStartOffsetAreNotReadable) {
     EXPECT_EQ(log->log_end_offset(), Offset(20));
 }
 
+TEST(PartitionLogTest, AFailOverResetsTheProducersUntilItIsTruncated) {
+    MemoryDisk disk;
+    const LogConfig linked{.linked = true};
+    auto log = open_log(disk, linked);
+    must_append(*log, {.producer = ProducerId(1), .epoch = ProducerEpoch(0), .sequence = 0});
+    const auto reset = record::trusted(record::producer_reset_batch(noon));
+    ASSERT_TRUE(log->append(reset, LeaderEpoch(1), noon, AppendOrigin::coordinator).ok());
+    EXPECT_TRUE(log->active_producers().empty());
+    log = open_log(disk, linked);
+    EXPECT_TRUE(log->active_producers().empty()) << "after a kill";
+    ASSERT_TRUE(log->flush().ok());
+    log = open_log(disk, linked, log->checkpoint());
+    EXPECT_TRUE(log->active_producers().empty()) << "after a flush";
+    ASSERT_TRUE(log->truncate_to(Offset(1)).ok());
+    EXPECT_TRUE(log->active_producer(ProducerId(1)));
+}
+
 TEST(PartitionLogTest, TracksTheLastStableOffsetAndAbortedTransactions) {
     MemoryDisk disk;
     auto log = open_log(disk);
