@@ -17,7 +17,9 @@ TABLES = (
     *("many_leaders", "failover", "groups", "group_scale", "clients", "simulator"),
     *("security", "lake", "change_capture", "verify", "faults", "balancing"),
 )
-NAMES = (*page.SECTIONS, *TABLES, "streams", "page")
+# Modules with a function run(options) that prints a table.
+TABLES_WITH_OPTIONS = {"links": "links", "streams": "streams.rows"}
+NAMES = (*page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "page")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -51,7 +53,7 @@ def parse_arguments() -> argparse.Namespace:
         "--records",
         type=int,
         metavar="N",
-        help="offsets in offsets, partitions in large_image, or each row's input in streams",
+        help="offsets in offsets, partitions in large_image, or each input of streams and links",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")
@@ -113,9 +115,9 @@ def main() -> None:
         if name in TABLES:
             importlib.import_module(f"benchmarks.{name}").run(options.runs)
             continue
-        if name == "streams":
-            rows = importlib.import_module("benchmarks.streams.rows")
-            rows.run(dataclasses.replace(options, kafka=not arguments.no_kafka))
+        if name in TABLES_WITH_OPTIONS:
+            module = importlib.import_module(f"benchmarks.{TABLES_WITH_OPTIONS[name]}")
+            module.run(dataclasses.replace(options, kafka=not arguments.no_kafka))
             continue
         if name in page.SECTIONS:
             page.measure(name, options, folder, resume=arguments.resume)
