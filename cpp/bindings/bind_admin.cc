@@ -537,6 +537,8 @@ void check_topic_pattern(const std::string& expression) {
 
 void bind_admin(py::module_& module) {
     module.def("check_topic_pattern", &check_topic_pattern, py::arg("expression"));
+    module.def("matches_topic_pattern", &embedded::matches_topic_pattern, py::arg("expression"),
+               py::arg("topic"));
     py::class_<Topic>(module, "TopicDescription")
         .def_readonly("id", &Topic::id)
         .def_readonly("name", &Topic::name)

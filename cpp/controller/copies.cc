@@ -122,6 +122,7 @@ Status follow_topic(const metadata::ConfigResource& resource, const ConfigChange
     const auto remove = [&](const char* key) {
         if (settings.contains(key)) records.push_back(config_record(resource, key, std::nullopt));
     };
+    if (after.state != LinkState::sealed) remove(link_setting::successor);
     if (by_link && after.is_copy()) return follow_source(*topic, settings, image, random, records);
     if (after.is_copy() && !before.is_copy()) remove(link_setting::epoch);
     if (before.is_copy() && !after.is_copy()) {
@@ -134,7 +135,7 @@ Status follow_topic(const metadata::ConfigResource& resource, const ConfigChange
         raise_epochs(*topic, epoch, records);
         for (const char* key :
              {link_setting::consent, link_setting::source_id, link_setting::source_partitions,
-              link_setting::source_epoch, link_setting::since})
+              link_setting::source_epoch, link_setting::since, link_setting::origin})
             remove(key);
     }
     return {};

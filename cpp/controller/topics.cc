@@ -197,6 +197,7 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
     std::set<std::string> answered;
     // Names in this request that could collide, by their collision_name.
     std::map<std::string, std::string> taken;
+    std::set<TopicId> ids;  // A link chooses them.
     bool too_many = false;
     for (const auto& topic : request.topics) {
         if (!answered.insert(topic.name).second) continue;
@@ -222,6 +223,10 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
         auto planned = plan(topic, image);
         if (!planned.ok()) {
             refuse(planned.error());
+            continue;
+        }
+        if (!ids.insert(planned->result.topic_id).second) {
+            refuse(invalid_request("Topic '" + topic.name + "' has the id of another topic."));
             continue;
         }
         if (outcome.records.size() + planned->records.size() > max_records_per_request) {

@@ -69,4 +69,9 @@ Status check_topic_pattern(const std::string& expression) {
     return {};
 }
 
+bool matches_topic_pattern(const std::string& expression, const std::string& topic) {
+    const auto pattern = metadata::TopicPattern::parse(expression);
+    return pattern.ok() && pattern->matches(topic);
+}
+
 }  // namespace pabal::embedded

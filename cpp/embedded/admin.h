@@ -59,5 +59,6 @@ private:
 
 // Checks the pattern of a subscription as a broker does. Error: invalid_regular_expression.
 PABAL_EXPORTED Status check_topic_pattern(const std::string& expression);
+PABAL_EXPORTED bool matches_topic_pattern(const std::string& expression, const std::string& topic);
 
 }  // namespace pabal::embedded

@@ -42,26 +42,64 @@ SeenTopic topic_in(const wire::MetadataResponse::MetadataResponseTopic& describe
     return topic;
 }
 
-Status add_offsets(const wire::OffsetFetchResponse& response, const SeenCluster& cluster,
+bool serves(const client::Channel& channel, wire::ApiKey api, std::int16_t version) {
+    return channel.served().version_of(api, channel.address(), {version, INT16_MAX}).ok();
+}
+
+// Adds the offsets of one group, from either form of the response.
+template <class Group>
+Status add_offsets(const std::string& id, const Group& group,
+                   const std::map<TopicId, std::string>& names,
                    std::map<std::string, GroupOffsets>* groups) {
-    std::map<TopicId, std::string> names;
-    for (const auto& [name, topic] : cluster.topics) names.emplace(topic.id, name);
-    for (const auto& group : response.groups) {
-        // Share groups and deleted groups have no offsets.
-        if (group.error_code == ErrorCode::group_id_not_found) continue;
-        if (group.error_code != ErrorCode::none)
-            return refusal(group.error_code, "DESCRIBE", group.group_id);
-        for (const auto& topic : group.topics) {
-            const std::string& name = topic.name.empty() ? names[topic.topic_id] : topic.name;
-            for (const auto& each : topic.partitions) {
-                if (each.error_code != ErrorCode::none || each.committed_offset < Offset(0))
-                    continue;
-                (*groups)[group.group_id][{name, each.partition_index}] = {
-                    each.committed_offset, each.committed_leader_epoch, each.metadata.value_or("")};
-            }
+    // Share groups and deleted groups have no offsets.
+    if (group.error_code == ErrorCode::group_id_not_found) return {};
+    if (group.error_code != ErrorCode::none) return refusal(group.error_code, "DESCRIBE", id);
+    for (const auto& topic : group.topics) {
+        std::string name = topic.name;
+        if constexpr (requires { topic.topic_id; }) {
+            if (name.empty() && names.contains(topic.topic_id)) name = names.at(topic.topic_id);
+        }
+        for (const auto& each : topic.partitions) {
+            const bool is_unstable = each.error_code == ErrorCode::unstable_offset_commit;
+            if (each.committed_offset < Offset(0) && !is_unstable) continue;
+            (*groups)[id][{name, each.partition_index}] = {
+                each.committed_offset, each.committed_leader_epoch, each.metadata.value_or("")};
         }
     }
     return {};
+}
+
+// Adds the offsets of groups that `broker` coordinates. Before Kafka 3.0, each needs a request.
+io::Task<Status> fetch_offsets(client::Brokers* brokers, BrokerId broker,
+                               std::vector<std::string> ids,
+                               const std::map<TopicId, std::string>* names,
+                               std::map<std::string, GroupOffsets>* groups) {
+    const Duration timeout = ClusterReader::timeout;
+    auto channel = co_await brokers->channel(broker, client::Purpose::control);
+    if (!channel.ok()) co_return channel.error();
+    const bool takes_many = serves(**channel, wire::ApiKey::offset_fetch, 8);
+    while (!ids.empty()) {
+        wire::OffsetFetchRequest request;
+        const std::string only = takes_many ? "" : ids.back();
+        request.group_id = only;
+        request.require_stable = true;
+        if (!takes_many) {
+            request.topics.reset();
+            ids.pop_back();
+        }
+        for (; takes_many && !ids.empty() && request.groups.size() < most_in_request;
+             ids.pop_back())
+            request.groups.emplace_back().group_id = ids.back();
+        auto response =
+            co_await brokers->call<wire::OffsetFetchResponse>(broker, std::move(request), timeout);
+        if (!response.ok()) co_return response.error();
+        Status status = add_offsets(only, *response, *names, groups);
+        for (const auto& group : response->groups) {
+            if (status.ok()) status = add_offsets(group.group_id, group, *names, groups);
+        }
+        if (!status.ok()) co_return status;
+    }
+    co_return Status();
 }
 
 }  // namespace
@@ -89,11 +127,10 @@ io::Task<Result<SeenCluster>> ClusterReader::describe(
     const Instant at_once;
     auto channel = co_await brokers.any_channel(at_once);
     if (!channel.ok()) co_return channel.error();
-    const wire::VersionRange with_topic_ids{13, INT16_MAX};
-    const io::Address& address = (*channel)->address();
-    if (!(*channel)->served().version_of(wire::ApiKey::fetch, address, with_topic_ids).ok()) {
+    if (!serves(**channel, wire::ApiKey::metadata, 10)) {
         co_return Error{ErrorCode::unsupported_version,
-                        io::text(address) + " cannot fetch by topic id; a link needs Kafka 3.1"};
+                        io::text((*channel)->address()) +
+                            " has no topic ids; a link needs Apache Kafka 2.8 or newer"};
     }
     SeenCluster cluster;
     cluster.id = response->cluster_id.value_or("");
@@ -195,6 +232,8 @@ io::Task<Result<std::map<std::string, GroupOffsets>>> ClusterReader::groups(
         std::ranges::any_of(stored->second.partitions, is_leaderless))
         co_return Error{ErrorCode::coordinator_not_available, "some groups have no coordinator"};
 
+    std::map<TopicId, std::string> names;
+    for (const auto& [name, topic] : cluster->topics) names.emplace(topic.id, name);
     std::map<std::string, GroupOffsets> groups;
     for (const auto& entry : cluster->brokers) {
         const BrokerId broker = entry.first;
@@ -204,19 +243,13 @@ io::Task<Result<std::map<std::string, GroupOffsets>>> ClusterReader::groups(
         if (!listed.ok()) co_return listed.error();
         if (listed->error_code != ErrorCode::none)
             co_return refusal(listed->error_code, "DESCRIBE", "the list of groups");
-        auto& left = listed->groups;
-        std::erase_if(left, [&](const auto& group) { return !pattern->matches(group.group_id); });
-        // The broker that lists a group is its coordinator.
-        while (!left.empty()) {
-            wire::OffsetFetchRequest request;
-            for (; !left.empty() && request.groups.size() < most_in_request; left.pop_back())
-                request.groups.emplace_back().group_id = left.back().group_id;
-            auto response = co_await brokers.call<wire::OffsetFetchResponse>(
-                broker, std::move(request), timeout);
-            if (!response.ok()) co_return response.error();
-            const Status added = add_offsets(*response, *cluster, &groups);
-            if (!added.ok()) co_return added.error();
+        std::vector<std::string> ids;
+        for (const auto& group : listed->groups) {
+            if (pattern->matches(group.group_id)) ids.push_back(group.group_id);
         }
+        const Status fetched =
+            co_await fetch_offsets(&brokers, broker, std::move(ids), &names, &groups);
+        if (!fetched.ok()) co_return fetched.error();
     }
     co_return groups;
 }

@@ -34,7 +34,7 @@ struct SeenSetting {
 using SeenSettings = std::map<std::string, SeenSetting>;
 
 struct GroupOffset {
-    Offset offset;
+    Offset offset;  // -1 while a transaction is about to change it.
     LeaderEpoch epoch;
     std::string metadata;
 };
@@ -50,7 +50,7 @@ public:
     ClusterReader(const io::Ports* ports, std::vector<io::Address> bootstrap, std::string client_id,
                   std::shared_ptr<rpc::Credentials> credentials);
 
-    // Describes these topics, or all. Fails for a cluster that cannot fetch by topic id.
+    // Describes these topics, or all. Fails for a cluster without topic ids.
     io::Task<Result<SeenCluster>> describe(std::optional<std::vector<std::string>> topics);
     io::Task<Result<std::map<std::string, Result<SeenSettings>>>> settings(
         std::vector<std::string> topics);

@@ -16,6 +16,10 @@ void keep_news(const std::string& group, const GroupOffsets& here, GroupOffsets*
                Findings* findings) {
     std::erase_if(*offsets, [&](const auto& entry) {
         const auto& [name, there] = entry;
+        if (there.offset < Offset(0)) {
+            (*findings)[group] = {Kind::pending, "a transaction at the source is about to move it"};
+            return true;
+        }
         const auto stored = here.find(name);
         if (stored == here.end() || SABOTAGED("copied-offsets-go-backwards")) return false;
         if (stored->second.offset <= there.offset)

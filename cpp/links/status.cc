@@ -118,6 +118,9 @@ void describe_topics(const metadata::ClusterImage& image, StatusEntries* into) {
                   static_cast<std::int64_t>(image.topic(resource.name)->partitions.size()));
         if (link.fail_over_epoch != no_leader_epoch)
             lines.add("epoch", link.fail_over_epoch.value());
+        if (const auto found = settings.find(metadata::link_setting::successor);
+            found != settings.end())
+            lines.add("successor", found->second);
         into->emplace_back("linked/" + resource.name, std::move(lines.text));
     }
 }

@@ -75,6 +75,8 @@ std::optional<Finding> TopicPlanner::exception_for(const std::string& topic) con
     const SeenTopic& there = source_.topics.at(topic);
     if (there.error != ErrorCode::none || there.partitions.empty())
         return Finding{Kind::pending, refusal(there.error, "DESCRIBE", topic).message};
+    if (there.id == TopicId())
+        return Finding{Kind::problem, "it has no id: raise inter.broker.protocol.version to 2.8"};
     if (here && here->id != there.id)
         return Finding{Kind::problem, "another topic of that name exists here"};
     if (link.is_copy()) return Finding{Kind::note, "link " + link.name + " copies the topic"};
@@ -100,6 +102,9 @@ TopicPlan TopicPlanner::plan(const SettingsOfTopics& settings, WallTime now) con
             const bool lasts = error.code == ErrorCode::topic_authorization_failed;
             plan.findings[topic] = {lasts ? Kind::problem : Kind::pending,
                                     "its settings cannot be read: " + error.message};
+        } else if (origin_of(*seen->second) == own_id_ && !here_.image().topic(topic)) {
+            plan.findings[topic] = {Kind::note,
+                                    "the source has only a copy of this cluster's topic"};
         } else if (here_.image().topic(topic)) {
             adjust(topic, settings_of_copy(topic, *seen->second, &plan.findings), &plan);
         } else {
@@ -107,6 +112,11 @@ TopicPlan TopicPlanner::plan(const SettingsOfTopics& settings, WallTime now) con
         }
     }
     return plan;
+}
+
+std::string TopicPlanner::origin_of(const SeenSettings& seen) const {
+    const auto found = seen.find(setting::origin);
+    return found == seen.end() ? source_.id : found->second.value;
 }
 
 ConfigMap TopicPlanner::settings_of_copy(const std::string& topic, const SeenSettings& seen,
@@ -127,6 +137,7 @@ ConfigMap TopicPlanner::settings_of_copy(const std::string& topic, const SeenSet
         }
     }
     const SeenTopic& there = source_.topics.at(topic);
+    settings[setting::origin] = origin_of(seen);
     settings[setting::source_partitions] = std::to_string(there.partitions.size());
     settings[setting::source_epoch] = std::to_string(highest_epoch(there).value());
     return settings;
@@ -171,7 +182,8 @@ void TopicPlanner::adjust(const std::string& topic, ConfigMap settings, TopicPla
     for (const auto& [name, value] : settings) {
         const auto found = current.find(name);
         const bool is_same = found != current.end() && found->second == value;
-        differs = differs || (!is_same && !metadata::is_link_setting(name));
+        differs =
+            differs || (!is_same && (!metadata::is_link_setting(name) || name == setting::origin));
         change.configs.push_back({name, set, value});
     }
     for (const auto& [name, value] : current) {

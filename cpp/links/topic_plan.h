@@ -32,8 +32,9 @@ class TopicPlanner {
 public:
     // All arguments outlive this object.
     TopicPlanner(const std::string& name, const metadata::LinkSettings& link,
-                 const SeenCluster& source, const metadata::ConfigView& here)
-        : name_(name), link_(link), source_(source), here_(here) {}
+                 const SeenCluster& source, const metadata::ConfigView& here,
+                 const std::string& own_id)
+        : name_(name), link_(link), source_(source), here_(here), own_id_(own_id) {}
 
     // The source's topics that are copied or should be. `plan` needs their settings.
     std::vector<std::string> wanted() const;
@@ -43,6 +44,7 @@ private:
     std::vector<std::string> matching() const;
     // Returns why a matching topic is left alone, or nothing if it is copied.
     std::optional<Finding> exception_for(const std::string& topic) const;
+    std::string origin_of(const SeenSettings& seen) const;
     metadata::ConfigMap settings_of_copy(const std::string& topic, const SeenSettings& seen,
                                          Findings* findings) const;
     void create(const std::string& topic, metadata::ConfigMap settings, WallTime now,
@@ -53,6 +55,7 @@ private:
     const metadata::LinkSettings& link_;
     const SeenCluster& source_;
     const metadata::ConfigView& here_;
+    const std::string& own_id_;  // Of this cluster.
 };
 
 }  // namespace pabal::links

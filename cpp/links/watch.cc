@@ -261,7 +261,7 @@ io::Task<Status> Watch::copy_topics(const SeenCluster* source, bool thorough) {
     const auto image = broker_->partitions->image();
     const metadata::ConfigView view(*broker_->config, *image);
     const metadata::LinkSettings settings = settings_;
-    const TopicPlanner planner(name_, settings, *source, view);
+    const TopicPlanner planner(name_, settings, *source, view, broker_->cluster_id);
     std::vector<std::string> unknown = planner.wanted();
     if (thorough) source_settings_.clear();
     // A new copy must not get the settings of a deleted topic of its name.
@@ -276,7 +276,8 @@ io::Task<Status> Watch::copy_topics(const SeenCluster* source, bool thorough) {
 
     TopicPlan plan = planner.plan(source_settings_, broker_->ports->clock.wall_now());
     Status status;
-    if (!is_paused() && !closed_) status = co_await carry_out(&plan);
+    if (settings_.paused || settings_.cluster_id.empty()) plan.created.clear();
+    if (!closed_) status = co_await carry_out(&plan);
     report("topic", std::move(plan.findings), &sighting_.topics);
     co_return status;
 }
@@ -310,14 +311,20 @@ io::Task<Status> Watch::carry_out(TopicPlan* plan) {
 
 io::Task<Status> Watch::copy_offsets(const SeenCluster* source) {
     auto pattern = metadata::TopicPattern::parse(settings_.groups);
-    if (settings_.groups.empty() || !pattern.ok() || is_paused()) {
+    const auto image = broker_->partitions->image();
+    std::set<std::string> topics;
+    for (const std::string& topic : copies_of(name_, *image)) {
+        if (metadata::TopicLink::of(*image, topic).state == metadata::LinkState::copying &&
+            why_not_original(*image->topic(topic), *source).empty())
+            topics.insert(topic);
+    }
+    if (settings_.groups.empty() || !pattern.ok() || topics.empty()) {
         sighting_.groups.clear();
         co_return Status();
     }
     const metadata::TopicPattern* groups = &*pattern;
     auto at_source = co_await source_->groups(source, groups);
     if (!at_source.ok()) co_return at_source.error();
-    const auto image = broker_->partitions->image();
     const auto* self = image->broker(broker_->config->node_id());
     const auto* own = self ? self->endpoint(broker_->config->inter_broker_listener()) : nullptr;
     if (closed_ || !own) co_return Error{ErrorCode::broker_not_available, "the broker stops"};
@@ -326,12 +333,7 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source) {
             broker_->ports, std::vector<io::Address>{{own->host, own->port}},
             "pabal-link-" + name_ + "-offsets", broker_->credentials);
     }
-    GroupCopy copy{home_.get(), groups, {}, std::move(*at_source)};
-    for (const std::string& topic : copies_of(name_, *image)) {
-        if (metadata::TopicLink::of(*image, topic).state == metadata::LinkState::copying &&
-            why_not_original(*image->topic(topic), *source).empty())
-            copy.topics.insert(topic);
-    }
+    GroupCopy copy{home_.get(), groups, std::move(topics), std::move(*at_source)};
     auto findings = co_await copy_groups(std::move(copy));
     if (!findings.ok()) co_return findings.error();
     report("group", std::move(*findings), &sighting_.groups);

@@ -27,6 +27,7 @@ struct Surroundings {
     runtime::Fetchers* fetchers;
     runtime::ControllerLink* controller;
     std::shared_ptr<rpc::Credentials> credentials;  // For this cluster's brokers.
+    std::string cluster_id;
 };
 
 // What the rounds have found.
@@ -57,7 +58,6 @@ public:
     const Sighting& sighting() const { return sighting_; }
 
 private:
-    bool is_paused() const { return settings_.paused || settings_.cluster_id.empty(); }
     bool coordinates() const;
     io::Task<Status> round(bool thorough);
     io::Task<Status> connect();

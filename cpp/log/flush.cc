@@ -111,6 +111,13 @@ IoResult<LogFlush> PartitionLog::prepare_close() {
     if (log.active().known_max_timestamp() && log.active().has_index_entries()) {
         (void)log.active().close_for_appends();
     }
+    // Kafka replays a segment that has no index, and does not know the record of a fail-over. It
+    // would then take new writes for repetitions of the source's.
+    for (std::size_t i = 0; log.config.linked && i < log.segments.size(); ++i) {
+        if (log.segments[i]->size() == 0) continue;
+        const auto path = file_path(log.directory, log.segments[i]->base(), offset_index_suffix);
+        (void)log.disk.open(path, io::OpenMode::create);
+    }
     return prepare_flush();
 }
 

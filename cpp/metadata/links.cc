@@ -91,10 +91,14 @@ Status validate_of_topic(std::string_view name, std::string_view value) {
         return expect(consents_in(value).has_value(), "PARTITION:FROM:TO, separated by commas");
     if (name == link_setting::source_id) {
         const auto id = Uuid::parse(value);
-        return expect(id && !id->is_zero(), "the id of a topic");
+        // Kafka reserves the smallest ids.
+        return expect(id && std::ranges::any_of(id->bytes.begin(), id->bytes.end() - 1,
+                                                [](auto byte) { return byte != 0; }),
+                      "the id of a topic");
     }
     if (name == link_setting::source_partitions) return check_range(name, value, 1, INT32_MAX);
     if (name == link_setting::source_epoch) return check_range(name, value, 0, INT32_MAX / 2);
+    if (name == link_setting::origin || name == link_setting::successor) return {};
     if (name == link_setting::since) return check_range(name, value, 0, INT64_MAX);
     return Error{ErrorCode::invalid_config, std::string(name) + " cannot be set for a topic"};
 }
@@ -196,6 +200,8 @@ bool is_secret_link_setting(std::string_view name) {
 }
 
 Status validate_link_setting(ResourceType type, std::string_view name, std::string_view value) {
+    if (value.size() > INT16_MAX)
+        return Error{ErrorCode::invalid_config, std::string(name) + " is longer than 32767 bytes"};
     if (type == ResourceType::topic) return validate_of_topic(name, value);
     return validate_of_link(name, value);
 }

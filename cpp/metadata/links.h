@@ -21,11 +21,13 @@ namespace link_setting {
 inline constexpr const char* link = "pabal.link";
 inline constexpr const char* state = "pabal.link.state";
 inline constexpr const char* consent = "pabal.link.consent";
-inline constexpr const char* epoch = "pabal.link.epoch";  // Only the controller writes it.
+inline constexpr const char* successor = "pabal.link.successor";  // The cluster that sealed it.
+inline constexpr const char* epoch = "pabal.link.epoch";          // Only the controller writes it.
 // What the link has seen at the source. The controller adjusts the topic to them.
 inline constexpr const char* source_id = "pabal.link.source.id";
 inline constexpr const char* source_partitions = "pabal.link.source.partitions";
 inline constexpr const char* source_epoch = "pabal.link.source.epoch";
+inline constexpr const char* origin = "pabal.link.origin";  // The cluster that is written to.
 inline constexpr const char* since = "pabal.link.since";
 }  // namespace link_setting
 

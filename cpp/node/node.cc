@@ -367,7 +367,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
         std::make_unique<broker::TopicCreation>(&ports.clock, link.get(), &config, &log);
     links = std::make_unique<links::Links>(
         links::Surroundings{&ports, &config, &log, first->partitions.get(), first->fetchers.get(),
-                            link.get(), credentials.brokers});
+                            link.get(), credentials.brokers, directories.cluster_id});
     broker::Context* context = first->context.get();
     context->link_status = [this] { return links->status(); };
     context->controller = controller.get();

@@ -27,7 +27,7 @@ FollowerStep PartitionCopy::restrain(FollowerStep step, LogBounds log, Consent c
         return step;
     if (divergence_ && divergence_->offset < step.offset) step = *divergence_;
     if (is_current && step.offset < log.end) divergence_ = step;
-    const bool is_new = log.end == Offset(0);
+    const bool is_new = log.end == Offset(0) && !has_ever_agreed_;
     const bool covered = consent.from <= std::min(step.offset, log.end) &&
                          std::max(step.offset, log.end) <= consent.to;
     if (!is_new && !covered && !SABOTAGED("copy-needs-no-consent")) {
@@ -66,6 +66,12 @@ void PartitionCopy::agreed(LeaderEpoch epoch) {
     stop_.reset();
     problem_.clear();
     agreed_in_ = epoch;
+    has_ever_agreed_ = true;
+}
+
+void PartitionCopy::failed(std::string why) {
+    problem_ = std::move(why);
+    agreed_in_ = no_leader_epoch;
 }
 
 void PartitionCopy::source_ends_at(Offset end, WallTime when, LogBounds log) {

@@ -47,7 +47,8 @@ public:
     void agreed(LeaderEpoch epoch);
     // The operator's consent has changed, so the next answer of the source decides anew.
     void reconsider();
-    void failed(std::string why) { problem_ = std::move(why); }
+    // The partition has to be fetched anew, perhaps from another log.
+    void failed(std::string why);
     // The source's high watermark was `end` at the time `when`.
     void source_ends_at(Offset end, WallTime when, LogBounds log);
     // The same from a request that was sent at `asked`, to the source's leader in `epoch`.
@@ -80,6 +81,7 @@ private:
     std::optional<Instant> listed_at_;
     LeaderEpoch agreed_in_ = no_leader_epoch;
     LeaderEpoch listed_in_{0};
+    bool has_ever_agreed_ = false;
     std::optional<Sighting> awaited_;  // The oldest end of the source that is not reached yet.
     std::optional<WallTime> complete_at_;
     std::optional<WallTime> began_at_;  // Set while a log that was empty catches up.

@@ -172,6 +172,9 @@ def test_links_in_both_directions_make_no_loop(seoul, tokyo, link):
         one.wait_until_in_sync()
     assert values(seoul) == values(tokyo) == ["tea"]
     assert values(seoul, "payments") == values(tokyo, "payments") == ["yen"]
+    seoul.delete_topic("orders")
+    back.wait_until_in_sync()
+    assert list(seoul.topics()) == ["payments"]
 
 
 def test_a_copy_can_be_copied(seoul, tokyo, link):

@@ -188,6 +188,8 @@ def test_a_fail_over_aborts_only_the_open_transaction(move: Move) -> None:
     producer.commit_transaction(PATIENCE)
     transact(producer_for(move.new, transactional_id=move.topic), move.topic, [b"new"])
     eventually(lambda: values(read_all(move.new, move.topic)) == [b"committed", b"plain", b"new"])
+    eventually(lambda: b"open" in values(read_all(move.old, move.topic)))
+    assert [record.value for record in link.lost_records()] == [b"open"]
 
 
 def test_a_transaction_that_ends_later_ends_in_the_copy(move: Move) -> None:

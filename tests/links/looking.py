@@ -38,6 +38,17 @@ def values(cluster, topic="orders", partition=0):
     return [record.value and record.value.decode() for record in records(cluster, topic, partition)]
 
 
+def delete_for_good(cluster, topic, key):
+    """Delete a key, and wait until compaction has removed its tombstone too."""
+    send(cluster, None, topic=topic, key=key)
+
+    def is_gone():
+        send(cluster, "1", topic=topic, key=b"rice")
+        return key not in {record.key for record in records(cluster, topic)}
+
+    cluster.wait_until(is_gone)
+
+
 def stored(broker, partition="orders-0"):
     """The bytes of a replica's log."""
     return b"".join(

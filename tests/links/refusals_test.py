@@ -152,3 +152,10 @@ def test_two_secured_clusters_go_there_and_back():
         link.reverse().wait_until_in_sync()
         assert values(seoul) == ["tea", "coffee"]
         assert list(tokyo.groups()) == ["billing"]
+
+
+@pytest.mark.reference
+@pytest.mark.usefixtures("unchanged")
+def test_a_kafka_without_topic_ids(old_kafka, tokyo):
+    with pytest.raises(LinkError, match=r"needs Apache Kafka 2\.8 or newer"):
+        tokyo.link(old_kafka.bootstrap_servers)

@@ -5,7 +5,17 @@ import shutil
 import pytest
 
 import pabal
-from links.looking import COMPACTED, commit, committed, records, saved, send, stored, values
+from links.looking import (
+    COMPACTED,
+    commit,
+    committed,
+    delete_for_good,
+    records,
+    saved,
+    send,
+    stored,
+    values,
+)
 from pabal.links import LinkError
 
 
@@ -60,18 +70,33 @@ def test_a_source_that_lost_records_stops_every_replica_from_losing_them(tmp_pat
             assert stored(tokyo.broker(replica)) == stored(seoul.broker(1))
 
 
+def test_a_gap_also_stops_a_copy_that_is_still_empty(seoul, link):
+    link.pause()
+    send(seoul, "a")
+    with seoul.admin() as admin:
+        admin.delete_records({("orders", 0): 1})
+    link.resume()
+    with pytest.raises(LinkError, match="the source has deleted all before 1"):
+        link.wait_until_in_sync()
+
+
+def test_a_copy_deletes_nothing_by_settings_that_may_be_outdated(seoul, tokyo, link):
+    seoul.create_topic("events", config={"retention.ms": 60_000, "segment.ms": 1})
+    tokyo.create_topic("own", config={"retention.ms": 60_000})
+    send(seoul, *"ab", topic="events")
+    send(tokyo, "c", topic="own")
+    link.wait_until_in_sync()
+    tokyo.clock.advance(hours=1)
+    tokyo.wait_until(lambda: tokyo.topic("own").offsets() == ((1, 1),))
+    assert values(tokyo, "events") == ["a", "b"]
+
+
 def delete_a_key_unseen(seoul, link):
     seoul.create_topic("prices", config={**COMPACTED, "delete.retention.ms": 1})
     send(seoul, "3", topic="prices", key=b"tea")
     link.wait_until_in_sync()
     link.pause()
-    send(seoul, None, topic="prices", key=b"tea")
-
-    def is_gone():
-        send(seoul, "1", topic="prices", key=b"rice")
-        return b"tea" not in {record.key for record in records(seoul, "prices")}
-
-    seoul.wait_until(is_gone)
+    delete_for_good(seoul, "prices", b"tea")
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -104,6 +129,7 @@ def test_a_topic_that_is_deleted_or_made_anew_at_the_source_keeps_its_copy(seoul
     send(seoul, "new", "newer")
     with pytest.raises(LinkError, match="the source's topic was created anew"):
         link.wait_until_in_sync()
+    assert link.status(patience=0).state == "stopped"
     assert values(tokyo) == ["tea"]
 
     tokyo.delete_topic("orders")
@@ -133,15 +159,23 @@ def test_a_source_that_is_restored_from_a_backup_is_noticed(tokyo, tmp_path):
         directory = seoul.broker(0).directory
         shutil.copytree(directory, tmp_path / "backup")
         seoul.start()
-        send(seoul, "b")
-        link.wait_until_in_sync()
+        with seoul.producer(transactional_id="t") as producer, producer.transaction():
+            producer.send("orders", b"open").result()
+            send(seoul, "b")
+            link.wait_until_in_sync()
+            link.pause()
         seoul.broker(0).stop()
         shutil.rmtree(directory)
         shutil.copytree(tmp_path / "backup", directory)
         seoul.start()
+        link.resume()
         with pytest.raises(LinkError, match="the source has other records or none from 1 on"):
             link.wait_until_in_sync()
-        send(seoul, "x", "y")
+        send(seoul, "x", "y", "z")
         with pytest.raises(LinkError, match="the source has other records or none from 1 on"):
             link.wait_until_in_sync()
-        assert values(tokyo) == ["a", "b"]
+        lost = link.resume(truncate=True, save_to=tmp_path / "lost")
+        assert saved(lost) == ["open", "b"]
+        assert "also counts unfinished transactions" in lost.notes[0]
+        link.wait_until_in_sync()
+        assert values(tokyo) == ["a", "x", "y", "z"]

@@ -1,13 +1,25 @@
 """Fail-over, promotion and the way back."""
 
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
 from pabal.errors import KafkaError, PolicyViolationError
 
 import pabal
-from links.looking import commit, committed, saved, send, stored, values
+from links.looking import (
+    COMPACTED,
+    QUICK_CLEANER,
+    commit,
+    committed,
+    delete_for_good,
+    records,
+    saved,
+    send,
+    stored,
+    values,
+)
 from pabal.links import LinkError
 from pabal.registry_client import RegistryClient
 from pabal.serializers import RegistryUnavailableError
@@ -67,6 +79,14 @@ def test_no_write_is_taken_for_a_repetition(seoul, tokyo, link, ending):
         tokyo.start()
     assert send(tokyo, "first of producer 0 in tokyo") == [2]
     assert len(values(tokyo)) == 2
+
+
+def test_kafka_finds_no_reason_to_replay_a_log_with_a_fail_over(seoul, tokyo, link):
+    send(seoul, "tea")
+    link.promote()
+    tokyo.broker(0).stop()
+    (segment,) = (tokyo.broker(0).directory / "orders-0").glob("*.log")
+    assert segment.with_suffix(".index").exists()
 
 
 def test_a_follower_that_takes_over_has_forgotten_the_producers_too():
@@ -188,9 +208,109 @@ def test_a_fail_over_that_retention_has_deleted_is_called_uncertain(seoul, tokyo
     with tokyo.admin() as admin:
         admin.delete_records({("orders", 0): 4})
     back = link.reverse(save_to=tmp_path)
-    assert (saved(back.lost), back.lost.uncertain) == (["a", "lost"], (("orders", 0),))
+    assert saved(back.lost) == ["a", "lost"]
+    assert back.lost.notes == ("orders-0 has deleted its fail-over, so all old records count",)
     back.wait_until_in_sync()
     assert values(seoul) == ["d"]
+
+
+def test_a_promotion_needs_no_record_of_its_place(seoul, tokyo, link):
+    send(seoul, "a")
+    link.promote()
+    send(tokyo, *"bcd")
+    with tokyo.admin() as admin:
+        admin.delete_records({("orders", 0): 4})
+    link.reverse().wait_until_in_sync()
+    assert values(seoul) == ["d"]
+
+
+def test_an_old_log_that_is_empty_by_now_is_copied_from_the_start(seoul, tokyo, link):
+    link.fail_over()
+    send(seoul, *"xyz")
+    with seoul.admin() as admin:
+        admin.delete_records({("orders", 0): 3})
+    send(tokyo, *"abcde")
+    back = link.reverse()
+    assert "already deleted the lost offsets 0 to 2 of orders-0" in back.lost.notes[0]
+    back.promote()
+    assert values(seoul) == list("abcde")
+
+
+def test_the_way_back_brings_no_deleted_key_back(seoul, tmp_path):
+    with pabal.Cluster(config=QUICK_CLEANER) as tokyo:
+        seoul.create_topic("prices", config={**COMPACTED, "delete.retention.ms": 1})
+        send(seoul, "3", topic="prices", key=b"tea")
+        link = tokyo.link(seoul)
+        link.promote()
+        delete_for_good(tokyo, "prices", b"tea")
+        link.reverse(save_to=tmp_path).promote()
+        assert {record.key for record in records(seoul, "prices")} == {b"rice"}
+
+
+def test_a_topic_that_was_never_copied_counts_as_lost(seoul, link, tmp_path):
+    link.pause()
+    seoul.create_topic("payments")
+    send(seoul, "yen", topic="payments")
+    assert not link.fail_over(dry_run=True).missing.is_exact
+    link.fail_over()
+    with pytest.warns(RuntimeWarning, match="topic payments was never copied"):
+        assert [record.value for record in link.lost_records()] == [b"yen"]
+    assert saved(link.reverse(save_to=tmp_path).lost) == values(seoul, "payments") == ["yen"]
+
+
+def test_the_way_back_widens_a_link_that_exists(seoul, tokyo, link):
+    seoul.link(tokyo, topics="orders-eu", groups="eu.*")
+    link.promote()
+    send(tokyo, "a")
+    commit(tokyo, "billing", 1)
+    back = link.reverse()
+    back.wait_until_in_sync()
+    assert (back.name, committed(seoul, "billing")) == ("source", 1)
+
+
+def test_the_way_back_takes_over_from_a_run_that_was_killed(seoul, tokyo, link):
+    link.fail_over()
+    with seoul.admin() as admin:
+        admin.alter_configs("broker", "", {"pabal.link.source-back.topics": "orders"})
+        admin.alter_configs("topic", "orders", {"pabal.link.state": "sealed"})
+    send(tokyo, "tea")
+    link.reverse().wait_until_in_sync()
+    assert values(seoul) == ["tea"]
+
+
+def test_a_promotion_takes_along_a_topic_that_is_created_meanwhile(seoul, tokyo, link):
+    with ThreadPoolExecutor() as pool, seoul.producer(transactional_id="t") as producer:
+        with producer.transaction():
+            producer.send("orders", b"a").result()
+            promotion = pool.submit(link.promote)
+            with seoul.admin() as admin:
+                seoul.wait_until(
+                    lambda: "pabal.link.state" in admin.describe_configs("topic", "orders")
+                )
+            seoul.create_topic("payments")
+            send(seoul, "yen", topic="payments")
+        assert promotion.result().topics == ("orders", "payments")
+    assert values(tokyo, "payments") == ["yen"]
+
+
+def test_only_one_of_two_copies_can_be_promoted(seoul, link):
+    with pabal.Cluster() as osaka:
+        other = osaka.link(seoul)
+        link.promote()
+        with pytest.raises(LinkError, match="orders is already promoted to cluster"):
+            other.promote()
+
+
+def test_one_topic_of_a_paused_link_moves_with_its_groups(seoul, tokyo, link):
+    link.pause()
+    link.resume("orders")
+    send(seoul, *"abc")
+    commit(seoul, "billing", 3)
+    link.wait_until_in_sync("orders")
+    commit(seoul, "billing", 0)
+    (problem,) = link.promote("orders").problems
+    assert problem.startswith("group billing: it is ahead here")
+    assert committed(tokyo, "billing") == 3
 
 
 def test_a_link_can_be_deleted_after_its_fail_over(tokyo, link):

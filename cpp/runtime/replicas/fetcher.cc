@@ -95,7 +95,7 @@ void Fetcher::leave(const TopicPartition& id) {
         forgotten_.push_back(id);
     }
     if (found->second->pending) std::erase(pending_, id);
-    std::erase(paused_, id);
+    if (found->second->paused) std::erase(paused_, id);
     followed_.erase(found);
     send_changes();
 }
@@ -240,6 +240,7 @@ io::Task<bool> Fetcher::connect() {
 io::Task<void> Fetcher::disconnect(std::string why) {
     log_.debug("closed a fetcher's connection", {{"why", why}});
     REACHED("fetcher-loses-its-leader");
+    for (auto& [id, followed] : followed_) peer_->failed(*followed->partition, why);
     connection_->close();
     while (sending_) {
         co_await send_ended_.wait(&ports_->clock);
@@ -337,9 +338,11 @@ FollowerFetchRequest Fetcher::build() {
     for (const auto& id : pending) {
         auto* followed = find(id);
         followed->pending = false;
-        if (!forgotten_.empty()) std::erase(forgotten_, id);
         add(&request, followed);
     }
+    std::erase_if(forgotten_, [&](const TopicPartition& id) {
+        return std::ranges::binary_search(pending, id);
+    });
     std::sort(forgotten_.begin(), forgotten_.end());
     if (session_id_ != 0) {
         for (const auto& id : forgotten_) {
@@ -419,6 +422,9 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
     bool sync_checkpoints = false;
     std::size_t since_turn_bytes = 0;
     for (auto& topic : response.responses) {
+        // The source of a link may be older than Kafka 3.1, which fetches by name.
+        if (const auto* named = topic.topic.empty() ? nullptr : partitions_->topic(topic.topic))
+            topic.topic_id = named->id();
         for (auto& data : topic.partitions) {
             if (since_turn_bytes > partitions_->turn().bytes()) {
                 since_turn_bytes = 0;
@@ -629,18 +635,12 @@ void Fetcher::pause(Followed* followed, Duration duration) {
         forgotten_.push_back(followed->id);
     }
     followed->follower.forget();
-    if (std::find(paused_.begin(), paused_.end(), followed->id) == paused_.end())
-        paused_.push_back(followed->id);
-    arm_retry();
+    if (!std::exchange(followed->paused, true)) paused_.push_back(followed->id);
+    arm_retry(followed->not_before);
 }
 
-void Fetcher::arm_retry() {
-    if (stopping_ || paused_.empty()) return;
-    Instant due = Instant::never();
-    for (const auto& id : paused_) {
-        if (const auto* followed = find(id)) due = std::min(due, followed->not_before);
-    }
-    if (due == Instant::never()) return;
+void Fetcher::arm_retry(Instant due) {
+    if (stopping_) return;
     if (retry_timer_ != 0) {
         if (retry_due_ <= due) return;
         ports_->clock.cancel(retry_timer_);
@@ -659,15 +659,16 @@ void Fetcher::retry_due() {
     for (const auto& id : waiting) {
         auto* followed = find(id);
         if (!followed) continue;
-        if (followed->not_before > now) {
+        followed->paused = followed->not_before > now;
+        if (followed->paused) {
             paused_.push_back(id);
+            arm_retry(followed->not_before);
         } else if (over_quota(*followed)) {
             pause(followed, quota_pause);
         } else {
             enqueue(followed);
         }
     }
-    arm_retry();
 }
 
 void Fetcher::interrupt(bool killed) {

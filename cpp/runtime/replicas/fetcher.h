@@ -78,6 +78,7 @@ private:
         std::uint64_t asked_in = 0;  // The number of the last request with this partition.
         Duration back_off;           // Zero unless the last fetch failed.
         Instant not_before;
+        bool paused = false;           // Listed in `paused_`.
         bool pending = false;          // Part of the next request.
         bool in_session = false;       // The leader has it in the session.
         bool awaits_metadata = false;  // Its leader epoch is outdated. Waits for newer metadata.
@@ -109,7 +110,7 @@ private:
     void pause(Followed* followed, Duration duration);
     bool over_quota(const Followed& followed) const;
     void forget_session();
-    void arm_retry();
+    void arm_retry(Instant due);
     void retry_due();
     Followed* find(const TopicPartition& id);
     bool has_changes() const { return !pending_.empty() || !forgotten_.empty(); }

@@ -19,6 +19,7 @@ from pabal.command.parser import CommandParser, byte_rate, did_you_mean
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 from pabal.links import Link
+from pabal.links.session import Site
 from pabal.plurals import counted
 
 __all__ = ["add_options"]
@@ -156,7 +157,7 @@ def _create(options: Namespace) -> int:
     with administrator(options) as admin:
         acls = []
         if options.acls:
-            with Admin(options.source, **config or {}) as source:
+            with Admin(**Site.of_source(options.source, config).settings()) as source:
                 acls = source.describe_acls(timeout=options.timeout)
             admin.describe_acls()  # Fails without an authorizer, before anything has changed.
         admin.create_link(

@@ -17,7 +17,15 @@ from pabal.links.session import Changes, LinkError, Session, listed
 from pabal.links.survey import Survey, survey
 from pabal.real_time import monotonic
 
-__all__ = ["Patterns", "change_link", "link_name", "new_link", "pattern_of", "source_settings"]
+__all__ = [
+    "Patterns",
+    "change_link",
+    "either",
+    "link_name",
+    "new_link",
+    "pattern_of",
+    "source_settings",
+]
 
 Patterns = str | Iterable[str]
 
@@ -67,6 +75,22 @@ def pattern_of(patterns: Patterns, name: str) -> str:
     return joined
 
 
+def either(one: str | None, other: str | None) -> str:
+    """A pattern that matches what either of two results of `pattern_of` does.
+
+    Examples
+    --------
+    >>> either("orders|eu.*", "orders|.*")
+    'orders|eu.*|.*'
+    """
+    parts = [
+        part
+        for pattern in filter(None, (one, other))
+        for part in ([pattern] if re.search(r"[(\[]|\\[|Q]", pattern) else pattern.split("|"))
+    ]
+    return "|".join(dict.fromkeys(parts))
+
+
 def source_settings(client: Mapping[str, Any]) -> dict[str, str]:
     """The settings of a link for a source that a client reaches with these keyword arguments."""
     servers = client["bootstrap_servers"]
@@ -88,12 +112,14 @@ def new_link(session: Session, name: str, settings: Changes) -> Iterator[Survey]
     """
     if not survey(session).is_pabal:
         raise LinkError("only a pabal cluster can be the copy of a link; this one has no links")
-    if name in session.links():
+    if "cluster.id" in (earlier := session.links().get(name, {})):
         raise LinkError(f"the cluster already has a link {name}: choose another name")
+    if earlier:  # Of a run that was killed.
+        session.alter_link(name, dict.fromkeys(earlier))
     try:
         session.alter_link(name, settings)
         found = _tried(session, name)
-        if found.sources(name)[0].text("cluster.id") == session.admin.describe_cluster()[0]:
+        if found.sources(name)[0].text("cluster.id") == session.cluster_id:
             raise LinkError("the source of a link must be another cluster, but it is this one")
         if problems := [str(one) for one in found.findings.get(name, ()) if one.kind == "problem"]:
             raise LinkError(f"cannot copy {listed(problems)}; change the patterns or the topics")
@@ -129,7 +155,7 @@ def change_link(
     current = session.link(name)
     if source is not None:
         # A link of its own tries them, because the old secrets cannot be read and set back.
-        trial = f"{name[:200]}-trial-{int(monotonic() * 1000)}"
+        trial = f"{name[:200]}-trial"
         with new_link(session, trial, source) as found:
             found_id = found.sources(trial)[0].text("cluster.id")
         session.alter_link(trial, dict.fromkeys(source))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import filecmp
 import json
 import os
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import chain
 from pathlib import Path
@@ -18,9 +19,10 @@ from pabal.links.survey import Survey, name_of, survey
 from pabal.real_time import monotonic
 from pabal.records import Record, json_of_record
 
-__all__ = ["CONSENT", "Cut", "consents", "read", "rewinds", "save", "settle"]
+__all__ = ["Cut", "read", "rewinds", "save", "settle"]
 
-CONSENT = "pabal.link.consent"
+_CONSENT = "pabal.link.consent"
+_MOST_CONSENTS = 600  # For one topic at a time, because a setting has at most 32 KiB.
 
 
 class Cut(NamedTuple):
@@ -30,25 +32,13 @@ class Cut(NamedTuple):
     end: int
 
 
-def consents(cuts: Mapping[TopicPartition, Cut]) -> dict[str, str]:
-    """The value of `CONSENT` for each topic.
-
-    Examples
-    --------
-    >>> consents({TopicPartition("orders", 2): Cut(100, 120)})
-    {'orders': '2:100:120'}
-    """
-    parts: dict[str, list[str]] = {}
-    for (topic, index), cut in cuts.items():
-        parts.setdefault(topic, []).append(f"{index}:{cut.start}:{cut.end}")
-    return {topic: ",".join(entries) for topic, entries in parts.items()}
-
-
-def read(session: Session, partition: TopicPartition, cut: Cut) -> Iterator[Record]:
-    """The committed records within ``cut``. The time limit counts from the last progress."""
+def read(
+    session: Session, partition: TopicPartition, cut: Cut, *, is_committed: bool = True
+) -> Iterator[Record]:
+    """The committed records within ``cut``, or all. The time limit counts from the last step."""
     if cut.start >= cut.end:
         return
-    consumer = session.consumer
+    consumer = session.consumer if is_committed else session.consumer_of_all
     consumer.assign([partition])
     position = max(cut.start, consumer.beginning_offsets(partition)[partition])
     consumer.seek(partition, position)
@@ -119,17 +109,19 @@ def rewinds(
     starts = {partition: cut.start for partition, cut in cuts.items() if cut.start < cut.end}
     found: dict[str, list[tuple[str, int, int]]] = {}
     running = []
-    for group, *_ in session.admin.list_groups(session.left) if starts else ():
+    for group, _, _, state in session.admin.list_groups(session.left) if starts else ():
         try:
             committed = session.admin.committed_offsets(group, session.left)
-            members = session.admin.describe_group(group, session.left)[-1]
+            members = (
+                [] if state == "Empty" else session.admin.describe_group(group, session.left)[-1]
+            )
         except GroupIdNotFoundError:
             continue
         offsets = {TopicPartition(topic, index): at for topic, index, at in committed}
         assigned = {TopicPartition(*one) for member in members for one in member[-1]}
         if members and starts.keys() & (offsets.keys() | assigned):
             running.append(group)
-        if back := [(*one, starts[one]) for one in starts if offsets.get(one, -1) > starts[one]]:
+        if back := [(*one, starts[one]) for one, at in offsets.items() if at > starts.get(one, at)]:
             found[group] = back
     if running:
         raise LinkError(
@@ -139,8 +131,31 @@ def rewinds(
     return found
 
 
-def settle(session: Session, topics: Collection[str], cuts: Collection[TopicPartition]) -> Survey:
-    """Wait until each partition agrees with its source or has stopped anew; end the consents."""
+def settle(session: Session, topics: Collection[str], cuts: Mapping[TopicPartition, Cut]) -> Survey:
+    """Consent to ``cuts`` until each partition agrees with its source or has stopped anew."""
+    portions: list[dict[str, list[TopicPartition]]] = [{}]
+    taken: Counter[str] = Counter()
+    for partition in cuts:
+        if (turn := taken[partition.topic] // _MOST_CONSENTS) == len(portions):
+            portions.append({})
+        portions[turn].setdefault(partition.topic, []).append(partition)
+        taken[partition.topic] += 1
+    for portion in portions:
+        changes = {
+            topic: {
+                _CONSENT: ",".join(
+                    f"{one.partition}:{cuts[one].start}:{cuts[one].end}" for one in some
+                )
+            }
+            for topic, some in portion.items()
+        }
+        session.alter_topics(changes, {})
+        found = _settled(session, topics, {*chain.from_iterable(portion.values())})
+    session.alter_topics({topic: {_CONSENT: None} for topic in topics}, {})
+    return found
+
+
+def _settled(session: Session, topics: Collection[str], cuts: Collection[TopicPartition]) -> Survey:
     found = Survey()
 
     def missing() -> list[str]:
@@ -157,5 +172,4 @@ def settle(session: Session, topics: Collection[str], cuts: Collection[TopicPart
         return reasons
 
     session.wait("the copies did not go on", missing)
-    session.alter_topics({topic: {CONSENT: None} for topic in topics}, {})
     return found

@@ -53,8 +53,12 @@ def fresh_survey(session: Session, link: str, patience: float) -> tuple[Survey, 
     return found, began
 
 
-def partition_lags(found: Survey, topics: Collection[str], began: float) -> Iterator[PartitionLag]:
+def partition_lags(
+    found: Survey, link: str, topics: Collection[str], began: float
+) -> Iterator[PartitionLag]:
     """The lag is exact where the source has answered after ``began``."""
+    findings = found.findings.get(link, ())
+    stuck = {one.name for one in findings if (one.subject, one.kind) == ("topic", "problem")}
     for partition, entry in found.of(topics):
         if entry is None:
             lag = Lag(0, 0, 0.0, False, None)
@@ -75,7 +79,8 @@ def partition_lags(found: Survey, topics: Collection[str], began: float) -> Iter
             None if time is None else _date(time),
         )
         problem = stop or entry.text("problem")
-        yield PartitionLag(*partition, "stopped" if stop else state, end, source_end, lag, problem)
+        state = "stopped" if stop or partition.topic in stuck else state
+        yield PartitionLag(*partition, state, end, source_end, lag, problem)
 
 
 def _date(time: float) -> datetime:
@@ -99,7 +104,7 @@ def status_of(session: Session, link: str, patience: float) -> LinkStatus:
     settings = session.link(link)
     found, began = fresh_survey(session, link, patience)
     topics = found.topics_of(link, (*COPY_STATES, "failed-over", "sealed"))
-    partitions = tuple(partition_lags(found, topics, began))
+    partitions = tuple(partition_lags(found, link, topics, began))
     copies = set(found.topics_of(link, COPY_STATES))
     lag = Lag.total(one.lag for one in partitions if one.topic in copies)
     findings = found.findings.get(link, [])
@@ -115,8 +120,7 @@ def status_of(session: Session, link: str, patience: float) -> LinkStatus:
     problems = problems_of(found, link, partitions) if state != "failed-over" else []
     if state == "disconnected" and not problems:
         problems.append("the source does not answer")
-    lacks_topics = any(one.subject == "topic" and one.kind != "note" for one in findings)
-    if state != "failed-over" and (lacks_topics or not is_heard):
+    if state != "failed-over" and (found.lacks_topics(link) or not is_heard):
         lag = lag._replace(is_exact=False)
     return LinkStatus(
         link,
@@ -145,6 +149,7 @@ class _Sync:
         self._topics = topics
         self._began = monotonic()
         self._ends: dict[TopicPartition, int] = {}
+        self._pending: set[str] = set()
         self.found = Survey()
         self.behind = 0
 
@@ -160,7 +165,11 @@ class _Sync:
 
     def groups_missing(self, moment: float) -> list[str]:
         self.found = survey(self._session)
-        return self._unchecked("group", moment)
+        reasons = {*self._unchecked("group", moment)}
+        if self.found.has_checked(self._link, moment):
+            # Groups that keep committing in transactions are not all at rest at the same time.
+            reasons = self._pending = reasons & (self._pending or reasons)
+        return sorted(reasons)
 
     def _concerns(self, topic: str) -> bool:
         return self._topics is None or topic in self._topics

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -21,11 +23,11 @@ from pabal.links.creation import (
     source_settings,
 )
 from pabal.links.cutting import save, settle
-from pabal.links.lag import await_sync, status_of
+from pabal.links.lag import await_sync, status_of, why_stopped
 from pabal.links.reports import FailOver, LinkStatus, LostRecords
-from pabal.links.resumption import copy_again, end_stops
+from pabal.links.resumption import Allowed, copy_again, end_stops
 from pabal.links.session import LinkError, Session, Site, listed
-from pabal.links.survey import COPY_STATES, STATE, await_state, survey
+from pabal.links.survey import COPY_STATES, STATE, await_state, name_of, survey
 from pabal.links.way_back import WayBack
 
 if TYPE_CHECKING:
@@ -120,7 +122,7 @@ class Link(Connected):
         """
         with self._session(timeout) as session:
             if session.link(self.name).get("paused") == "true" and topics is None:
-                raise LinkError(f"link {self.name} is paused or has failed over")
+                raise LinkError(f"link {self.name} is paused or has failed over: resume it first")
             names = None if topics is None else _names(topics)
             found = await_sync(session, self.name, names)
             self._check_among(names or (), found.topics_of(self.name, COPY_STATES), "copy")
@@ -213,10 +215,19 @@ class Link(Connected):
                 session.alter_link(self.name, {"paused": None})
             found = survey(session)
             session.alter_topics({topic: {STATE: "copying"} for topic in names}, {})
-            if truncate or skip:
-                found = settle(session, names, ())
+            if not truncate and not skip:
+                if stops := [
+                    f"{name_of(one)} has stopped: {why}"
+                    for one, entry in found.of(names)
+                    if entry and (why := why_stopped(entry))
+                ]:
+                    raise LinkError(listed(stops))
+                return LostRecords()
+            allowed = Allowed(
+                cutting=truncate, copying_again=truncate, skipping=skip, keeping_deleted_keys=skip
+            )
             return end_stops(
-                session, self.name, found, names, truncate=truncate, skip=skip, save_to=save_to
+                session, self.name, settle(session, names, {}), names, allowed, save_to
             )
 
     def fail_over(
@@ -242,7 +253,7 @@ class Link(Connected):
         with self._session(timeout) as session:
             names = self._copies(session, topics)
             if flag(dry_run, "dry_run"):
-                return switching.preview(session, self.name, names, _PATIENCE)
+                return switching.preview(session, self.name, names, is_all=topics is None)
             return switching.fail_over(session, self.name, names, is_all=topics is None)
 
     def promote(
@@ -266,7 +277,7 @@ class Link(Connected):
         source_config : mapping, optional
             A client's security settings for the source, if this object was not created with them.
         dry_run : bool
-            Only check that the source can be sealed, and report the lag.
+            Only check that the source can be sealed or stands still, and report the lag.
         """
         with self._session(timeout) as session:
             if flag(dry_run, "dry_run") or topics is not None:
@@ -293,9 +304,13 @@ class Link(Connected):
         dry_run: bool,
     ) -> FailOver:
         if dry_run:
-            return switching.preview(session, self.name, names, _PATIENCE)
+            if source is None:
+                switching.check_quiet(
+                    session, self.name, names, await_sync(session, self.name, names)
+                )
+            return switching.preview(session, self.name, names, is_all=is_all)
         if is_all and session.link(self.name).get("paused") == "true":
-            raise LinkError(f"link {self.name} is paused or has failed over")
+            raise LinkError(f"link {self.name} is paused or has failed over: resume it first")
         return switching.promote(session, source, self.name, names, is_all=is_all)
 
     def lost_records(
@@ -307,6 +322,8 @@ class Link(Connected):
     ) -> list[Record]:
         """After `fail_over`, with the old source running again: the records that only it has."""
         with self._way_back(topics, source_config, timeout) as way:
+            for note in way.notes():
+                warnings.warn(note, RuntimeWarning, stacklevel=2)
             return list(chain.from_iterable(way.lost_records().values()))
 
     def count_lost(
@@ -319,7 +336,7 @@ class Link(Connected):
     ) -> LostRecords:
         """Count the `lost_records`, and save them if asked, without holding them in memory."""
         with self._way_back(topics, source_config, timeout) as way:
-            return save(way.lost_records(), save_to)
+            return replace(save(way.lost_records(), save_to), notes=way.notes())
 
     def reverse(
         self,
@@ -421,7 +438,7 @@ class Link(Connected):
     ) -> Iterator[Session]:
         with self._source_site(session, config).session(session.timeout) as source:
             found, made_for = (
-                source.admin.describe_cluster()[0],
+                source.cluster_id,
                 session.link(self.name).get("cluster.id"),
             )
             if found != made_for:
@@ -439,7 +456,7 @@ class Link(Connected):
             if not (names := self._chosen(session, topics, ["failed-over"])):
                 raise LinkError(f"no topic of link {self.name} has failed over or been promoted")
             with self._source_session(session, config) as source:
-                yield WayBack(session, source, self.name, names)
+                yield WayBack(session, source, self.name, names, is_all=topics is None)
 
     def _copies(self, session: Session, topics: Topics) -> list[str]:
         if not (names := self._chosen(session, topics, COPY_STATES)):

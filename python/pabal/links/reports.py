@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -198,7 +199,7 @@ class FailOver(_Shown):
     programs : tuple of str
         The Streams programs whose state may not match their input any more.
     problems : tuple of str
-        What was not copied at all, and why.
+        What was not copied at all, and the groups whose offsets here are not the source's.
     """
 
     topics: tuple[str, ...]
@@ -236,16 +237,24 @@ class LostRecords:
         Their number by partition.
     files : tuple of Path
         Where they are saved, as ``pabal produce --format json`` reads them.
-    uncertain : tuple of TopicPartition
-        Partitions whose fail-over is older than their retention. All their records count as lost.
     rewound : tuple of str
         The groups whose offsets pointed into what was cut off, and were set back.
+    notes : tuple of str
+        Where the counts are not exact, and which lost topics stay where they are.
     """
 
     counts: dict[TopicPartition, int] = field(default_factory=dict)
     files: tuple[Path, ...] = ()
-    uncertain: tuple[TopicPartition, ...] = ()
     rewound: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+    def __add__(self, other: LostRecords) -> LostRecords:
+        return LostRecords(
+            dict(Counter(self.counts) + Counter(other.counts)),
+            self.files + other.files,
+            tuple(dict.fromkeys(self.rewound + other.rewound)),
+            self.notes + other.notes,
+        )
 
     def __len__(self) -> int:
         return sum(self.counts.values())
@@ -254,9 +263,6 @@ class LostRecords:
         records = counted(len(self), "record", commas=True)
         lines = [f"{records} lost" + (f", saved in {self.files[0].parent}" if self.files else "")]
         lines += [f"  {one.topic}-{one.partition}: {count:,}" for one, count in self.counts.items()]
-        lines += [
-            f"{one.topic}-{one.partition} has deleted its fail-over: old records count as lost"
-            for one in self.uncertain
-        ]
+        lines += [f"note: {note}" for note in self.notes]
         lines += [f"group {group} is set back to where the logs agree" for group in self.rewound]
         return "\n".join(map(printable, lines))

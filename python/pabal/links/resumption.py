@@ -3,17 +3,30 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from pabal.descriptions import TopicPartition
-from pabal.links.cutting import CONSENT, Cut, consents, read, rewinds, save, settle
+from pabal.errors import UnknownTopicOrPartitionError
+from pabal.links.cutting import Cut, read, rewinds, save, settle
 from pabal.links.lag import why_stopped
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import Survey, name_of
+from pabal.links.survey import Entry, Survey, name_of
+from pabal.records import Record
 
-__all__ = ["copy_again", "end_stops", "joined"]
+__all__ = ["Allowed", "check_all_run", "copy_again", "end_stops"]
+
+
+class Allowed(NamedTuple):
+    """What may be done to let a stopped partition go on."""
+
+    cutting: bool  # Removing records where the logs differ; without any, that is always allowed.
+    copying_again: bool  # A compacted topic.
+    skipping: bool  # What the source has deleted.
+    keeping_deleted_keys: bool
 
 
 def end_stops(
@@ -21,9 +34,7 @@ def end_stops(
     link: str,
     found: Survey,
     topics: Collection[str],
-    *,
-    truncate: bool,
-    skip: bool,
+    allowed: Allowed,
     save_to: str | os.PathLike[str] | None,
 ) -> LostRecords:
     """Give up what keeps the partitions of ``topics`` from copying, as far as that is allowed."""
@@ -37,56 +48,60 @@ def end_stops(
         again, refused = set(), []
         for partition, entry in stopped.items():
             stop, offset, end = entry.text("stop"), entry["stop.offset"], entry["end"]
-            if stop == "diverged" and truncate:
+            if stop == "diverged" and (
+                allowed.cutting or not next(_tail(session, partition, entry), None)
+            ):
                 cuts[partition] = Cut(offset, end)
-            elif stop == "compacted" and truncate:
+            elif stop == "compacted" and allowed.copying_again:
                 again.add(partition.topic)
-            elif stop != "diverged" and skip:
-                furthest = max(offset, entry.number("source.end") or 0)
-                skips[partition] = Cut(end, furthest if stop == "gap" else end)
+            elif stop == "compacted" and allowed.keeping_deleted_keys:
+                skips[partition] = Cut(end, end)
+            elif stop == "gap" and allowed.skipping:
+                skips[partition] = Cut(end, max(offset, entry.number("source.end") or 0))
             else:
                 refused.append(f"{name_of(partition)} has stopped: {why_stopped(entry)}")
         if refused:
             raise LinkError(listed(refused))
-        back = rewinds(session, cuts)
-        readable = {
-            one: Cut(cut.start, min(cut.end, stopped[one]["stable"])) for one, cut in cuts.items()
-        }
-        more = save({one: read(session, one, cut) for one, cut in readable.items()}, save_to)
-        for group, offsets in back.items():
-            session.admin.commit_offsets(group, offsets, session.left)
-        lost = joined(lost, replace(more, rewound=tuple(back)))
+        lost += _give_up(session, {one: stopped[one] for one in cuts}, cuts, save_to)
         if again:
-            _check_all_run(session)
-            for topic in again:
-                session.admin.delete_topic(topic, session.left)
             copy_again(session, link, again)
         topics = [topic for topic in topics if topic not in again]
-        allowed = {one: cut for one, cut in (cuts | skips).items() if one.topic not in again}
-        session.alter_topics(
-            {one: {CONSENT: value} for one, value in consents(allowed).items()}, {}
-        )
-        found = settle(session, topics, allowed)
+        consents = {one: cut for one, cut in (cuts | skips).items() if one.topic not in again}
+        found = settle(session, topics, consents)
     return lost
 
 
-def joined(first: LostRecords, second: LostRecords) -> LostRecords:
-    """Both together."""
-    counts = {
-        one: first.counts.get(one, 0) + second.counts.get(one, 0)
-        for one in first.counts | second.counts
-    }
-    return LostRecords(
-        counts,
-        first.files + second.files,
-        first.uncertain + second.uncertain,
-        tuple(dict.fromkeys(first.rewound + second.rewound)),
-    )
+def _tail(session: Session, partition: TopicPartition, entry: Entry) -> Iterator[Record]:
+    """The records that a diverged copy has beyond its source. Its open transactions never end."""
+    start, stable = entry["stop.offset"], entry["stable"]
+    yield from read(session, partition, Cut(start, stable))
+    yield from read(session, partition, Cut(max(start, stable), entry["end"]), is_committed=False)
+
+
+def _give_up(
+    session: Session,
+    entries: Mapping[TopicPartition, Entry],
+    cuts: Mapping[TopicPartition, Cut],
+    save_to: str | os.PathLike[str] | None,
+) -> LostRecords:
+    back = rewinds(session, cuts)
+    lost = save({one: _tail(session, one, entry) for one, entry in entries.items()}, save_to)
+    for group, offsets in back.items():
+        session.admin.commit_offsets(group, offsets, session.left)
+    notes = [
+        f"from offset {entry['stable']} on, {name_of(one)} also counts unfinished transactions"
+        for one, entry in entries.items()
+        if entry["open"]
+    ]
+    return replace(lost, rewound=tuple(back), notes=tuple(notes))
 
 
 def copy_again(session: Session, link: str, topics: Collection[str]) -> None:
-    """Let the link create deleted copies anew, once no broker has their old logs."""
-    _check_all_run(session)
+    """Delete topics, and let the link create them anew once no broker has their old logs."""
+    check_all_run(session)
+    for topic in topics:
+        with suppress(UnknownTopicOrPartitionError):
+            session.admin.delete_topic(topic, session.left)
 
     def remaining() -> list[str]:
         return [
@@ -100,7 +115,8 @@ def copy_again(session: Session, link: str, topics: Collection[str]) -> None:
     session.alter_link(link, {f"deleted.{topic}": None for topic in topics})
 
 
-def _check_all_run(session: Session) -> None:
+def check_all_run(session: Session) -> None:
+    """Raise an error unless topics can be copied anew."""
     brokers = session.admin.describe_cluster(fenced=True, timeout=session.left)[2]
     if down := [str(broker) for broker, *_, is_fenced in brokers if is_fenced]:
         raise LinkError(

@@ -104,11 +104,24 @@ class Session:
     @cached_property
     def consumer(self) -> Consumer:
         """A consumer of committed records, without a group."""
+        return self._consumer("read_committed")
+
+    @cached_property
+    def consumer_of_all(self) -> Consumer:
+        """One that also reads open and aborted transactions."""
+        return self._consumer("read_uncommitted")
+
+    def _consumer(self, isolation_level: str) -> Consumer:
         from pabal.consumer import Consumer
 
         # A fetch that waits at the end of one partition would hold up that of the next.
-        settings = {"isolation_level": "read_committed", "fetch_max_wait_ms": 1, **self._settings}
+        settings = {"isolation_level": isolation_level, "fetch_max_wait_ms": 1, **self._settings}
         return self._stack.enter_context(Consumer(auto_offset_reset="earliest", **settings))
+
+    @cached_property
+    def cluster_id(self) -> str:
+        """The id of the cluster."""
+        return self.admin.describe_cluster(timeout=self.left)[0]
 
     def fence(self, transactional_id: str) -> None:
         """Abort the transaction of this id, as the first one of a new producer does."""

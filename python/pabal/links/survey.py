@@ -80,12 +80,16 @@ class Entry:
 
 
 class LinkedTopic(NamedTuple):
-    """A topic that has a state of a link. ``epoch`` is that of its fail-over."""
+    """A topic that has a state of a link.
+
+    ``epoch`` is that of its fail-over, ``successor`` the cluster whose promotion has sealed it.
+    """
 
     link: str
     state: str
     partitions: int
     epoch: int | None
+    successor: str
 
 
 class Finding(NamedTuple):
@@ -121,6 +125,11 @@ class Survey:
             entry.text("coordinates") == "true" and entry.is_after("checked", moment)
             for entry in self.sources(link)
         )
+
+    def lacks_topics(self, link: str) -> bool:
+        """Whether some topic is not copied although it should be."""
+        findings = self.findings.get(link, ())
+        return any(one.subject == "topic" and one.kind != "note" for one in findings)
 
     def topics_of(self, link: str, states: Collection[str]) -> list[str]:
         """The link's topics in these states, in alphabetical order."""
@@ -178,7 +187,11 @@ def _add(found: Survey, name: str, entry: Entry) -> None:
         found.brokers[-1][rest] = entry
     elif kind == "linked":
         found.topics[rest] = LinkedTopic(
-            entry.text("link"), entry.text("state"), entry["partitions"], entry.number("epoch")
+            entry.text("link"),
+            entry.text("state"),
+            entry["partitions"],
+            entry.number("epoch"),
+            entry.text("successor"),
         )
     elif kind == "partition":
         found.partitions[TopicPartition(first, int(second))] = entry

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 
 from pabal.errors import PabalError
@@ -14,8 +14,10 @@ from pabal.links.session import LinkError, Session, listed
 from pabal.links.survey import COPY_STATES, STATE, Survey, await_state, name_of, survey
 from pabal.real_time import attempts, monotonic
 
-__all__ = ["await_transactions", "fail_over", "preview", "promote", "sealed"]
+__all__ = ["await_transactions", "check_quiet", "fail_over", "preview", "promote", "sealed"]
 
+_SUCCESSOR = "pabal.link.successor"
+_NEWS_SECONDS = 1.0  # How long a dry run waits for the source.
 _QUIET_SECONDS = 1.0  # For this long, a source that cannot be sealed must not grow.
 _LEADER_SECONDS = 2.0  # A fail-over does not wait longer for a report than this.
 
@@ -23,7 +25,7 @@ _LEADER_SECONDS = 2.0  # A fail-over does not wait longer for a report than this
 def _report(
     session: Session, link: str, found: Survey, topics: Collection[str], began: float
 ) -> FailOver:
-    partitions = tuple(partition_lags(found, topics, began))
+    partitions = tuple(partition_lags(found, link, topics, began))
     aborted = tuple(
         AbortedTransaction(*partition, int(producer), int(first))
         for partition, entry in found.of(topics)
@@ -35,7 +37,11 @@ def _report(
         for partition, entry in found.of(topics)
         if entry and (more := entry["open"] - len(entry.below("open.")))
     ]
-    problems += [str(one) for one in found.findings.get(link, ()) if one.kind == "pending"]
+    problems += [
+        str(one)
+        for one in found.findings.get(link, ())
+        if one.kind == "pending" or (one.kind, one.subject) == ("note", "group")
+    ]
     missing = Lag.total(one.lag for one in partitions)
     programs = _programs(session, topics)
     return FailOver(tuple(topics), False, missing, partitions, aborted, programs, tuple(problems))
@@ -60,19 +66,21 @@ def _programs(session: Session, topics: Collection[str]) -> tuple[str, ...]:
     return tuple(sorted(set(owners)))
 
 
-def preview(session: Session, link: str, topics: Collection[str], patience: float) -> FailOver:
+def preview(session: Session, link: str, topics: Collection[str], *, is_all: bool) -> FailOver:
     """What a fail-over would leave behind now."""
-    found, began = fresh_survey(session, link, patience)
-    return replace(_report(session, link, found, topics, began), is_dry_run=True)
+    found, began = fresh_survey(session, link, _NEWS_SECONDS)
+    report = _report(session, link, found, topics, began)
+    is_exact = report.missing.is_exact and not (is_all and found.lacks_topics(link))
+    return replace(report, is_dry_run=True, missing=report.missing._replace(is_exact=is_exact))
 
 
 def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: bool) -> FailOver:
     """Let the copies accept writes. They pause first, so that the report is that of their ends."""
     if is_all:
         session.alter_link(link, {"paused": "true"})
-        topics = survey(session).topics_of(
-            link, COPY_STATES
-        )  # One may have been created meanwhile.
+    before = survey(session)
+    if is_all:  # A copy may have been created meanwhile.
+        topics = before.topics_of(link, COPY_STATES)
     session.alter_topics({topic: {STATE: "paused"} for topic in topics}, {})
     for _ in attempts(monotonic() + _LEADER_SECONDS):
         found = survey(session)
@@ -81,9 +89,14 @@ def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: b
             for _, entry in found.of(topics)
         ):
             break
-    session.alter_topics({topic: {STATE: "failed-over"} for topic in topics}, found.sizes)
+    _release(session, found, topics)
     # The source may have accepted more at any time since it was last heard.
-    report = _report(session, link, found, topics, float("inf"))
+    return _report(session, link, replace(found, findings=before.findings), topics, float("inf"))
+
+
+def _release(session: Session, found: Survey, topics: Collection[str]) -> None:
+    """Fail the topics over, and wait for the partitions that have leaders."""
+    session.alter_topics({topic: {STATE: "failed-over"} for topic in topics}, found.sizes)
     led = [partition for partition, entry in found.of(topics) if entry]
 
     def missing() -> list[str]:
@@ -95,19 +108,27 @@ def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: b
         ]
 
     session.wait("the topics have failed over, but did not all accept writes", missing)
-    return report
 
 
 @contextmanager
-def sealed(session: Session, topics: Collection[str]) -> Iterator[Survey]:
-    """Make topics refuse writes, and yield their final ends. An exception undoes that."""
+def sealed(session: Session, topics: Collection[str], successor: str = "") -> Iterator[Survey]:
+    """Make topics refuse writes, and yield their final ends. An exception undoes that.
+
+    ``successor`` is the id of the cluster that a promotion moves them to.
+    """
     before = survey(session).topics
     if copies := [one for one in topics if one in before and before[one].state in COPY_STATES]:
         raise LinkError(
             f"the source only has copies of {listed(copies, ', ')}: promote these first"
         )
+    for topic in before.keys() & topics if successor else ():
+        if before[topic].successor not in {"", successor}:
+            raise LinkError(
+                f"topic {topic} is already promoted to cluster {before[topic].successor}"
+            )
+    seal = {STATE: "sealed", _SUCCESSOR: successor} if successor else {STATE: "sealed"}
     try:
-        session.alter_topics({topic: {STATE: "sealed"} for topic in topics}, {})
+        session.alter_topics(dict.fromkeys(topics, seal), {})
         yield await_state(session, topics, "sealed")
     except BaseException:
         still = survey(session).topics
@@ -143,27 +164,35 @@ def promote(
     chosen = None if is_all else topics
     # Most of the lag is copied while the source still accepts writes.
     found = await_sync(session, link, chosen)
-    if is_all:
-        topics = found.topics_of(link, COPY_STATES)
     if source is None:
-        _check_quiet(session, link, topics, found)
+        found = check_quiet(session, link, chosen, found)
+        topics = found.topics_of(link, COPY_STATES) if is_all else topics
     else:
-        with sealed(source, topics):
-            await_transactions(source, topics)
-            await_sync(session, link, topics)
+        with ExitStack() as seals:
+            done: set[str] = set()
+            while more := {*(found.topics_of(link, COPY_STATES) if is_all else topics)} - done:
+                seals.enter_context(sealed(source, more, session.cluster_id))
+                await_transactions(source, more)
+                done |= more
+                found = await_sync(session, link, chosen)  # It may find further topics.
+            topics = sorted(done)
     # From here on the source stays sealed, whatever happens: both sides must not accept writes.
-    report = fail_over(session, link, topics, is_all=False)
+    _release(session, found, topics)
     if is_all:
         session.alter_link(link, {"paused": "true"})
+    report = _report(session, link, found, topics, 0.0)
     nothing = Lag(0, 0, 0.0, True, report.missing.as_of)
     partitions = tuple(one._replace(state="failed-over", lag=nothing) for one in report.partitions)
     return replace(report, missing=nothing, partitions=partitions, programs=())
 
 
-def _check_quiet(session: Session, link: str, topics: Collection[str], before: Survey) -> None:
+def check_quiet(
+    session: Session, link: str, topics: Collection[str] | None, before: Survey
+) -> Survey:
+    """Check that the source stands still."""
     time.sleep(_QUIET_SECONDS)
-    reasons = []
-    for partition, entry in await_sync(session, link, topics).of(topics):
+    found, reasons = await_sync(session, link, topics), []
+    for partition, entry in found.of(topics or found.topics_of(link, COPY_STATES)):
         earlier = before.partitions.get(partition)
         if not entry or not earlier or entry.number("source.end") != earlier.number("source.end"):
             reasons.append(f"{name_of(partition)} is still growing")
@@ -171,3 +200,4 @@ def _check_quiet(session: Session, link: str, topics: Collection[str], before: S
             reasons.append(f"{name_of(partition)} has an open transaction")
     if reasons:
         raise LinkError(f"the writers at the source have not stopped: {listed(reasons)}")
+    return found

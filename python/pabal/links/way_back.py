@@ -10,13 +10,13 @@ from functools import partial
 
 from pabal import _core
 from pabal.admin_cluster import address_text
-from pabal.arguments import LOG_END
+from pabal.arguments import LOG_END, LOG_START
 from pabal.descriptions import TopicPartition
 from pabal.errors import RetriableError, UnknownTopicOrPartitionError
-from pabal.links.creation import change_link, new_link
-from pabal.links.cutting import CONSENT, Cut, consents, read, rewinds, save, settle
+from pabal.links.creation import change_link, either, new_link
+from pabal.links.cutting import Cut, read, rewinds, save, settle
 from pabal.links.reports import LostRecords
-from pabal.links.resumption import end_stops, joined
+from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.survey import COPY_STATES, STATE, Entry, Survey, await_state, name_of, survey
 from pabal.links.switching import await_transactions, sealed
@@ -33,17 +33,39 @@ class WayBack:
     old: Session
     link: str
     topics: Collection[str]
+    is_all: bool
 
     def __post_init__(self) -> None:
         self._settings = self.home.link(self.link)
         self._at_home = await_state(self.home, self.topics, "failed-over", is_idle=False)
         at_old = survey(self.old)
-        if not at_old.is_pabal:
-            raise LinkError("the old source is not a pabal cluster, so it cannot become a copy")
+        self._is_pabal = at_old.is_pabal
         # An interrupted run has turned some topics already, and others may be deleted there.
-        copies = {name for name, one in at_old.topics.items() if one.state in COPY_STATES}
+        copies = {name: one.link for name, one in at_old.topics.items() if one.state in COPY_STATES}
         self._turned = [topic for topic in self.topics if topic in copies]
+        links = self.old.links()
+        for topic in self._turned:
+            if links[copies[topic]].get("cluster.id") != self.home.cluster_id:
+                raise LinkError(
+                    f"at the old source, link {copies[topic]} copies {topic} from elsewhere"
+                )
         self._kept = [one for one in self.topics if one not in copies and self._is_original(one)]
+        self._promoted = {
+            name for name, one in at_old.topics.items() if one.successor == self.home.cluster_id
+        }
+        self._stranded = [one for one in self._never_copied() if one not in copies]
+
+    def _never_copied(self) -> list[str]:
+        """The old source's topics that the link would have copied, had it gone on."""
+        here = {topic_id for _, topic_id in self.home.admin.list_topics(self.home.left)}
+        pattern = self._settings.get("topics") or ""
+        return [
+            name
+            for name, topic_id in (self.old.admin.list_topics(self.old.left) if self.is_all else ())
+            if topic_id not in here
+            and f"deleted.{name}" not in self._settings
+            and _core.matches_topic_pattern(pattern, name)
+        ]
 
     def _is_original(self, topic: str) -> bool:
         try:
@@ -60,26 +82,53 @@ class WayBack:
             )
         return True
 
-    def _ends(self) -> dict[TopicPartition, int]:
+    def _offsets(self, topics: Collection[str], which: int) -> dict[TopicPartition, int]:
         return {
-            TopicPartition(topic, index): end
-            for topic in self._kept
-            for index, end in self.old.admin.list_offsets(topic, LOG_END, self.old.left)
+            TopicPartition(topic, index): offset
+            for topic in topics
+            for index, offset in self.old.admin.list_offsets(topic, which, self.old.left)
         }
 
     def _cuts(self, ends: dict[TopicPartition, int]) -> dict[TopicPartition, Cut]:
-        return {
-            partition: Cut(0 if _is_uncertain(entry) else entry["copied.end"], end)
-            for partition, end in ends.items()
-            for entry in [self._at_home.partitions[partition]]
-        }
+        cuts = {}
+        for partition, end in ends.items():
+            entry = self._at_home.partitions[partition]
+            if not _has_deleted_fail_over(entry):
+                cuts[partition] = Cut(entry["copied.end"], end)
+            else:
+                cuts[partition] = Cut(end if partition.topic in self._promoted else 0, end)
+        return cuts
+
+    def notes(self) -> tuple[str, ...]:
+        """What the lost records do not tell."""
+        cuts = self._cuts(self._offsets(self._kept, LOG_END))
+        cuts = {one: cut for one, cut in cuts.items() if cut.start < cut.end}
+        starts = self._offsets({one.topic for one in cuts}, LOG_START)
+        notes = [
+            f"topic {one} was never copied; it stays at the old source" for one in self._stranded
+        ]
+        for one, cut in cuts.items():
+            if _has_deleted_fail_over(self._at_home.partitions[one]):
+                notes.append(f"{name_of(one)} has deleted its fail-over, so all old records count")
+            elif starts[one] > cut.start:
+                notes.append(
+                    f"the old source has already deleted the lost offsets {cut.start} to "
+                    f"{starts[one] - 1} of {name_of(one)}"
+                )
+        return tuple(notes)
+
+    def _all_lost(self, cuts: dict[TopicPartition, Cut]) -> dict[TopicPartition, Iterator[Record]]:
+        lost = {partition: self._lost(partition, cut) for partition, cut in cuts.items()}
+        if stranded := list(self._offsets(self._stranded, LOG_END)):
+            for partition, end in self.old.consumer.end_offsets(*stranded).items():
+                lost[partition] = read(self.old, partition, Cut(0, end))
+        return lost
 
     def _lost(self, partition: TopicPartition, cut: Cut) -> Iterator[Record]:
         """Those that the fail-over aborted and the old source committed, then those beyond it."""
         entry = self._at_home.partitions[partition]
-        shared = Cut(
-            max(entry.number("aborted.from") or 0, entry["start"]), min(cut.start, cut.end)
-        )
+        start = max(entry.number("aborted.from") or 0, entry["start"])
+        shared = Cut(start, min(cut.start, cut.end, entry.number("copied.end") or 0))
         kept = (record.offset for record in read(self.home, partition, shared))
         next_kept = -1
         for record in read(self.old, partition, shared):
@@ -91,7 +140,7 @@ class WayBack:
 
     def lost_records(self) -> dict[TopicPartition, Iterator[Record]]:
         """The lost records of each partition. Nothing is changed."""
-        cuts = self._cuts(self._ends())
+        cuts = self._cuts(self._offsets(self._kept, LOG_END))
         read_ones = [
             one for one, cut in cuts.items() if cut.start < cut.end or self._has_aborted(one)
         ]
@@ -101,7 +150,7 @@ class WayBack:
                 f"the old source still has open transactions in {listed(blocked, ', ')}; a reverse "
                 "that saves or discards the lost records aborts them"
             )
-        return {partition: self._lost(partition, cut) for partition, cut in cuts.items()}
+        return self._all_lost(cuts)
 
     def _has_aborted(self, partition: TopicPartition) -> bool:
         entry = self._at_home.partitions[partition]
@@ -116,9 +165,10 @@ class WayBack:
         discard: bool,
     ) -> tuple[str, LostRecords]:
         """Turn the topics, and return the old source's link, which gets the settings ``home``."""
+        if not self._is_pabal:
+            raise LinkError("the old source is not a pabal cluster, so it cannot become a copy")
         may_lose = discard or save_to is not None
         self._check_epochs()
-        rewinds(self.old, self._cuts(self._ends()))
         if not may_lose:
             _refuse_loss(save(self.lost_records(), None))
         with ExitStack() as stack:
@@ -130,28 +180,45 @@ class WayBack:
             ends = {one: entry["end"] for one, entry in found.of(self._kept) if entry}
             cuts = self._cuts(ends)
             back = rewinds(self.old, cuts)
-            lost = save({one: self._lost(one, cut) for one, cut in cuts.items()}, save_to)
+            cuts_to_make = {one: cut for one, cut in cuts.items() if cut.start < cut.end}
+            # An empty log has no leader epoch by which its replicas could find the divergence.
+            again = {
+                one.topic for one in cuts_to_make if found.partitions[one]["start"] == ends[one]
+            }
+            if again:
+                check_all_run(self.old)
+            lost = replace(
+                save(self._all_lost(cuts), save_to), rewound=tuple(back), notes=self.notes()
+            )
             if not may_lose:
                 _refuse_loss(lost)
         # From here on the old source stays sealed or becomes a copy, whatever happens.
         for group, offsets in back.items():
             self.old.admin.commit_offsets(group, offsets, self.old.left)
-        cuts = {one: cut for one, cut in cuts.items() if cut.start < cut.end}
-        allowed = consents(cuts)
-        changes = {"pabal.link": name, STATE: "copying"}
-        self.old.alter_link(
-            name, {"cluster.id": self.home.admin.describe_cluster()[0], "paused": None}
+        allowed = Allowed(
+            cutting=may_lose, copying_again=True, skipping=True, keeping_deleted_keys=False
         )
-        self.old.alter_topics(
-            {one: {**changes, CONSENT: allowed.get(one)} for one in self._kept}, {}
-        )
-        turned = [*self._kept, *self._turned]
-        found = settle(self.old, turned, cuts)
-        uncertain = tuple(one for one in cuts if _is_uncertain(self._at_home.partitions[one]))
-        more = end_stops(
-            self.old, name, found, turned, truncate=may_lose, skip=True, save_to=save_to
-        )
-        return name, joined(replace(lost, uncertain=uncertain, rewound=tuple(back)), more)
+        return name, lost + self._turn(name, cuts_to_make, again, allowed, save_to)
+
+    def _turn(
+        self,
+        link: str,
+        cuts: dict[TopicPartition, Cut],
+        again: Collection[str],
+        allowed: Allowed,
+        save_to: str | os.PathLike[str] | None,
+    ) -> LostRecords:
+        """Make the sealed topics copies."""
+        self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None})
+        if again:
+            # With the link's name, a deleted topic is not created again before its time.
+            self.old.alter_topics({topic: {"pabal.link": link} for topic in again}, {})
+            copy_again(self.old, link, again)
+        kept = [topic for topic in self._kept if topic not in again]
+        self.old.alter_topics({one: {"pabal.link": link, STATE: "copying"} for one in kept}, {})
+        topics = [*kept, *self._turned]
+        found = settle(self.old, topics, {one: cuts[one] for one in cuts if one.topic not in again})
+        return end_stops(self.old, link, found, topics, allowed, save_to)
 
     def _check_epochs(self) -> None:
         """Replicas tell the two histories apart by their leader epochs."""
@@ -167,12 +234,11 @@ class WayBack:
 
     def _link_back(self, name: str | None, home: dict[str, str], stack: ExitStack) -> str:
         """Find or create the old source's link to this cluster."""
-        home_id = self.home.admin.describe_cluster()[0]
         patterns = {key: self._settings.get(key) for key in ("topics", "groups")}
         links = self.old.links()
         for known, settings in links.items():
-            if name in {None, known} and settings.get("cluster.id") == home_id:
-                own = {key: _either(settings.get(key), patterns[key]) for key in patterns}
+            if name in {None, known} and settings.get("cluster.id") == self.home.cluster_id:
+                own = {key: either(settings.get(key), patterns[key]) for key in patterns}
                 change_link(self.old, known, own, home)
                 return known
         name = name or f"{self.link[:240]}-back"
@@ -206,14 +272,7 @@ class WayBack:
                 self.old.wait("the open transactions were not listed", partial(fence, admin))
 
 
-def _either(one: str | None, other: str | None) -> str | None:
-    """A pattern that matches what either of them does."""
-    if one and other and other not in one:
-        return other if one in other else f"{one}|{other}"
-    return one or other
-
-
-def _is_uncertain(entry: Entry) -> bool:
+def _has_deleted_fail_over(entry: Entry) -> bool:
     """Whether retention has deleted the place of the fail-over."""
     copied_end = entry.number("copied.end")
     return copied_end is None or 0 < entry["start"] == copied_end
@@ -223,6 +282,6 @@ def _refuse_loss(lost: LostRecords) -> None:
     if lost:
         places = [f"{count:,} in {name_of(one)}" for one, count in lost.counts.items()]
         raise LinkError(
-            f"the old source has records that this cluster lacks: {listed(places, ', ')}; the way "
-            "back removes them, so give a folder to save them to, or discard them"
+            f"the old source has records that this cluster lacks: {listed(places, ', ')}; give a "
+            "folder to save them to, or discard them"
         )
