@@ -161,6 +161,8 @@ def catching_up(report: Report, source: Server, copy: Copy, topic: str, record_c
     megabytes = fill(source, topic, record_count)
     with pabal.Admin(address(source)) as there, pabal.Admin(address(copy.broker)) as here:
         ends = there.list_offsets(topic)
+        if record_count >= SHORT_RECORDS:  # Only now: the source has just used up such memory.
+            touch_free_memory()
         before, began = copy.cpu_seconds(), time.perf_counter()
         copy.resume(topic)
         while here.list_offsets(ends) != ends:
@@ -206,8 +208,6 @@ def copying(
     with source_with(TOPICS) as source, start(source) as copy:
         for each in reports:
             for topic in BACKLOGS:
-                if each is report and record_count >= SHORT_RECORDS:
-                    touch_free_memory()
                 catching_up(each, source, copy, topic, record_count)
         for each in reports[-2:]:
             delays(each, source, copy, seconds)
