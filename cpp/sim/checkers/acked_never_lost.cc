@@ -31,8 +31,15 @@ public:
     }
 
     void delete_requested(const Partition& partition, Offset offset) override {
-        auto& state = partitions_[partition];
-        state.may_start_at = std::max(state.may_start_at, offset);
+        // A copy follows the log start offset of its source.
+        for (const std::int32_t cluster : {0, 1}) {
+            auto& state = partitions_[partition.in(cluster)];
+            state.may_start_at = std::max(state.may_start_at, offset);
+        }
+    }
+
+    void tail_given_up(const Partition& partition, Offset offset) override {
+        partitions_[partition].acked.erase_from(offset);
     }
 
     void broker_died(Death death) override {

@@ -33,11 +33,15 @@ std::string text(const RecordId& record);
 struct Partition {
     std::string topic;
     std::int32_t index = 0;
+    // With linked clusters, 0 or 1. A copy is another partition than its source.
+    std::int32_t cluster = 0;
 
+    Partition in(std::int32_t other) const { return {topic, index, other}; }
     auto operator<=>(const Partition&) const = default;
 };
 
 std::string text(const Partition& partition);
+std::string text(Offset offset);
 
 // Records that were sent as one batch.
 struct SentBatch {
@@ -57,9 +61,13 @@ struct SentBatch {
 struct ReadRecord {
     Offset offset;
     RecordId record;
-    bool marker = false;  // A transaction marker, which has no content.
+    // A control record, or the last offset of a batch that compaction has emptied.
+    bool marker = false;
     // A read_committed consumer is told to skip it.
     bool hidden = false;
+    bool resets_producers = false;  // The control record of a fail-over.
+    // The producer, if the record belongs to a transaction or ends one.
+    ProducerId transaction_of = no_producer_id;
 };
 
 // What one client saw of a partition in one response.
@@ -86,6 +94,9 @@ struct Content {
     // There is no open transaction, and it was read with read_committed.
     bool is_committed = false;
     std::vector<ReadRecord> records;
+
+    // Returns the record at `offset`, or null.
+    const ReadRecord* at(Offset offset) const;
 };
 
 // A batch in a replica's log on disk.
@@ -103,7 +114,12 @@ struct Replica {
     // The committed end when the cluster was idle. Without it, the logs were in sync up to their
     // ends.
     std::optional<Offset> committed;
+
+    Offset end() const { return batches.empty() ? Offset(0) : batches.back().last_offset + 1; }
 };
+
+// Describes the first difference between two replicas within these offsets, or returns "".
+std::string first_difference(const Replica& one, const Replica& other, Offset start, Offset end);
 
 // The changes of ACLs by which a broker judged one request. Each change has two ACLs, and was
 // acknowledged before the change with the next number was requested.
@@ -182,6 +198,31 @@ public:
     virtual void effects_read(const Results& /*found*/, const Results& /*expected*/) {}
     virtual void windows_read(const Results& /*found*/, const Results& /*expected*/) {}
     virtual void account_read(const Results& /*found*/, const Results& /*expected*/) {}
+    // From now on the topics of a cluster are sealed or copies; they are about to fail over.
+    virtual void closed(std::int32_t /*cluster*/) {}
+    virtual void opened(std::int32_t /*cluster*/) {}
+    // A copy has failed over; as planned if it had waited for all records of its source.
+    virtual void failed_over(const Partition&, Offset /*copied_end*/, bool /*is_planned*/) {}
+    // A sealed source was read, and then its copy, which has taken over as planned.
+    virtual void promoted(const Content& /*source*/, const Content& /*copy*/) {}
+    // A copy was read, and then its source. Clients may have written meanwhile.
+    virtual void copy_read(const Content& /*copy*/, const Content& /*source*/) {}
+    virtual void compacted_copy_read(const Content& /*copy*/, const Content& /*source*/) {}
+    // A paused copy is about to go on; an old source with records that were not copied is about to
+    // become a copy; the leader of a copy has reported its state.
+    virtual void copy_resumes(const Partition&, Offset /*end*/) {}
+    virtual void copy_diverges(const Partition&, Offset /*end*/) {}
+    virtual void copy_reported(const Partition&, Offset /*start*/, Offset /*end*/,
+                               bool /*is_agreed*/) {}
+    // The operator is about to let a copy go on; to give up the records of a former source from
+    // `offset` on; to accept the loss of tombstones.
+    virtual void consented(const Partition&) {}
+    virtual void tail_given_up(const Partition&, Offset /*offset*/) {}
+    virtual void tombstones_given_up(const Partition&) {}
+    // The tombstone for the only record of a key was acknowledged.
+    virtual void key_deleted(const Partition&, const ReadRecord& /*value*/, Offset /*tombstone*/) {}
+    // A group's offset was read in a copy, and then the high watermark.
+    virtual void copied_position_read(const Partition&, Offset, Offset /*high_watermark*/) {}
     virtual void logged_in(std::int32_t /*client*/) {}
     virtual void judged(const Judgement&) {}
     virtual void topic_created(const std::string& /*topic*/) {}
@@ -204,28 +245,36 @@ struct FlushPolicy {
     // There are several brokers. Records acknowledged with acks=all survive the loss of any broker,
     // those with acks=1 may be lost with the leader. Clients continue to write when a broker dies.
     bool is_replicated = false;
+    bool is_linked = false;  // There are two clusters, one of which copies the other.
 };
 
-// Returns all checkers, ordered by id.
+// Returns all checkers that apply. If several object to an event, the first one is reported.
 std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy);
 
 std::unique_ptr<Checker> make_acked_never_lost(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_acl_changes_atomic();
 std::unique_ptr<Checker> make_acl_changes_in_order();
 std::unique_ptr<Checker> make_committed_was_handed_out();
+std::unique_ptr<Checker> make_copied_offsets_never_regress();
+std::unique_ptr<Checker> make_copy_is_prefix();
+std::unique_ptr<Checker> make_deleted_keys_stay_deleted();
 std::unique_ptr<Checker> make_deleted_stays_deleted();
 std::unique_ptr<Checker> make_each_input_has_one_effect();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();
 std::unique_ptr<Checker> make_high_watermark_monotonic(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_last_stable_offset_monotonic(const FlushPolicy& policy);
+std::unique_ptr<Checker> make_link_never_jumps();
 std::unique_ptr<Checker> make_messages_in_order();
 std::unique_ptr<Checker> make_metadata_never_lost();
 std::unique_ptr<Checker> make_no_duplicate_for_idempotent();
+std::unique_ptr<Checker> make_no_transaction_stays_open();
+std::unique_ptr<Checker> make_no_write_taken_for_repetition();
 std::unique_ptr<Checker> make_offsets_contiguous();
 std::unique_ptr<Checker> make_offsets_never_regress_on_failover();
 std::unique_ptr<Checker> make_one_leader_per_epoch();
 std::unique_ptr<Checker> make_one_owner_per_partition_per_generation();
 std::unique_ptr<Checker> make_one_shard_per_partition();
+std::unique_ptr<Checker> make_only_the_link_writes();
 std::unique_ptr<Checker> make_only_what_was_sent();
 std::unique_ptr<Checker> make_position_belongs_to_one_topic();
 std::unique_ptr<Checker> make_positions_follow_their_transaction();

@@ -29,6 +29,8 @@ public:
     void read_all(const Content& content) override {
         std::map<std::int32_t, ReadRecord> last;
         for (const auto& read : content.records) {
+            // A batch that is sent again after a fail-over is not recognized.
+            if (read.resets_producers) last.clear();
             const auto client = read.record.client;
             if (!idempotent_.contains(client)) continue;
             const auto [entry, first] = last.emplace(client, read);

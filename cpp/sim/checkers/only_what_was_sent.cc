@@ -28,8 +28,9 @@ private:
     static constexpr std::int32_t nowhere = -1;
 
     std::int32_t number_of(const Partition& partition) {
-        return partitions_.try_emplace(partition, static_cast<std::int32_t>(partitions_.size()))
-            .first->second;
+        // A link carries records to the other cluster.
+        const auto next = static_cast<std::int32_t>(partitions_.size());
+        return partitions_.try_emplace(partition.in(0), next).first->second;
     }
 
     void check(const Partition& partition, const std::vector<ReadRecord>& records) {

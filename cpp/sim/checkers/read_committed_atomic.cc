@@ -35,13 +35,20 @@ public:
         if (content.is_committed) look(content.partition, content.records);
     }
     void broker_died(Death death) override {
-        if (death != Death::power_lost) return;
         // Decisions may not have been synced.
+        if (death == Death::power_lost) forget();
+    }
+    // The copy may have had only a part of a transaction.
+    void failed_over(const Partition&, Offset, bool is_planned) override {
+        if (!is_planned) forget();
+    }
+
+private:
+    void forget() {
         transactions_.clear();
         first_numbers_.clear();
     }
 
-private:
     struct Transaction {
         bool may_commit = false;
         std::optional<TransactionEnd> end;

@@ -29,6 +29,10 @@ public:
         learn_all(sight.partition, partitions_[sight.partition].content, sight.records);
     }
 
+    void tail_given_up(const Partition& partition, Offset offset) override {
+        partitions_[partition].content.erase_from(offset);
+    }
+
     void broker_died(Death death) override {
         if (death == Death::power_lost) ++power_losses_;
     }

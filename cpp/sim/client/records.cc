@@ -102,8 +102,7 @@ Result<KnownBatches::Content> read_batch(const Bytes& bytes, const record::Recor
             continue;
         }
         content.records.push_back({offset_delta, RecordId()});
-        const auto ends = read->key ? record::control_record_type(*read->key) : std::nullopt;
-        if (ends == record::ControlRecordType::abort) content.aborts = true;
+        if (read->key) content.control = record::control_record_type(*read->key);
     }
 }
 
@@ -180,10 +179,16 @@ Result<std::vector<ReadRecord>> read_records(const Rope& records, record::Codecs
         const bool is_marker = batch->is_control();
         const bool is_hidden = hidden.holds(*batch) && !is_marker;
         if (found.empty()) found.reserve(content->records.size());
+        const bool resets = content->control == record::ControlRecordType::producer_reset;
+        const ProducerId producer =
+            batch->is_transactional() ? batch->producer_id() : no_producer_id;
         for (const auto& [offset_delta, record] : content->records) {
-            found.push_back({batch->base_offset() + offset_delta, record, is_marker, is_hidden});
+            const Offset offset = batch->base_offset() + offset_delta;
+            found.push_back({offset, record, is_marker, is_hidden, resets, producer});
         }
-        if (content->aborts) hidden.ended(batch->producer_id());
+        if (content->records.empty()) found.push_back({batch->last_offset(), RecordId(), true});
+        if (content->control == record::ControlRecordType::abort)
+            hidden.ended(batch->producer_id());
     }
     return found;
 }

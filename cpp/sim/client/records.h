@@ -39,7 +39,7 @@ public:
     };
     struct Content {
         std::vector<Record> records;
-        bool aborts = false;  // The batch is an abort marker.
+        std::optional<record::ControlRecordType> control;
     };
 
     // Returns null if the batch is unknown and must be read.

@@ -57,7 +57,7 @@ io::Task<WireClient*> Route::to_leader(Partition partition) {
         co_await target.ask<wire::MetadataResponse>(request, metadata_version, lookup_patience);
     if (!answer.ok() || answer->topics.size() != 1) co_return nullptr;
     for (const auto& state : answer->topics[0].partitions) {
-        const Partition place{partition.topic, state.partition_index.value()};
+        const Partition place{partition.topic, state.partition_index.value(), partition.cluster};
         if (!is_known(state.leader_id)) continue;
         const Leader leader{state.leader_id, state.leader_epoch};
         leader_reported_(place, leader);

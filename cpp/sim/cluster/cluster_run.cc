@@ -1,6 +1,7 @@
-// A run with several brokers. Clients write continuously, and a keeper restarts each broker that is
-// down. At the end all faults stop: all replicas must get in sync, all clients must make progress
-// and finish, all brokers must stop, and their disks must have the same content.
+// A run with several brokers, in one cluster or two. Clients write continuously, and a keeper
+// restarts each broker that is down. At the end all faults stop: all replicas must get in sync, all
+// clients must make progress and finish, all brokers must stop, and their disks must have the same
+// content.
 #include <algorithm>
 
 #include "base/shuffle.h"
@@ -16,18 +17,10 @@ namespace {
 // must have what is only in its page cache.
 constexpr Duration in_sync_patience = Duration::seconds(20);
 
-std::vector<std::string> hosts_of(const Scenario& scenario) {
-    std::vector<std::string> hosts;
-    for (std::uint32_t id = 0; id < scenario.brokers; ++id) {
-        hosts.push_back("broker-" + std::to_string(id));
-    }
-    return hosts;
-}
-
 class ClusterRun final : public Run {
 public:
     ClusterRun(const Scenario& scenario, const SimulationOptions& options, const MakeServer& make)
-        : Run(scenario, options, hosts_of(scenario)),
+        : Run(scenario, options),
           stage_{scheduler_,
                  network_,
                  director_,
@@ -39,8 +32,9 @@ public:
                  [this] { return restart(); },
                  [this](Broker* broker, bool held) { node_of(broker).held = held; },
                  [this](Broker* broker) { return stop_one(broker); }} {
-        for (std::uint32_t id = 0; id < scenario.brokers; ++id) {
-            nodes_.push_back(std::make_unique<Node>(this, make, static_cast<std::int32_t>(id)));
+        for (std::uint32_t number = 0; number < scenario.brokers * load_.cluster_count();
+             ++number) {
+            nodes_.push_back(std::make_unique<Node>(this, make, number));
             stage_.brokers.push_back(&nodes_.back()->broker);
             apply_sabotage(options.sabotage, nodes_.back()->machine, network_);
         }
@@ -48,21 +42,25 @@ public:
 
 private:
     struct Node {
-        Node(ClusterRun* run, const MakeServer& make, std::int32_t number)
-            : id(number),
-              machine(run->scheduler_, run->network_, run->load_.broker_hosts[number],
+        Node(ClusterRun* run, const MakeServer& make, std::uint32_t number)
+            : id(static_cast<std::int32_t>(number % run->scenario_.brokers)),
+              cluster(static_cast<std::int32_t>(number / run->scenario_.brokers)),
+              machine(run->scheduler_, run->network_, run->load_.hosts(cluster)[id],
                       run->scenario_.disk_bytes,
-                      broker_skew(run->scheduler_, "skew of broker " + std::to_string(number))),
+                      run->load_.adjusted(broker_skew(run->scheduler_,
+                                                      "skew of broker " + std::to_string(number)))),
               broker(
                   run->scheduler_, machine, run->director_,
-                  [run, make, number](ServerSeat seat) {
-                      seat.id = number;
-                      seat.hosts = run->load_.broker_hosts;
+                  [run, make, this](ServerSeat seat) {
+                      seat.id = id;
+                      seat.cluster = cluster;
+                      seat.hosts = run->load_.hosts(cluster);
                       return make(std::move(seat));
                   },
                   [run, this](Death death) { run->died(this, death); }) {}
 
         std::int32_t id;
+        std::int32_t cluster;
         Machine machine;
         Broker broker;
         bool held = false;      // Kept down while a fault lasts.
@@ -76,7 +74,9 @@ private:
         return all;
     }
 
-    std::string name_of(const Node& node) const { return "broker " + std::to_string(node.id); }
+    std::string name_of(const Node& node) const {
+        return (node.cluster == 0 ? "broker " : "linked broker ") + std::to_string(node.id);
+    }
 
     void died(Node* node, Death death) {
         // Losing the power of one broker is survived like a kill, because the other brokers have
@@ -188,16 +188,28 @@ private:
 
     io::Task<bool> strike(Fault* fault, const FaultSpec* spec, Duration lasts) override {
         const bool loses_power = spec->kind.starts_with("power-loss");
+        if (loses_power && scenario_.is_linked()) {
+            // After a crash of a whole cluster, starting brokers still report the old replicas.
+            const Instant deadline = director_.now() + scenario_.liveness;
+            auto up = co_await all_up(deadline);
+            if (!up) co_return false;
+        }
         loses_sets_ = loses_power && spec->most > 1;
         death_in_recovery_ = loses_power ? Death::power_lost : Death::killed;
-        if ((loses_power && spec->most == 1) || spec->kind == "come-and-go") {
+        const bool loses_one = loses_power && spec->most == 1;
+        // If the others crashed before it is back in sync, it could become the leader.
+        const bool endangers = has_lost_one_ && spec->kind == "kill" && spec->most > 1;
+        if (loses_one || endangers || spec->kind == "come-and-go") {
             auto in_sync = co_await come_in_sync(in_sync_patience);
             if (!in_sync.ok()) co_return !failed();
+            has_lost_one_ = loses_one;
         }
         stage_.struck.clear();
-        const auto count = 1 + random_.below(std::min<std::uint64_t>(spec->most, nodes_.size()));
+        const std::uint32_t size = scenario_.brokers;
+        const auto first = load_.cluster_count() > 1 ? size * random_.below(2) : 0;
+        const auto count = 1 + random_.below(std::min(spec->most, size));
         while (stage_.struck.size() < count) {
-            auto& node = *nodes_[random_.below(nodes_.size())];
+            auto& node = *nodes_[first + random_.below(size)];
             if (node.held) continue;
             node.held = true;
             stage_.struck.push_back(&node.broker);
@@ -212,7 +224,7 @@ private:
         std::function<io::Task<Status>()> work = [this, patience] {
             return await_in_sync(reader_, patience);
         };
-        auto status = co_await by_reader(work);
+        auto status = co_await in_each_cluster(work);
         co_return status;
     }
 
@@ -262,12 +274,10 @@ private:
         for (auto& node : nodes_) {
             const auto process = node->machine.boot();
             auto& disk = process->ports().disk;
-            for (const auto& topic : load_.topics) {
-                for (std::int32_t index = 0; index < topic.spec.partitions; ++index) {
-                    show_replica(*node, disk, {topic.spec.name, index}, std::nullopt);
-                }
-            }
-            show_replica(*node, disk, {"__cluster_metadata", 0}, committed_metadata_);
+            for (const auto& partition : load_.partitions(node->cluster))
+                show_replica(*node, disk, partition, std::nullopt);
+            show_replica(*node, disk, {"__cluster_metadata", 0, node->cluster},
+                         committed_metadata_[node->cluster]);
         }
     }
 
@@ -276,7 +286,7 @@ private:
         Replica replica{partition, BrokerId(node.id), {}, committed};
         std::string directory;
         for (const char* root : {first_log_directory, second_log_directory}) {
-            const std::string place = std::string(root) + "/" + text(partition);
+            const std::string place = std::string(root) + "/" + text(partition.in(0));
             const auto exists = disk.exists(place);
             if (exists.ok() && *exists) directory = place;
         }
@@ -301,8 +311,8 @@ private:
         io::Clock* clock = &reader_->clock();
         do {
             auto view = co_await describe_quorum(broker, patience);
-            if (view.ok() && view->holders >= nodes_.size()) {
-                committed_metadata_ = view->high_watermark;
+            if (view.ok() && view->holders >= scenario_.brokers) {
+                committed_metadata_[reader_->cluster()] = view->high_watermark;
                 co_return Status();
             }
             co_await wait(clock, look_again);
@@ -336,9 +346,8 @@ private:
         if (!in_sync.ok()) fail_liveness("with the cluster idle, " + in_sync.error().message);
         auto all_read = co_await read_all();
         if (!all_read) co_return;
-        committed_metadata_ = Offset(0);
         std::function<io::Task<Status>()> ask = [this] { return ask_for_quorum(); };
-        co_await by_reader(ask);
+        co_await in_each_cluster(ask);
         auto stopped = co_await stop_all();
         if (!stopped) co_return;
         show_replicas();
@@ -392,10 +401,11 @@ private:
 
     std::vector<std::unique_ptr<Node>> nodes_;
     Stage stage_;
-    Offset committed_metadata_;
+    Offset committed_metadata_[2] = {Offset(0), Offset(0)};  // By cluster.
     bool over_ = false;
     bool is_safety_ = false;
     bool loses_sets_ = false;  // The current fault may take the power of several brokers.
+    bool has_lost_one_ = false;  // A broker has lost power since all were last seen in sync.
     Death death_in_recovery_ = Death::killed;
 };
 

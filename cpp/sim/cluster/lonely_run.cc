@@ -7,14 +7,13 @@
 namespace pabal::sim {
 namespace {
 
-constexpr char broker_host[] = "broker-0";
 constexpr int deaths_in_recovery_max = 10;
 
 class LonelyRun final : public Run {
 public:
     LonelyRun(const Scenario& scenario, const SimulationOptions& options, const MakeServer& make)
-        : Run(scenario, options, {broker_host}),
-          machine_(scheduler_, network_, broker_host, scenario.disk_bytes,
+        : Run(scenario, options),
+          machine_(scheduler_, network_, load_.broker_hosts.front(), scenario.disk_bytes,
                    broker_skew(scheduler_, "skew of the broker")),
           broker_(scheduler_, machine_, director_, make, [this](Death death) { died(death); }),
           stage_{scheduler_,

@@ -13,6 +13,7 @@ constexpr Duration progress_interval = Duration::seconds(1);
 std::vector<std::unique_ptr<Checker>> checkers_of(const Scenario& scenario) {
     FlushPolicy policy;
     policy.is_replicated = scenario.brokers > 1;
+    policy.is_linked = scenario.is_linked();
     const auto* topics = &scenario.topics;
     policy.is_synced = [topics](const std::string& topic) {
         for (const auto& spec : *topics) {
@@ -34,14 +35,13 @@ Skew broker_skew(const Scheduler& scheduler, const std::string& salt) {
     return skew;
 }
 
-Run::Run(const Scenario& scenario, const SimulationOptions& options,
-         std::vector<std::string> broker_hosts)
+Run::Run(const Scenario& scenario, const SimulationOptions& options)
     : scenario_(scenario),
       scheduler_(options.seed),
       network_(scheduler_),
       director_(scheduler_, "director", Skew()),
       ledger_(checkers_of(scenario)),
-      load_(scheduler_, network_, ledger_, std::move(broker_hosts)),
+      load_(scheduler_, network_, ledger_, scenario),
       random_(scheduler_.random("director")),
       options_(options) {
     scheduler_.trace().set_sink(options.sink);
@@ -49,6 +49,7 @@ Run::Run(const Scenario& scenario, const SimulationOptions& options,
     std::vector<probe::Witness*> witnesses;
     ledger_.each([&](Checker& checker) { witnesses.push_back(&checker); });
     probe::begin(options.sabotage, std::move(witnesses));
+    load_.tell = [this](const std::string& what) { tell(what); };
     reader_ = &load_.add_client();
 }
 
@@ -140,11 +141,21 @@ io::Task<Status> Run::by_reader(std::function<io::Task<Status>()> work) {
     co_return **ended;
 }
 
+io::Task<Status> Run::in_each_cluster(std::function<io::Task<Status>()> work) {
+    Status status;
+    for (std::int32_t cluster = 0; status.ok() && cluster < load_.cluster_count(); ++cluster) {
+        reader_->turn_to(cluster);
+        status = co_await by_reader(work);
+    }
+    reader_->turn_to(0);
+    co_return status;
+}
+
 io::Task<bool> Run::read_all() {
     std::function<io::Task<Status>()> work = [this] {
         return read_everything(&load_, reader_, scenario_.liveness);
     };
-    auto status = co_await by_reader(work);
+    auto status = co_await in_each_cluster(work);
     if (!status.ok()) fail_liveness("while no fault was active, " + status.error().message);
     co_return !failed();
 }
@@ -156,7 +167,7 @@ io::Task<bool> Run::make_topics() {
     auto status = co_await by_reader(work);
     if (status.ok() && !scenario_.features.empty()) {
         work = [this] { return set_features(reader_, scenario_.features, scenario_.liveness); };
-        status = co_await by_reader(work);
+        status = co_await in_each_cluster(work);
     }
     if (!status.ok()) fail_liveness(status.error().message);
     co_return !failed();
@@ -214,7 +225,8 @@ io::Task<void> Run::liveness() {
             if (!tended) co_return;
             if (director_.now() > deadline) {
                 fail_liveness("the " + workloads_[i]->name() +
-                              " make no progress although all faults have ended");
+                              " make no progress although all faults have ended" +
+                              workloads_[i]->obstacle());
                 co_return;
             }
             co_await wait(&director_, look_again);
@@ -222,13 +234,17 @@ io::Task<void> Run::liveness() {
     }
     load_.stopping = true;
     auto rested = co_await rest(deadline);
-    if (!rested) fail_liveness("some requests never got a final response");
+    if (!rested) {
+        std::string what = "some requests never got a final response";
+        for (const auto& workload : workloads_) what += workload->obstacle();
+        fail_liveness(what);
+    }
     if (failed() || !load_.has_transactions) co_return;
     // Invariant: no-transaction-hangs.
     std::function<io::Task<Status>()> work = [this] {
         return await_stable(&load_, reader_, scenario_.liveness);
     };
-    auto stable = co_await by_reader(work);
+    auto stable = co_await in_each_cluster(work);
     if (!stable.ok()) fail_liveness("after all faults ended, " + stable.error().message);
 }
 

@@ -18,8 +18,7 @@ namespace pabal::sim {
 
 class Run {
 public:
-    Run(const Scenario& scenario, const SimulationOptions& options,
-        std::vector<std::string> broker_hosts);
+    Run(const Scenario& scenario, const SimulationOptions& options);
     virtual ~Run();
     Run(const Run&) = delete;
     Run& operator=(const Run&) = delete;
@@ -48,6 +47,8 @@ protected:
 
     // Runs `work` with the reader, a client without a workload.
     io::Task<Status> by_reader(std::function<io::Task<Status>()> work);
+    // Does so in each cluster, up to the first error.
+    io::Task<Status> in_each_cluster(std::function<io::Task<Status>()> work);
     // Passes the content of every partition to the checkers.
     io::Task<bool> read_all();
     io::Task<bool> make_topics();

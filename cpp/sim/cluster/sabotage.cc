@@ -113,6 +113,18 @@ const std::vector<Sabotage>& sabotages() {
         {"task-forgets-its-drops",
          "serves a stream processor that forgets in a restart which rows it has dropped",
          "streams"},
+        {"copy-ignores-divergence", "copies on behind records that its source does not have",
+         "links"},
+        {"copy-accepts-writes", "lets producers write to a copy", "links"},
+        {"producers-survive-the-fail-over", "keeps the producer state of the other cluster",
+         "links"},
+        {"fail-over-aborts-nothing", "leaves copied transactions open in a fail-over", "links"},
+        {"copy-needs-no-consent", "truncates a copy or skips records on its own", "links"},
+        {"copied-offsets-go-backwards", "copies group offsets that are lower than its own",
+         "links"},
+        {"copied-offsets-pass-the-end", "copies group offsets above its high watermark", "links"},
+        {"copy-ignores-lost-tombstones", "copies on although its source has removed tombstones",
+         "links"},
     };
     return all;
 }

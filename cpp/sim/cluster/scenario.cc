@@ -191,7 +191,35 @@ private:
     std::string error_;
 };
 
+// Returns what keeps a scenario from running with two clusters, or "".
+std::string check_linked(const Scenario& scenario) {
+    if (scenario.brokers < 3) return "operate-links needs at least three brokers";
+    int operators = 0;
+    for (const auto& workload : scenario.workloads) {
+        const std::string& kind = workload.kind;
+        if (kind == "operate-links") {
+            operators += workload.clients;
+        } else if (kind != "produce" && kind != "transact" && kind != "delete-records") {
+            return "operate-links cannot be combined with " + kind;
+        }
+    }
+    return operators == 1 ? "" : "operate-links needs exactly one client";
+}
+
 }  // namespace
+
+bool Scenario::is_linked() const {
+    return std::any_of(workloads.begin(), workloads.end(),
+                       [](const auto& workload) { return workload.kind == "operate-links"; });
+}
+
+std::vector<std::string> Scenario::hosts(std::int32_t cluster) const {
+    std::vector<std::string> all;
+    if (cluster > 0 && !is_linked()) return all;
+    for (std::uint32_t id = 0; id < brokers; ++id)
+        all.push_back((cluster == 0 ? "broker-" : "linked-") + std::to_string(id));
+    return all;
+}
 
 Result<Scenario> parse_scenario(std::string_view content, const std::string& name) {
     const auto parsed = toml::parse(content);
@@ -285,6 +313,9 @@ Result<Scenario> parse_scenario(std::string_view content, const std::string& nam
     });
     note(top.finish());
     if (scenario.topics.empty()) note(name + ": a scenario needs a topic");
+    if (scenario.is_linked()) {
+        if (const auto wrong = check_linked(scenario); !wrong.empty()) note(name + ": " + wrong);
+    }
     if (!error.empty()) return Error{ErrorCode::invalid_config, error};
     return scenario;
 }

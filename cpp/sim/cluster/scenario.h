@@ -49,9 +49,9 @@ struct FaultSpec {
     // "kill", "kill-in-disk-operation", "power-loss", "power-loss-in-disk-operation", "restart",
     // "come-and-go" (of several brokers), "disk-full", "disk-errors", "directory-breaks",
     // "disk-slow", "pause", "network-slow", "reset-streams", "cut", "split", "advance",
-    // "kill-behind-split" (of several brokers)
+    // "kill-behind-split" (of several brokers), "cut-line" (between two clusters)
     std::string kind;
-    // The most brokers that are affected at once; the number is random.
+    // The most brokers that are affected at once, all of one cluster; the number is random.
     std::uint32_t most = 1;
     DurationRange every;  // The time between the end of one fault and the next.
     DurationRange lasts{Duration::milliseconds(1), Duration::seconds(2)};
@@ -69,7 +69,7 @@ struct Scenario {
     Duration safety = Duration::seconds(20);
     // The virtual time in which everything must work again after all faults have ended.
     Duration liveness = Duration::seconds(60);
-    std::uint32_t brokers = 1;
+    std::uint32_t brokers = 1;  // In each cluster.
     std::map<std::string, std::string> broker_config;
     // Feature levels; features that are not listed have their highest level.
     std::map<std::string, std::int16_t> features;
@@ -81,6 +81,11 @@ struct Scenario {
     // Probes that many seeds of this scenario together must reach.
     std::vector<std::string> must_reach;
     std::vector<RegressionSeed> regressions;
+
+    // Returns whether there is a second cluster, which the workload "operate-links" brings along.
+    bool is_linked() const;
+    // Returns the hosts of the brokers of cluster 0 or 1, ordered by id.
+    std::vector<std::string> hosts(std::int32_t cluster) const;
 };
 
 // Reads the scenario from a file. An error names the line or key.

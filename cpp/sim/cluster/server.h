@@ -26,6 +26,10 @@ inline constexpr std::uint16_t user_port = 9094;
 inline constexpr char user_name[] = "alice";
 inline constexpr char user_password[] = "simulated";
 
+inline std::string cluster_id_of(std::int32_t cluster) {
+    return "simulated-cluster-000" + std::to_string(cluster);
+}
+
 class Server {
 public:
     virtual ~Server() = default;
@@ -44,7 +48,8 @@ struct ServerSeat {
     std::function<void(const std::string& why)> on_failure;
     std::function<io::Ports()> add_shard;
     std::int32_t id = 0;
-    std::vector<std::string> hosts{host};  // The hosts of all brokers, ordered by id.
+    std::vector<std::string> hosts{host};  // The hosts of the cluster's brokers, ordered by id.
+    std::int32_t cluster = 0;
 };
 
 using MakeServer = std::function<Result<std::unique_ptr<Server>>(ServerSeat seat)>;

@@ -199,6 +199,16 @@ public:
     }
 };
 
+class CutLine final : public Fault {
+public:
+    io::Task<bool> strike(Stage* stage, Duration duration) override {
+        stage->load.cut_line(stage->random);
+        co_await wait(&stage->clock, duration);
+        stage->network.heal_all();
+        co_return true;
+    }
+};
+
 // Cuts the connections between the affected and the other brokers, in one or both directions. Each
 // client stays connected to one side or to both.
 void split(Stage* stage) {
@@ -300,6 +310,7 @@ std::unique_ptr<Fault> make_fault(const std::string& kind) {
     if (kind == "network-slow") return std::make_unique<NetworkSlow>();
     if (kind == "reset-streams") return std::make_unique<ResetStreams>();
     if (kind == "cut") return std::make_unique<Cut>();
+    if (kind == "cut-line") return std::make_unique<CutLine>();
     if (kind == "split") return std::make_unique<Split>();
     if (kind == "kill-behind-split") return std::make_unique<KillBehindSplit>();
     if (kind == "advance") return std::make_unique<Advance>();

@@ -13,8 +13,6 @@
 namespace pabal::sim {
 namespace {
 
-constexpr char cluster_id[] = "simulated-cluster-0000";
-
 Error refused(const std::string& why) {
     return Error{ErrorCode::invalid_config, why};
 }
@@ -134,9 +132,7 @@ Status check_broker_settings(const Scenario& scenario) {
         }
         PABAL_TRY(metadata::validate_config(metadata::ResourceType::broker, name, value));
     }
-    std::vector<std::string> hosts;
-    for (std::uint32_t id = 0; id < scenario.brokers; ++id)
-        hosts.push_back("broker-" + std::to_string(id));
+    const auto hosts = scenario.hosts(0);
     PABAL_TRY_ASSIGN(const auto config,
                      metadata::BrokerConfig::parse(settings_of(0, hosts, scenario.broker_config)));
     for (const auto& workload : scenario.workloads) {
@@ -212,7 +208,7 @@ MakeServer node_servers(std::map<std::string, std::string> properties) {
         Settings settings = settings_of(static_cast<std::size_t>(seat.id), seat.hosts, properties);
         draw_settings(seat.ports.random.fork("settings"), &settings);
         PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(settings));
-        if (seat.hosts.size() > 1) options.cluster_id = cluster_id;
+        if (seat.hosts.size() > 1) options.cluster_id = cluster_id_of(seat.cluster);
         options.host_name = seat.host;
         options.on_failure = seat.on_failure;
         return std::unique_ptr<Server>(

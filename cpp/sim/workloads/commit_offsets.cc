@@ -53,64 +53,76 @@ private:
     Place fresh(Client* client, std::int32_t number) {
         Place place;
         place.group = "group-" + std::to_string(client->id()) + "-" + std::to_string(number);
-        place.partition = load_.any_partition(client->random());
+        place.partition = load_.any_partition(*client);
         return place;
     }
 
     static io::Task<bool> look(CommitOffsets* self, Client* client, WireClient* coordinator,
                                Place place) {
-        wire::OffsetFetchRequest request;
-        wire::OffsetFetchRequest::OffsetFetchRequestGroup group;
-        group.group_id = place.group;
-        auto& topic = group.topics.emplace().emplace_back();
-        topic.name = place.partition.topic;
-        topic.partition_indexes.emplace_back(place.partition.index);
-        request.groups.push_back(std::move(group));
-        const int version = static_cast<int>(client->random().between(8, 9));
-        auto answer =
-            co_await coordinator->ask<wire::OffsetFetchResponse>(request, version, patience);
-        if (!answer.ok() || answer->groups.size() != 1) co_return false;
-        const auto& committed = answer->groups[0];
-        if (committed.error_code != ErrorCode::none || committed.topics.size() != 1)
-            co_return false;
-        const Offset offset = committed.topics[0].partitions.at(0).committed_offset;
-        self->load_.ledger.each(
-            [&](Checker& checker) { checker.position_read(place.group, place.partition, offset); });
+        const auto offset =
+            co_await fetch_offset(client, coordinator, place.group, place.partition, patience);
+        if (!offset) co_return false;
+        self->load_.ledger.each([&](Checker& checker) {
+            checker.position_read(place.group, place.partition, *offset);
+        });
         co_return true;
     }
 
     // Commits an offset. Returns whether the result is known.
     static io::Task<bool> commit(CommitOffsets* self, Client* client, WireClient* coordinator,
                                  Place place) {
-        wire::OffsetCommitRequest request;
-        request.group_id = place.group;
-        auto& topic = request.topics.emplace_back();
-        topic.name = place.partition.topic;
-        auto& partition = topic.partitions.emplace_back();
-        partition.partition_index = PartitionIndex(place.partition.index);
-        partition.committed_offset = Offset(place.asked);
-        partition.committed_metadata = "";
+        const Offset offset(place.asked);
         auto& ledger = self->load_.ledger;
         ledger.each([&](Checker& checker) {
-            checker.commit_requested(place.group, place.partition, Offset(place.asked));
+            checker.commit_requested(place.group, place.partition, offset);
         });
-        const int version = static_cast<int>(client->random().between(2, 9));
         ++self->load_.writes_under_way;
-        auto answer =
-            co_await coordinator->ask<wire::OffsetCommitResponse>(request, version, patience);
+        const ErrorCode error = co_await commit_offset(client, coordinator, place.group,
+                                                       place.partition, offset, patience);
         --self->load_.writes_under_way;
-        if (!answer.ok() || answer->topics.size() != 1) co_return false;
-        const ErrorCode error = answer->topics[0].partitions.at(0).error_code;
         if (error != ErrorCode::none) co_return error == ErrorCode::not_coordinator;
         ++self->progress_;
-        ledger.each([&](Checker& checker) {
-            checker.committed(place.group, place.partition, Offset(place.asked));
-        });
+        ledger.each(
+            [&](Checker& checker) { checker.committed(place.group, place.partition, offset); });
         co_return true;
     }
 };
 
 }  // namespace
+
+io::Task<std::optional<Offset>> fetch_offset(Client* client, WireClient* coordinator,
+                                             std::string group, Partition partition,
+                                             Duration patience) {
+    wire::OffsetFetchRequest request;
+    auto& wanted = request.groups.emplace_back();
+    wanted.group_id = group;
+    auto& topic = wanted.topics.emplace().emplace_back();
+    topic.name = partition.topic;
+    topic.partition_indexes.emplace_back(partition.index);
+    const int version = static_cast<int>(client->random().between(8, 9));
+    auto answer = co_await coordinator->ask<wire::OffsetFetchResponse>(request, version, patience);
+    if (!answer.ok() || answer->groups.size() != 1) co_return std::nullopt;
+    const auto& committed = answer->groups[0];
+    if (committed.error_code != ErrorCode::none || committed.topics.size() != 1)
+        co_return std::nullopt;
+    co_return committed.topics[0].partitions.at(0).committed_offset;
+}
+
+io::Task<ErrorCode> commit_offset(Client* client, WireClient* coordinator, std::string group,
+                                  Partition partition, Offset offset, Duration patience) {
+    wire::OffsetCommitRequest request;
+    request.group_id = group;
+    auto& topic = request.topics.emplace_back();
+    topic.name = partition.topic;
+    auto& commit = topic.partitions.emplace_back();
+    commit.partition_index = PartitionIndex(partition.index);
+    commit.committed_offset = offset;
+    commit.committed_metadata = "";
+    const int version = static_cast<int>(client->random().between(2, 9));
+    auto answer = co_await coordinator->ask<wire::OffsetCommitResponse>(request, version, patience);
+    if (!answer.ok() || answer->topics.size() != 1) co_return ErrorCode::network_exception;
+    co_return answer->topics[0].partitions.at(0).error_code;
+}
 
 std::unique_ptr<Workload> make_commit_offsets(Load& load, const WorkloadSpec& spec) {
     return std::make_unique<CommitOffsets>(load, spec);

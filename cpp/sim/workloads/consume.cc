@@ -28,7 +28,7 @@ public:
 
 private:
     io::Task<void> step(Consumer* consumer) override {
-        const auto partition = load_.any_partition(consumer->client.random());
+        const auto partition = load_.any_partition(consumer->client);
         co_await fetch(this, consumer, partition);
     }
 

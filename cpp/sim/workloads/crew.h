@@ -1,6 +1,7 @@
 // The part that all kinds of clients share: a Crew runs a number of clients, each of which pauses,
 // does one step and repeats this until the run comes to rest. A Seat is the state of one client. It
-// is constructed from its Client, which it holds as `client`.
+// is constructed from its Client, which it holds as `client`. With two clusters, every second
+// client works on the second one.
 #pragma once
 
 #include <cstdint>
@@ -28,8 +29,10 @@ public:
 
     void start() override {
         for (int number = 0; number < spec_.clients; ++number) {
-            seats_.push_back(std::make_unique<Seat>(load_.add_client()));
+            seats_.push_back(
+                std::make_unique<Seat>(load_.add_client(number % load_.cluster_count())));
             ++busy_;
+            ++load_.busy_clients;
             Seat* seat = seats_.back().get();
             take_seat(number, seat);
             seat->client.run(work(this, seat));
@@ -62,6 +65,7 @@ private:
         }
         co_await self->finish(seat);
         --self->busy_;
+        --self->load_.busy_clients;
     }
 
     std::vector<std::unique_ptr<Seat>> seats_;

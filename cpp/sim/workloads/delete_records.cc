@@ -16,7 +16,7 @@ private:
     io::Task<void> step(PlainSeat* seat) override {
         if (!load_.may_write) co_return;
         Client* client = &seat->client;
-        const auto partition = load_.any_partition(client->random());
+        const auto partition = load_.any_partition(*client);
         co_await delete_some(this, client, partition);
     }
 

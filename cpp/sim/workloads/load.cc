@@ -16,19 +16,24 @@ Skew skew_of(const Prng& random, std::int32_t client) {
 
 }  // namespace
 
-Client::Client(Load& load, std::int32_t id)
+Client::Client(Load& load, std::int32_t id, std::int32_t cluster)
     : id_(id),
       machine_(load.scheduler, load.network, "client-" + std::to_string(id), 1 << 20,
-               skew_of(load.scheduler.random("clients"), id)),
+               load.adjusted(skew_of(load.scheduler.random("clients"), id))),
       process_(machine_.boot()),
-      route_(process_->clock(), process_->ports().network, load.broker_hosts, machine_.name(),
-             load.scheduler.random("route of client " + std::to_string(id)),
-             [&load](const Partition& partition, Leader leader) {
-                 load.ledger.each([&](Checker& checker) {
-                     checker.leader_reported(partition, leader.broker, leader.epoch);
-                 });
-             }),
-      random_(load.scheduler.random("client " + std::to_string(id))) {}
+      cluster_(cluster),
+      random_(load.scheduler.random("client " + std::to_string(id))) {
+    const auto report = [&load](const Partition& partition, Leader leader) {
+        load.ledger.each([&](Checker& checker) {
+            checker.leader_reported(partition, leader.broker, leader.epoch);
+        });
+    };
+    for (std::int32_t each = 0; each < load.cluster_count(); ++each) {
+        routes_.push_back(std::make_unique<Route>(
+            clock(), network(), load.hosts(each), host(),
+            load.scheduler.random("route of client " + std::to_string(id)), report));
+    }
+}
 
 void Client::run(io::Task<void> body) {
     auto task = std::make_shared<io::Task<void>>(std::move(body));
@@ -40,18 +45,48 @@ Duration Client::draw(const DurationRange& range) {
         random_.between(range.least.to_nanoseconds(), range.most.to_nanoseconds()));
 }
 
-Load::Load(Scheduler& all, Network& wires, Ledger& book, std::vector<std::string> hosts)
-    : scheduler(all), network(wires), ledger(book), broker_hosts(std::move(hosts)) {}
+Load::Load(Scheduler& all, Network& wires, Ledger& book, const Scenario& scenario)
+    : scheduler(all),
+      network(wires),
+      ledger(book),
+      broker_hosts(scenario.hosts(0)),
+      linked_hosts(scenario.hosts(1)) {}
 
-Client& Load::add_client() {
-    clients_.push_back(std::make_unique<Client>(*this, static_cast<std::int32_t>(clients_.size())));
+Client& Load::add_client(std::int32_t cluster) {
+    const auto id = static_cast<std::int32_t>(clients_.size());
+    clients_.push_back(std::make_unique<Client>(*this, id, cluster));
     return *clients_.back();
 }
 
-Partition Load::any_partition(Prng& random) const {
-    const auto& topic = topics[random.below(topics.size())];
-    const auto index = random.below(static_cast<std::uint64_t>(topic.spec.partitions));
-    return {topic.spec.name, static_cast<std::int32_t>(index)};
+Partition Load::any_partition(Client& client) const {
+    const auto& topic = topics[client.random().below(topics.size())];
+    const auto index = client.random().below(static_cast<std::uint64_t>(topic.spec.partitions));
+    return {topic.spec.name, static_cast<std::int32_t>(index), client.cluster()};
+}
+
+std::vector<Partition> Load::partitions(std::int32_t cluster) const {
+    std::vector<Partition> all;
+    for (const auto& topic : topics) {
+        for (std::int32_t index = 0; index < topic.spec.partitions; ++index)
+            all.push_back({topic.spec.name, index, cluster});
+    }
+    return all;
+}
+
+Skew Load::adjusted(Skew skew) const {
+    // The offset of link time moves the wall clock too.
+    if (cluster_count() > 1) skew.wall_offset = Duration() - skew.offset;
+    return skew;
+}
+
+void Load::cut_line(Prng& random) {
+    const auto direction = random.below(4);
+    for (const auto& one : broker_hosts) {
+        for (const auto& other : linked_hosts) {
+            if (direction != 0) network.cut(one, other);
+            if (direction != 1) network.cut(other, one);
+        }
+    }
 }
 
 const Topic& Load::topic(const std::string& name) const {

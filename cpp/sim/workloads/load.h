@@ -4,8 +4,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,7 +27,7 @@ class Load;
 // A simulated client: its machine, its connections and its random numbers.
 class Client {
 public:
-    Client(Load& load, std::int32_t id);
+    Client(Load& load, std::int32_t id, std::int32_t cluster);
 
     std::int32_t id() const { return id_; }
     io::Clock& clock() { return process_->clock(); }
@@ -33,8 +35,11 @@ public:
     io::Ports ports() { return process_->ports(); }
     // `route` finds the right broker for a request; `wire` is for requests that any broker can
     // answer.
-    Route& route() { return route_; }
-    WireClient& wire() { return route_.any(); }
+    Route& route() { return *routes_[static_cast<std::size_t>(cluster_)]; }
+    WireClient& wire() { return route().any(); }
+    // The cluster that both of them lead to.
+    std::int32_t cluster() const { return cluster_; }
+    void turn_to(std::int32_t cluster) { cluster_ = cluster; }
     Prng& random() { return random_; }
     const std::string& host() const { return machine_.name(); }
     // Runs `body` on the client's shard.
@@ -48,7 +53,8 @@ private:
     std::int32_t id_;
     Machine machine_;
     std::unique_ptr<Process> process_;
-    Route route_;
+    std::vector<std::unique_ptr<Route>> routes_;  // One for each cluster.
+    std::int32_t cluster_;
     Prng random_;
 };
 
@@ -59,24 +65,37 @@ struct Topic {
 
 class Load {
 public:
-    Load(Scheduler& scheduler, Network& network, Ledger& ledger,
-         std::vector<std::string> broker_hosts);
+    Load(Scheduler& scheduler, Network& network, Ledger& ledger, const Scenario& scenario);
 
-    Client& add_client();
+    Client& add_client(std::int32_t cluster = 0);
     const std::vector<std::unique_ptr<Client>>& clients() const { return clients_; }
-    Partition any_partition(Prng& random) const;
+    Partition any_partition(Client& client) const;
+    std::vector<Partition> partitions(std::int32_t cluster) const;
     const Topic& topic(const std::string& name) const;
+    const std::vector<std::string>& hosts(std::int32_t cluster) const {
+        return cluster == 0 ? broker_hosts : linked_hosts;
+    }
+    std::int32_t cluster_count() const { return linked_hosts.empty() ? 1 : 2; }
+    // Returns `skew` for a machine of this run. Links compare wall clocks with delete.retention.ms,
+    // so with two clusters these have to agree.
+    Skew adjusted(Skew skew) const;
+    // Cuts the connections between the two clusters, in one or both directions.
+    void cut_line(Prng& random);
 
     Scheduler& scheduler;
     Network& network;
     Ledger& ledger;
     const std::vector<std::string> broker_hosts;
+    const std::vector<std::string> linked_hosts;  // The brokers of the second cluster, if any.
+    // Adds a line to the history of the run.
+    std::function<void(const std::string&)> tell;
     std::vector<Topic> topics;
     // False while the logs are read as a whole, and after the death of a single broker until that
     // is done.
     bool may_write = false;
     // The number of requests that change data and have no known result yet.
     int writes_under_way = 0;
+    int busy_clients = 0;  // Those of all crews that have not finished.
     // True if some client writes in transactions. The logs are then read with isolation level
     // read_committed, once no transaction is open.
     bool has_transactions = false;
@@ -100,6 +119,8 @@ public:
     // Returns a number that grows with every success.
     virtual std::uint64_t progress() const = 0;
     virtual std::string name() const = 0;
+    // Returns what it is waiting for, as the end of an error message.
+    virtual std::string obstacle() const { return ""; }
 };
 
 std::unique_ptr<Workload> make_produce(Load& load, const WorkloadSpec& spec);
@@ -110,6 +131,7 @@ std::unique_ptr<Workload> make_delete_records(Load& load, const WorkloadSpec& sp
 std::unique_ptr<Workload> make_change_acls(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_change_topics(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_change_voters(Load& load, const WorkloadSpec& spec);
+std::unique_ptr<Workload> make_operate_links(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_reassign(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_transact(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_applications(Load& load, const WorkloadSpec& spec);
@@ -135,10 +157,23 @@ struct QuorumView {
 };
 io::Task<IoResult<QuorumView>> describe_quorum(WireClient* broker, Duration patience);
 
+// Each sends one request for the offset of a group without members.
+io::Task<std::optional<Offset>> fetch_offset(Client* client, WireClient* coordinator,
+                                             std::string group, Partition partition,
+                                             Duration patience);
+io::Task<ErrorCode> commit_offset(Client* client, WireClient* coordinator, std::string group,
+                                  Partition partition, Offset offset, Duration patience);
+
+// The functions below work on the cluster of their client.
+
 // Creates the topics of the scenario. The error after `patience` names the topic that could not be
 // created.
 io::Task<Status> create_topics(Load* load, Client* client, std::vector<TopicSpec> specs,
                                Duration patience);
+// Each of these makes one attempt.
+io::Task<Result<TopicId>> create_and_find(Load* load, Client* client, TopicSpec spec);
+io::Task<Result<Offset>> find_high_watermark(Client* client, Partition partition);
+io::Task<Result<Content>> read_partition(Load* load, Client* client, Partition partition);
 // Reads every partition from its start to its end and passes the content to the checkers. No client
 // may write meanwhile. The error after `patience` names the partition that could not be read.
 io::Task<Status> read_everything(Load* load, Client* client, Duration patience);

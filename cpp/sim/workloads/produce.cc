@@ -54,7 +54,7 @@ private:
     SentBatch next_batch(Producer& producer) {
         auto& random = producer.client.random();
         SentBatch batch;
-        batch.partition = load_.any_partition(random);
+        batch.partition = load_.any_partition(producer.client);
         batch.client = producer.client.id();
         batch.idempotent = spec_.idempotent;
         batch.acks =
@@ -184,6 +184,9 @@ private:
                 load_.ledger.each([&](Checker& checker) { checker.refused(batch, why); });
                 return BatchFate::refused;
             }
+            // The topic is sealed or a copy. The producer keeps trying, with its producer id.
+            case ErrorCode::policy_violation:
+                return load_.stopping ? BatchFate::refused : BatchFate::unknown;
             default: return BatchFate::unknown;
         }
     }

@@ -27,7 +27,7 @@ private:
 
     static io::Task<void> move(Reassign* self, Client* client) {
         auto& random = client->random();
-        const Partition partition = self->load_.any_partition(random);
+        const Partition partition = self->load_.any_partition(*client);
         wire::AlterPartitionReassignmentsRequest request;
         request.timeout_ms = static_cast<std::int32_t>(patience.to_milliseconds());
         auto& topic = request.topics.emplace_back();

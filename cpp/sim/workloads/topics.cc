@@ -74,13 +74,6 @@ io::Task<Result<TopicId>> find_id(Client* client, std::string name) {
     co_return answer->topics[0].topic_id;
 }
 
-io::Task<Result<TopicId>> create_and_find(Load* load, Client* client, TopicSpec spec) {
-    auto created = co_await create_once(load, client, spec);
-    if (!created.ok()) co_return created.error();
-    auto id = co_await find_id(client, spec.name);
-    co_return id;
-}
-
 io::Task<Result<Offset>> find_offset(Client* client, Partition partition, std::int64_t which,
                                      std::int8_t isolation) {
     wire::ListOffsetsRequest request;
@@ -155,6 +148,41 @@ io::Task<Status> find_open_transaction(Client* client, Partition partition) {
     co_return stable;
 }
 
+// Returns an error if this broker reports a partition that is not in sync or has no leader.
+// `leaders` holds the leaders that the brokers before it reported.
+io::Task<Status> ask_if_in_sync(WireClient* broker, std::map<Partition, BrokerId>* leaders) {
+    wire::MetadataRequest request;
+    request.topics.reset();
+    request.allow_auto_topic_creation = false;
+    auto answer = co_await broker->ask<wire::MetadataResponse>(request, 12, patience_of_one);
+    if (!answer.ok()) co_return failed(answer.error().message);
+    for (const auto& topic : answer->topics) {
+        for (const auto& state : topic.partitions) {
+            const Partition partition{topic.name.value_or(""), state.partition_index.value()};
+            if (state.leader_id == no_broker) co_return failed(text(partition) + " has no leader");
+            if (state.isr_nodes.size() != state.replica_nodes.size()) {
+                co_return failed(text(partition) + " has " +
+                                 std::to_string(state.isr_nodes.size()) + " of " +
+                                 std::to_string(state.replica_nodes.size()) + " replicas in sync");
+            }
+            const auto [entry, first] = leaders->emplace(partition, state.leader_id);
+            if (!first && entry->second != state.leader_id) {
+                co_return failed("brokers report different leaders of " + text(partition));
+            }
+        }
+    }
+    co_return Status();
+}
+
+}  // namespace
+
+io::Task<Result<TopicId>> create_and_find(Load* load, Client* client, TopicSpec spec) {
+    auto created = co_await create_once(load, client, spec);
+    if (!created.ok()) co_return created.error();
+    auto id = co_await find_id(client, spec.name);
+    co_return id;
+}
+
 io::Task<Result<Content>> read_partition(Load* load, Client* client, Partition partition) {
     record::Codecs codecs;
     Content content;
@@ -198,33 +226,9 @@ io::Task<Result<Content>> read_partition(Load* load, Client* client, Partition p
     co_return content;
 }
 
-// Returns an error if this broker reports a partition that is not in sync or has no leader.
-// `leaders` holds the leaders that the brokers before it reported.
-io::Task<Status> ask_if_in_sync(WireClient* broker, std::map<Partition, BrokerId>* leaders) {
-    wire::MetadataRequest request;
-    request.topics.reset();
-    request.allow_auto_topic_creation = false;
-    auto answer = co_await broker->ask<wire::MetadataResponse>(request, 12, patience_of_one);
-    if (!answer.ok()) co_return failed(answer.error().message);
-    for (const auto& topic : answer->topics) {
-        for (const auto& state : topic.partitions) {
-            const Partition partition{topic.name.value_or(""), state.partition_index.value()};
-            if (state.leader_id == no_broker) co_return failed(text(partition) + " has no leader");
-            if (state.isr_nodes.size() != state.replica_nodes.size()) {
-                co_return failed(text(partition) + " has " +
-                                 std::to_string(state.isr_nodes.size()) + " of " +
-                                 std::to_string(state.replica_nodes.size()) + " replicas in sync");
-            }
-            const auto [entry, first] = leaders->emplace(partition, state.leader_id);
-            if (!first && entry->second != state.leader_id) {
-                co_return failed("brokers report different leaders of " + text(partition));
-            }
-        }
-    }
-    co_return Status();
+io::Task<Result<Offset>> find_high_watermark(Client* client, Partition partition) {
+    return find_offset(client, std::move(partition), latest, read_uncommitted);
 }
-
-}  // namespace
 
 io::Task<Status> await_in_sync(Client* client, Duration patience) {
     const Instant deadline = client->after(patience);
@@ -266,16 +270,14 @@ io::Task<Status> create_topics(Load* load, Client* client, std::vector<TopicSpec
 
 io::Task<Status> await_stable(Load* load, Client* client, Duration patience) {
     const Instant deadline = client->after(patience);
-    for (const auto& topic : load->topics) {
-        for (std::int32_t index = 0; index < topic.spec.partitions; ++index) {
-            const Partition partition{topic.spec.name, index};
-            while (true) {
-                auto stable = co_await find_open_transaction(client, partition);
-                if (stable.ok()) break;
-                client->route().forget(partition);
-                if (client->clock().now() >= deadline) co_return stable;
-                co_await wait(client, Duration::milliseconds(50));
-            }
+    const auto partitions = load->partitions(client->cluster());
+    for (const Partition& partition : partitions) {
+        while (true) {
+            auto stable = co_await find_open_transaction(client, partition);
+            if (stable.ok()) break;
+            client->route().forget(partition);
+            if (client->clock().now() >= deadline) co_return stable;
+            co_await wait(client, Duration::milliseconds(50));
         }
     }
     co_return Status();
@@ -313,32 +315,28 @@ io::Task<Status> set_features(Client* client, std::map<std::string, std::int16_t
 
 io::Task<Status> read_everything(Load* load, Client* client, Duration patience) {
     const Instant deadline = client->after(patience);
-    for (const auto& topic : load->topics) {
-        for (std::int32_t index = 0; index < topic.spec.partitions; ++index) {
-            const Partition partition{topic.spec.name, index};
-            while (true) {
-                auto content = co_await read_partition(load, client, partition);
-                if (content.ok()) {
-                    load->ledger.each([&](Checker& checker) { checker.read_all(*content); });
-                    break;
-                }
-                client->route().forget(partition);
-                if (client->clock().now() >= deadline) {
-                    if (content.error().code == ErrorCode::unknown_topic_or_partition) {
-                        load->ledger.each(
-                            [&](Checker& checker) { checker.topic_missing(topic.spec.name); });
-                    }
-                    if (content.error().code == ErrorCode::corrupt_message) {
-                        load->ledger.each([&](Checker& checker) {
-                            checker.response_garbled(text(partition) + ": " +
-                                                     content.error().message);
-                        });
-                    }
-                    co_return failed(text(partition) +
-                                     " cannot be read: " + content.error().message);
-                }
-                co_await wait(client, Duration::milliseconds(50));
+    const auto partitions = load->partitions(client->cluster());
+    for (const Partition& partition : partitions) {
+        while (true) {
+            auto content = co_await read_partition(load, client, partition);
+            if (content.ok()) {
+                load->ledger.each([&](Checker& checker) { checker.read_all(*content); });
+                break;
             }
+            client->route().forget(partition);
+            if (client->clock().now() >= deadline) {
+                if (content.error().code == ErrorCode::unknown_topic_or_partition) {
+                    load->ledger.each(
+                        [&](Checker& checker) { checker.topic_missing(partition.topic); });
+                }
+                if (content.error().code == ErrorCode::corrupt_message) {
+                    load->ledger.each([&](Checker& checker) {
+                        checker.response_garbled(text(partition) + ": " + content.error().message);
+                    });
+                }
+                co_return failed(text(partition) + " cannot be read: " + content.error().message);
+            }
+            co_await wait(client, Duration::milliseconds(50));
         }
     }
     co_return Status();

@@ -99,7 +99,7 @@ private:
         const std::string number = std::to_string(seat->client.id());
         seat->id = "transactions-" + number;
         seat->group = "readers-" + number;
-        seat->place = load_.any_partition(seat->client.random());
+        seat->place = load_.any_partition(seat->client);
     }
 
     io::Task<void> step(Transactor* seat) override {
@@ -284,7 +284,7 @@ private:
     SentBatch next_batch(Transactor& seat) {
         auto& random = seat.client.random();
         SentBatch batch;
-        batch.partition = load_.any_partition(random);
+        batch.partition = load_.any_partition(seat.client);
         batch.client = seat.client.id();
         batch.idempotent = true;
         batch.transaction = seat.transaction;

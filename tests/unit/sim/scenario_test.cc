@@ -51,6 +51,10 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{"[[workload]]\nkind = \"produce\"\nacks = []", "mine: workload: acks must be"},
         Wrong{"[[workload]]\nkind = \"produce\"\nbatch_records_max = 0",
               "mine: workload: batch_records_max must be from 1"},
+        Wrong{"[[workload]]\nkind = \"operate-links\"\nclients = 2",
+              "mine: operate-links needs exactly one client"},
+        Wrong{"[[workload]]\nkind = \"operate-links\"\n[[workload]]\nkind = \"watch\"",
+              "mine: operate-links cannot be combined with watch"},
         Wrong{"[[fault]]\nkind = \"fire\"", "mine: fault: kind is 'fire', which is not a fault"},
         Wrong{"[[fault]]\nkind = \"kill\"\nmost = 0", "mine: fault: most must be from 1"},
         Wrong{"[network]\nwindow_bytes = -1", "mine: network: window_bytes must be from 1"}));
