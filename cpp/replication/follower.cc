@@ -52,8 +52,10 @@ FollowerStep PartitionFollower::answered(const LeaderAnswer& answer, const Follo
         to = ours->end_offset;
     }
     to = std::min(to, log.bounds.end);
-    // This log and the leader's have nothing in common.
-    if (to <= log.bounds.start) return {Do::restart, std::max(to, Offset(0))};
+    // This log and the leader's have nothing in common. A leader knows no epochs below its start,
+    // so the logs may diverge earlier, and what stayed could hold a transaction that never ends.
+    if (to <= std::max(log.bounds.start, answer.log_start))
+        return {Do::restart, std::max(to, Offset(0))};
     return {Do::truncate, to};
 }
 
@@ -61,7 +63,8 @@ FollowerStep PartitionFollower::bounds_told(LogBounds leader, const FollowerLog&
     if (!is_current(log)) return {};
     // An unclean election may have chosen a leader with a shorter log.
     if (leader.end < log.bounds.end) {
-        if (leader.end <= log.bounds.start) return {Do::restart, leader.start};
+        if (leader.end <= std::max(log.bounds.start, leader.start))
+            return {Do::restart, leader.start};
         return {Do::truncate, leader.end};
     }
     if (leader.start > log.bounds.end) return {Do::restart, leader.start};

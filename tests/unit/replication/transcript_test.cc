@@ -173,6 +173,7 @@ private:
         FollowerStep step;
         if (command.name == "follower.answer") {
             LeaderAnswer answer;
+            answer.log_start = Offset(command.number("start", 0));
             if (command.values.contains("error"))
                 answer.error = error_named(command.value("error"));
             if (command.values.contains("diverging_epoch")) {
