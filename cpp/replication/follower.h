@@ -8,6 +8,7 @@
 
 #include "base/error_code.h"
 #include "base/ids.h"
+#include "base/time.h"
 #include "replication/leader.h"
 
 namespace pabal::replication {
@@ -28,6 +29,7 @@ struct LeaderAnswer {
     Offset high_watermark{-1};
     Offset log_start{-1};
     std::optional<EpochEnd> diverging;
+    WallTime asked_at;  // The response may be that old, if it was held up on its way.
 };
 
 // The state of the follower's own log.

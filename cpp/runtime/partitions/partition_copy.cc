@@ -87,7 +87,7 @@ ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::Lea
     ReplicateOutcome outcome = replicate(batches, answer);
     if (!log_ || outcome.error != ErrorCode::none) return outcome;
     copy().agreed(source_epoch);
-    copy().source_ends_at(source_end, now, bounds());
+    copy().source_ends_at(source_end, answer.asked_at, bounds());
     outcome.awaits_flush = false;  // The next fetch acknowledges nothing.
     advance();
     return outcome;

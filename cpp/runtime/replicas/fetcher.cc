@@ -194,8 +194,7 @@ io::Task<void> Fetcher::run() {
             co_await disconnect(why);
             continue;
         }
-        const auto number = awaited.number;
-        co_await take(std::move(*response), number);
+        co_await take(std::move(*response), awaited);
         if (in_flight_.empty()) session_lost_ = false;
     }
     while (sending_) {
@@ -275,7 +274,7 @@ io::Task<bool> Fetcher::send_fetch() {
     const auto deadline = ports_->clock.now() + answer_timeout_;
     auto sent = co_await connection_->send(std::move(request), deadline);
     if (!sent.ok()) co_return false;
-    in_flight_.push_back({*sent, number});
+    in_flight_.push_back({*sent, number, ports_->clock.wall_now()});
     co_return true;
 }
 
@@ -391,7 +390,7 @@ void Fetcher::add(wire::FetchRequest* request, Followed* followed) {
 
 // --- answers
 
-io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number) {
+io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
     if (session_lost_) co_return;
     if (response.error_code != ErrorCode::none) {
         // The leader has dropped the session, or requests arrived out of order.
@@ -435,12 +434,13 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
             if (data.records) since_turn_bytes += data.records->size();
             auto* followed = find({topic.topic_id, data.partition_index});
             // A newer request replaces this one.
-            if (!followed || followed->asked_in > number) continue;
+            if (!followed || followed->asked_in > request.number) continue;
             auto& partition = *followed->partition;
             const auto epoch = peer_->epoch_for(partition);
             if (!epoch) continue;
             replication::LeaderAnswer answer;
             answer.error = data.error_code;
+            answer.asked_at = request.asked_at;
             answer.high_watermark = data.high_watermark;
             answer.log_start = data.log_start_offset;
             if (data.diverging_epoch.end_offset >= Offset(0)) {
@@ -492,7 +492,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, std::uint64_t number)
         }
     }
     response = wire::FetchResponse();
-    note_unchanged(number);
+    note_unchanged(request.number);
     // With flush.messages=1, the next fetch may only acknowledge what is durable.
     for (const auto& each : flushing) {
         const auto deadline = ports_->clock.now() + answer_timeout_;

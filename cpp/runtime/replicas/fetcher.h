@@ -86,6 +86,7 @@ private:
     struct InFlight {
         rpc::Connection::Sent sent;
         std::uint64_t number = 0;
+        WallTime asked_at;
     };
 
     io::Task<void> run();
@@ -95,7 +96,7 @@ private:
     io::Task<bool> send_fetch();
     io::Task<void> send_another();
     io::Task<void> disconnect(std::string why);
-    io::Task<void> take(wire::FetchResponse response, std::uint64_t number);
+    io::Task<void> take(wire::FetchResponse response, InFlight request);
     io::Task<void> ask_bounds(TopicPartition id);
     io::Task<Result<Offset>> list_offset(std::string topic, PartitionIndex index, LeaderEpoch epoch,
                                          std::int64_t timestamp);
