@@ -103,6 +103,8 @@ IoStatus PartitionLog::truncate_fully_and_start_at(Offset offset) {
     log.epochs.clear();
     PABAL_TRY(log.active().create_file());
     PABAL_TRY(log.remove_snapshots_above(Offset(-1)));
+    // A loss of power must not bring back unsynced segments below the new recovery point.
+    PABAL_TRY(log.disk.sync_directory(log.directory));
     return log.write_epochs();
 }
 
