@@ -31,6 +31,7 @@ ALLOWED = re.compile(
     r"|security::(ClientRenewal::refresh|expiry_of)"  # The same, for their files and tokens.
     r"|broker::Security::want_new_keys"  # A login with an unknown key.
     r"|controller::Electable::"  # A follower joins the in-sync replicas.
+    r"|metadata::TopicLink::refusal"  # The error for a write to a copy.
     r"|runtime::ControllerLink::catch_up"  # Before a request to the controller.
     r"|runtime::Quorum::fetch)"  # A Fetch of the metadata log.
 )
