@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from confluent_kafka.admin import AdminClient, NewTopic
 from pabal.errors import PolicyViolationError
 
 import pabal
@@ -126,6 +127,18 @@ def test_a_user_cannot_make_a_link_copy_what_it_does_not_cover(seoul, tokyo):
     }
     with pytest.raises(PolicyViolationError, match="does not copy topic secret"):
         tokyo.create_topic("secret", config=config)
+
+
+def test_one_request_cannot_give_two_copies_one_id(seoul, tokyo, link):
+    config = {
+        "pabal.link": "source",
+        "pabal.link.state": "copying",
+        "pabal.link.source.id": "q1Sh9zXhQ0uN0vGm7dWc2A",
+    }
+    admin = AdminClient({"bootstrap.servers": tokyo.bootstrap_servers})
+    created = admin.create_topics([NewTopic(name, 1, config=config) for name in ("one", "two")])
+    assert created["one"].result(30) is None
+    assert "has the id of another topic" in str(created["two"].exception(30))
 
 
 def test_group_offsets_come_with_their_metadata(seoul, tokyo, link):
