@@ -41,7 +41,7 @@ Result<std::unique_ptr<Instance>> Instance::start(std::vector<io::Ports*> shards
            "an instance has a shard for itself and one for each thread");
     PABAL_TRY_ASSIGN(auto directory,
                      StateDirectory::open(shards[0], settings.state_directory, layout.plan->id,
-                                          !layout.plan->stores.empty()));
+                                          settings.history, !layout.plan->stores.empty()));
     std::unique_ptr<Instance> instance(new Instance(
         std::move(shards), std::move(layout), std::move(settings), board, std::move(directory)));
     instance->clock_.post([self = instance.get(), ended] { io::detach(self->run(ended)); });

@@ -18,6 +18,8 @@ struct Settings {
     client::Brokers::Options brokers;
     // Belongs to this instance alone, and is created if it is missing.
     std::string state_directory;
+    // Names the fail-overs of the topics that the state is read from; empty if there were none.
+    std::string history;
     // Where this instance answers queries. The other instances learn it; see `Report::owners`.
     std::string endpoint;
     std::size_t thread_count = 1;

@@ -14,12 +14,14 @@ constexpr std::uint64_t largest_file_bytes = 32'000;
 Result<std::unique_ptr<StateDirectory>> StateDirectory::open(io::Ports* ports,
                                                              const std::string& path,
                                                              const std::string& application_id,
+                                                             const std::string& history,
                                                              bool needs_store) {
     std::unique_ptr<StateDirectory> directory(new StateDirectory(&ports->disk, path));
     const IoStatus status = [&]() -> IoStatus {
         PABAL_TRY(ports->disk.make_directories(path));
         PABAL_TRY_ASSIGN(directory->lock_, ports->disk.lock(path + "/.lock"));
         PABAL_TRY(directory->identify(application_id, ports->random.fork("process")));
+        PABAL_TRY(directory->follow(history));
         return needs_store ? directory->open_store(ports) : IoStatus();
     }();
     if (status.ok()) return directory;
@@ -48,6 +50,15 @@ IoStatus StateDirectory::identify(const std::string& application_id, Prng random
     }
     process_ = *process;
     return {};
+}
+
+// After a fail-over, a topic has the same id but may have other records at the marked offsets.
+IoStatus StateDirectory::follow(const std::string& history) {
+    const std::string file = path_ + "/history";
+    const auto known = io::read_file(disk_, file, largest_file_bytes);
+    if ((known.ok() ? *known : "") == history) return {};
+    PABAL_TRY(disk_.remove(path_ + "/store"));
+    return io::replace_file(disk_, file, history);
 }
 
 IoStatus StateDirectory::open_store(io::Ports* ports) {

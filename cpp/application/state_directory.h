@@ -13,10 +13,12 @@ namespace pabal::application {
 
 class StateDirectory {
 public:
-    // Creates the directory if it is missing, and replaces a damaged store. Errors:
-    // resource_not_found if it is in use; invalid_config if it cannot be used for another reason.
+    // Creates the directory if it is missing, and replaces a store that is damaged or has another
+    // history; see `Settings::history`. Errors: resource_not_found if it is in use; invalid_config
+    // if it cannot be used for another reason.
     static Result<std::unique_ptr<StateDirectory>> open(io::Ports* ports, const std::string& path,
                                                         const std::string& application_id,
+                                                        const std::string& history,
                                                         bool needs_store);
 
     const Uuid& process() const { return process_; }
@@ -29,6 +31,7 @@ public:
 private:
     StateDirectory(io::Disk* disk, std::string path) : disk_(*disk), path_(std::move(path)) {}
     IoStatus identify(const std::string& application_id, Prng random);
+    IoStatus follow(const std::string& history);
     IoStatus open_store(io::Ports* ports);
 
     io::Disk& disk_;

@@ -25,21 +25,39 @@ class Order:
     amount: int
 
 
-def test_a_stream_program_moves_with_its_state(seoul, tokyo, link):
+def totals_after(cluster, amounts, **settings):
+    """Send the amounts by customer, and run a program that adds them up."""
     shop = pabal.Streams("shop")
     shop.stream("orders", Order).group_by("customer").agg(total=col("amount").sum()).table("spent")
+    send(cluster, *(json.dumps({"customer": one, "amount": amounts[one]}) for one in amounts))
+    with shop.start(cluster, **settings) as running:
+        running.wait_until_caught_up()
+        rows = running.table("spent").scan().to_pylist()
+    return {row["customer"]: row["total"] for row in rows}
 
-    def total_after(cluster, amount):
-        send(cluster, json.dumps({"customer": "ann", "amount": amount}))
-        with shop.start(cluster) as running:
-            running.wait_until_caught_up()
-            return running.table("spent")["ann"]["total"]
 
-    assert total_after(seoul, 1) == 1
+def test_a_stream_program_moves_with_its_state(seoul, tokyo, link):
+    assert totals_after(seoul, {"ann": 1}) == {"ann": 1}
     link.promote()
-    assert total_after(tokyo, 10) == 11
+    assert totals_after(tokyo, {"ann": 10}) == {"ann": 11}
     link.reverse().promote()
-    assert total_after(seoul, 100) == 111
+    assert totals_after(seoul, {"ann": 100}) == {"ann": 111}
+
+
+@pytest.mark.parametrize("is_back", [False, True])
+def test_saved_state_does_not_keep_what_a_fail_over_has_lost(seoul, tokyo, link, tmp_path, is_back):
+    totals_after(seoul, {"ann": 1}, state_dir=tmp_path)
+    link.wait_until_in_sync()
+    link.cut()
+    totals_after(seoul, {"ann": 1000}, state_dir=tmp_path)
+    link.fail_over()
+    others = {f"customer {number}": 1 for number in range(50)}
+    totals_after(tokyo, others)  # The changelog grows past the offset that the folder has reached.
+    if is_back:
+        link.heal()
+        link.reverse(discard=True).promote()
+    totals = totals_after(seoul if is_back else tokyo, {"ann": 10}, state_dir=tmp_path)
+    assert totals == {"ann": 11, **others}
 
 
 def test_copies_move_between_shards_and_brokers(seoul):

@@ -13,7 +13,7 @@ namespace {
 class StateTest : public testing::Test {
 protected:
     Result<std::unique_ptr<StateDirectory>> open(const std::string& application) {
-        return StateDirectory::open(&ports, "/state", application, true);
+        return StateDirectory::open(&ports, "/state", application, "", true);
     }
 
     sim::Scheduler scheduler{1};

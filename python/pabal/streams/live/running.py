@@ -147,6 +147,7 @@ class Running(Connected):
             "delete_retention_ms": DELETE_RETENTION_MS,
             "tombstone_retentions": retentions,
             "record_limits": topic_limits.record_limits(clients, self._plan),
+            "history": topic_limits.history(clients, self._plan),
             "stops_at_end": end.stops,
             "closes_windows": end.closes_windows,
             "url": self._address,

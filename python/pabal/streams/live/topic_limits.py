@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import logging
 import re
 from collections.abc import Mapping
@@ -48,6 +49,15 @@ def tombstone_retentions(clients: Clients, plan: _core.Plan) -> dict[int, int]:
         for index, config in tables.items()
         if "compact" in config.get("cleanup.policy", "")
     }
+
+
+def history(clients: Clients, plan: _core.Plan) -> str:
+    """Return a name for the fail-overs of the topics that saved state comes from, if any."""
+    names = sorted(one.name for one in plan.topics if one.is_table or one.kind == "changelog")
+    epochs = {one: at for one in names if (at := _config(clients, one).get("pabal.link.epoch"))}
+    if not epochs:
+        return ""
+    return hashlib.sha256(repr((clients.cluster_id, epochs)).encode()).hexdigest()
 
 
 def warn_of_missed_deletions(
