@@ -8,6 +8,7 @@ import pytest
 
 import pabal
 from links.looking import commit, committed, records, send, stored, values
+from pabal.connect import SqliteSink
 from pabal.links import LinkError
 from pabal.streams import col
 from servers_world import Servers, start
@@ -58,6 +59,25 @@ def test_saved_state_does_not_keep_what_a_fail_over_has_lost(seoul, tokyo, link,
         link.reverse(discard=True).promote()
     totals = totals_after(seoul if is_back else tokyo, {"ann": 10}, state_dir=tmp_path)
     assert totals == {"ann": 11, **others}
+
+
+@pytest.mark.parametrize("loses", [False, True])
+def test_a_sink_warns_if_its_target_is_ahead_of_a_fail_over(seoul, tokyo, link, tmp_path, loses):
+    def warns_after(cluster, *amounts):
+        send(cluster, *(json.dumps({"amount": amount}) for amount in amounts))
+        with cluster.worker() as worker:
+            worker.create("archive", SqliteSink(tmp_path / "archive.db"), topics=["orders"])
+            worker.wait_until_caught_up()
+            return "has failed over" in str(worker.status("archive").tasks[0].details)
+
+    assert not warns_after(seoul, 1)
+    link.wait_until_in_sync()
+    if loses:
+        link.cut()
+        warns_after(seoul, 2, 3)
+    link.fail_over()
+    assert warns_after(tokyo, 4, 5, 6) == loses
+    assert not warns_after(tokyo, 7)
 
 
 def test_copies_move_between_shards_and_brokers(seoul):

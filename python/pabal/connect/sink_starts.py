@@ -12,9 +12,17 @@ from pabal.connect.calls import Caller
 from pabal.connect.offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
 from pabal.connect.task import Task
 from pabal.consumer import Consumer
+from pabal.errors import TopicAuthorizationFailedError
 from pabal.records import OffsetAndMetadata, TopicPartition
 
 Offsets = dict[TopicPartition, int]
+
+
+def _words(committed: OffsetAndMetadata) -> tuple[str, str, str]:
+    """Return the owner, the topic's id and the fail-over that `Starts.commit` has written."""
+    owner, _, rest = committed.metadata.partition(" ")
+    topic_id, _, fail_over = rest.partition(" ")
+    return owner, topic_id, fail_over
 
 
 class Starts:
@@ -39,6 +47,7 @@ class Starts:
         self._keeps_offsets = task.definition.defines("offsets")
         # The partitions that start at an offset of the group, which the target does not know.
         self._adopted: set[TopicPartition] = set()
+        self._fail_overs: dict[str, str] = {}  # The leader epoch of each topic's last one, or "".
 
     def listed(self, partitions: Sequence[TopicPartition], at: Any) -> Offsets:
         """Return the starts or the ends of partitions."""
@@ -46,12 +55,13 @@ class Starts:
         return {partition: offset or 0 for partition, offset in offsets.items()}
 
     def commit(self, offsets: Offsets) -> None:
-        """Commit offsets to the group, each with its topic's id."""
+        """Commit offsets to the group, each with its topic's id and last fail-over."""
         commits: dict[tuple[str, int], OffsetAndMetadata] = {}
         for at, offset in offsets.items():
             is_copy = self._keeps_offsets and at not in self._adopted
             owner = OFFSET_OF_TARGET if is_copy else OFFSET_OF_GROUP
-            commits[at] = OffsetAndMetadata(offset, f"{owner} {self._ids[at.topic]}")
+            metadata = f"{owner} {self._ids[at.topic]} {self._fail_overs.get(at.topic, '')}"
+            commits[at] = OffsetAndMetadata(offset, metadata.rstrip())
         self._consumer.commit(commits)
 
     def find(self, partitions: Sequence[TopicPartition]) -> Offsets:
@@ -69,6 +79,8 @@ class Starts:
         stored = dict(self._call(self._sink.offsets(partitions)))
         starts, ends = self.listed(partitions, "earliest"), self.listed(partitions, "latest")
         remembered = self._remembered_ids()
+        for topic in {at.topic for at in partitions} if self._keeps_offsets else ():
+            self._fail_overs[topic] = self._last_fail_over(topic)
         for at in stored.keys() & set(partitions) - chosen.keys():
             is_read = at in committed or None  # The commits of a topic are deleted with it.
             is_same = remembered[at] == self._ids[at.topic] if at in remembered else is_read
@@ -84,6 +96,8 @@ class Starts:
                     f"ends at {ends[at]}; reset the offsets or use a new target",
                 )
         self._remember_ids(partitions, remembered)
+        for at in stored.keys() & set(partitions) - chosen.keys():
+            self._check_fail_over(at, stored[at], committed.get(at))
         for at in partitions:
             offset, name = known.get(at, starts[at]), f"{at.topic}-{at.partition}"
             # The group is ahead of the target after transaction markers and dropped records.
@@ -103,7 +117,7 @@ class Starts:
     def _committed(self, at: TopicPartition) -> OffsetAndMetadata | None:
         """Return the group's offset, unless a late commit has stored it for an older topic."""
         if found := self._consumer.committed(at):
-            owner, _, topic_id = found.metadata.partition(" ")
+            owner, topic_id, _ = _words(found)
             is_ours = owner in (OFFSET_OF_TARGET, OFFSET_OF_GROUP)
             if is_ours and topic_id not in ("", self._ids[at.topic]):
                 return None
@@ -136,6 +150,27 @@ class Starts:
         message = "topic %s was created again: %s is read from its start, not from offset %d"
         self._task.log.warning(message, at.topic, name, offset)
         return True
+
+    def _check_fail_over(
+        self, at: TopicPartition, offset: int, committed: OffsetAndMetadata | None
+    ) -> None:
+        """Warn if the target may have records that the topic has lost in a fail-over."""
+        epoch = self._fail_overs.get(at.topic, "")
+        known, since = (committed.offset, _words(committed)[2]) if committed else (0, "")
+        if epoch not in ("", since) and offset > known:
+            self._task.warn(
+                f"topic {at.topic} has failed over, and the target stands at offset {offset} of "
+                f"{at.topic}-{at.partition}, but its group at {known}; if records in between were "
+                "lost, the target keeps them and lacks as many new ones: empty it and reset the "
+                "sink's offsets"
+            )
+
+    def _last_fail_over(self, topic: str) -> str:
+        try:
+            entry = self._admin.describe_configs("topic", topic).get("pabal.link.epoch")
+        except TopicAuthorizationFailedError:
+            return ""
+        return entry.value or "" if entry else ""
 
     def _remembered_ids(self) -> Mapping[TopicPartition, str]:
         """Return the ids that the cluster keeps for a target that has offsets but no ids."""
