@@ -63,7 +63,8 @@ IoStatus TransactionIndex::truncate_to_offset(Offset offset) {
     PABAL_TRY_ASSIGN(const auto entries, read_all());
     std::uint64_t kept = 0;
     for (const auto& entry : entries) {
-        if (entry.last_offset >= offset) break;
+        // A loss of power can leave zeros, which would abort producer 0 at offset 0.
+        if (entry.last_offset >= offset || entry.last_offset == Offset(0)) break;
         kept += entry_size;
     }
     if (kept == size_) return {};
