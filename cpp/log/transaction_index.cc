@@ -62,10 +62,9 @@ IoStatus TransactionIndex::truncate_to_offset(Offset offset) {
     if (empty()) return {};
     PABAL_TRY_ASSIGN(const auto entries, read_all());
     std::uint64_t kept = 0;
-    for (const auto& entry : entries) {
-        // A loss of power can leave zeros, which would abort producer 0 at offset 0.
-        if (entry.last_offset >= offset || entry.last_offset == Offset(0)) break;
-        kept += entry_size;
+    for (std::size_t i = 0; i < entries.size() && entries[i].last_offset < offset; ++i) {
+        // A loss of power can leave zeros at the end, which would abort producer 0 at offset 0.
+        if (entries[i].last_offset > Offset(0)) kept = (i + 1) * entry_size;
     }
     if (kept == size_) return {};
     PABAL_TRY(file_->truncate(kept));
