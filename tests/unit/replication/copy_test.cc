@@ -5,15 +5,14 @@
 namespace pabal::replication {
 namespace {
 
-using Do = FollowerStep::Do;
 using Why = CopyStop::Why;
 
 constexpr LogBounds ten_to_twenty{Offset(10), Offset(20)};
-constexpr FollowerStep take{Do::take};
+constexpr FollowerStep take{FollowerStep::Do::take};
 constexpr std::int64_t hour = 3'600'000;
 
 FollowerStep truncation(std::int64_t offset) {
-    return {Do::truncate, Offset(offset)};
+    return {FollowerStep::Do::truncate, Offset(offset)};
 }
 
 PartitionCopy::Consent consent(std::int64_t from, std::int64_t to) {
@@ -23,7 +22,8 @@ PartitionCopy::Consent consent(std::int64_t from, std::int64_t to) {
 TEST(PartitionCopyTest, GivesUpOnlyWhatTheConsentCovers) {
     for (const auto narrow : {consent(0, 0), consent(16, 20), consent(15, 19)}) {
         PartitionCopy copy;
-        EXPECT_EQ(copy.restrain(truncation(15), ten_to_twenty, narrow, true).what, Do::back_off);
+        EXPECT_EQ(copy.restrain(truncation(15), ten_to_twenty, narrow, true).what,
+                  FollowerStep::Do::back_off);
         EXPECT_EQ(copy.stop().value_or(CopyStop{}).offset, Offset(15));
         EXPECT_EQ(copy.restrain(truncation(15), ten_to_twenty, consent(15, 20), true),
                   truncation(15));
@@ -32,10 +32,11 @@ TEST(PartitionCopyTest, GivesUpOnlyWhatTheConsentCovers) {
 }
 
 TEST(PartitionCopyTest, OnlyANewCopyJumpsToTheStartOfItsSource) {
-    const FollowerStep jump{Do::restart, Offset(30)};
+    const FollowerStep jump{FollowerStep::Do::restart, Offset(30)};
     PartitionCopy copy;
     EXPECT_EQ(copy.restrain(jump, {Offset(0), Offset(0)}, {}, true), jump);
-    EXPECT_EQ(copy.restrain(jump, {Offset(20), Offset(20)}, {}, true).what, Do::back_off);
+    EXPECT_EQ(copy.restrain(jump, {Offset(20), Offset(20)}, {}, true).what,
+              FollowerStep::Do::back_off);
     EXPECT_EQ(copy.stop().value_or(CopyStop{}).why, Why::gap);
     EXPECT_EQ(copy.restrain(jump, ten_to_twenty, consent(20, 30), true), jump);
 }
@@ -45,7 +46,7 @@ TEST(PartitionCopyTest, ADivergenceLastsUnlessAnOutdatedLeaderReportedIt) {
         PartitionCopy copy;
         copy.restrain(truncation(15), ten_to_twenty, {}, is_current);
         EXPECT_EQ(copy.restrain(take, ten_to_twenty, {}, true).what,
-                  is_current ? Do::back_off : Do::take);
+                  is_current ? FollowerStep::Do::back_off : FollowerStep::Do::take);
     }
 }
 
