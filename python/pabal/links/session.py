@@ -116,6 +116,8 @@ class Session:
 
         # A fetch that waits at the end of one partition would hold up that of the next.
         settings = {"isolation_level": isolation_level, "fetch_max_wait_ms": 1, **self._settings}
+        # It must not bring back a topic that was deleted to be copied anew.
+        settings["allow_auto_create_topics"] = False
         return self._stack.enter_context(Consumer(auto_offset_reset="earliest", **settings))
 
     @cached_property
