@@ -378,7 +378,9 @@ Result<ReadResult> PartitionLog::read(Offset from, Offset bound, std::int32_t ma
 Offset PartitionLog::last_stable_offset(Offset high_watermark) const {
     if (!state_->producers) return high_watermark;
     const auto unstable = state_->producers->first_unstable_offset(high_watermark);
-    return unstable ? std::min(*unstable, high_watermark) : high_watermark;
+    if (!unstable) return high_watermark;
+    // The first records of an open transaction may be deleted already.
+    return std::min(std::max(*unstable, state_->log_start), high_watermark);
 }
 
 Result<std::vector<AbortedTransaction>> PartitionLog::aborted_transactions(Offset from,

@@ -68,8 +68,12 @@ public:
     // transaction that it ended, if any.
     std::optional<CompletedTransaction> appended(const ProducerBatch& batch);
 
-    // Forgets all producers, because their ids were those of another cluster.
-    void reset() { producers_.clear(); }
+    // Forgets all producers, because their ids were those of another cluster. A transaction is
+    // still open only if the copy that failed over began after its last record.
+    void reset() {
+        producers_.clear();
+        open_transactions_.clear();
+    }
 
     bool empty() const { return producers_.empty(); }
     std::size_t producer_count() const { return producers_.size(); }

@@ -125,6 +125,17 @@ TEST(TimeIndexTest, StoresOnlyLargerTimestampsAndFindsTheLastBelow) {
     EXPECT_EQ(index.last(), (TimestampOffset{1000, Offset(105)}));
 }
 
+TEST(TransactionIndexTest, TruncationDropsTheZerosOfALossOfPower) {
+    MemoryDisk disk;
+    const std::string file = "/data/t-0/00000000000000000000.txnindex";
+    const AbortedTransactionEntry entry{ProducerId(7), Offset(1), Offset(9), Offset(10)};
+    ASSERT_TRUE(TransactionIndex(disk, file, 0).append(entry).ok());
+    disk.bytes(file).resize(68);
+    TransactionIndex index(disk, file, 68);
+    ASSERT_TRUE(index.truncate_to_offset(Offset(20)).ok());
+    EXPECT_EQ(*index.read_all(), std::vector{entry});
+}
+
 TEST(TransactionIndexTest, RoundTripsInKafkasSizeAndTruncates) {
     MemoryDisk disk;
     const std::string file = "/data/t-0/00000000000000000000.txnindex";

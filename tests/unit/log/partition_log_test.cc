@@ -344,6 +344,21 @@ TEST(PartitionLogTest, AFailOverResetsTheProducersUntilItIsTruncated) {
     EXPECT_TRUE(log->active_producer(ProducerId(1)));
 }
 
+TEST(PartitionLogTest, AFailOverEndsATransactionWhoseRecordsAreDeleted) {
+    MemoryDisk disk;
+    auto log = open_log(disk, {.linked = true});
+    must_append(*log, {.producer = ProducerId(1),
+                       .epoch = ProducerEpoch(0),
+                       .sequence = 0,
+                       .transactional = true});
+    must_append(*log);
+    ASSERT_TRUE(log->raise_log_start_offset(Offset(1)).ok());
+    EXPECT_EQ(log->last_stable_offset(Offset(2)), Offset(1)) << "not below the start";
+    const auto reset = record::trusted(record::producer_reset_batch(noon));
+    ASSERT_TRUE(log->append(reset, LeaderEpoch(1), noon, AppendOrigin::coordinator).ok());
+    EXPECT_EQ(log->last_stable_offset(Offset(3)), Offset(3));
+}
+
 TEST(PartitionLogTest, TracksTheLastStableOffsetAndAbortedTransactions) {
     MemoryDisk disk;
     auto log = open_log(disk);
