@@ -389,7 +389,8 @@ private:
         const bool is_out_of_order =
             partition.error_code == ErrorCode::out_of_order_sequence_number;
         if (is_out_of_order && !batch.fenced) {
-            self->each([&](Checker& checker) { checker.refused(batch, "out of order"); });
+            const std::string why = partition.error_message.value_or("out of order");
+            self->each([&](Checker& checker) { checker.refused(batch, why); });
         }
         co_return fate_of(partition.error_code);
     }
