@@ -176,7 +176,7 @@ io::Task<Result<std::map<std::string, Result<SeenSettings>>>> ClusterReader::set
 }
 
 io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::ends(
-    const SeenCluster* cluster, std::vector<NamedPartition> partitions) {
+    const SeenCluster* cluster, std::vector<NamedPartition> partitions, BrokerId replica_id) {
     constexpr std::int64_t latest_timestamp = -1;
     std::map<NamedPartition, Result<Offset>> ends;
     std::map<BrokerId, wire::ListOffsetsRequest> requests;
@@ -200,7 +200,7 @@ io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::ends(
     }
     for (auto& entry : requests) {
         const BrokerId leader = entry.first;
-        entry.second.replica_id = no_broker;
+        entry.second.replica_id = replica_id;
         wire::ListOffsetsRequest request = entry.second;
         auto response =
             co_await brokers.call<wire::ListOffsetsResponse>(leader, std::move(request), timeout);

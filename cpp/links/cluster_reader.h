@@ -56,7 +56,8 @@ public:
         std::vector<std::string> topics);
     // Returns the high watermark of each partition, or why it is unknown.
     io::Task<std::map<client::NamedPartition, Result<Offset>>> ends(
-        const SeenCluster* cluster, std::vector<client::NamedPartition> partitions);
+        const SeenCluster* cluster, std::vector<client::NamedPartition> partitions,
+        BrokerId replica_id = no_broker);
     // Returns the committed offsets of the groups that match. `cluster` has all topics.
     io::Task<Result<std::map<std::string, GroupOffsets>>> groups(
         const SeenCluster* cluster, const metadata::TopicPattern* pattern);

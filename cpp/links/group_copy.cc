@@ -88,14 +88,14 @@ io::Task<Result<Findings>> copy_groups(GroupCopy copy) {
         for (const auto& [name, each] : offsets) needed.insert(name);
     }
     std::vector<NamedPartition> partitions(needed.begin(), needed.end());
-    auto ends = co_await copy.home->ends(seen, std::move(partitions));
+    auto ends = co_await copy.home->ends(seen, std::move(partitions), metadata::link_replica_id);
 
     for (auto& entry : copy.at_source) {
         GroupOffsets limited;
         for (auto& [name, each] : entry.second) {
             const auto end = ends.find(name);
             if (end == ends.end() || !end->second.ok()) {
-                findings[entry.first] = {Kind::pending, "the end of " + text(name) + " is unknown"};
+                findings[entry.first] = {Kind::pending, text(name) + " is not being copied now"};
                 continue;
             }
             // Invariant: copied-offsets-never-regress.

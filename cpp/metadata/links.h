@@ -37,6 +37,9 @@ inline constexpr std::int32_t leader_epoch_lead = 1000;
 
 // The member id with which a link commits. The coordinator keeps an offset that is larger.
 inline constexpr std::string_view link_member_id = "pabal.link";
+// The replica id with which a link asks for the end of a copy. It gets none until the copy has been
+// compared with its source, because the log may still be cut.
+inline constexpr BrokerId link_replica_id{-100};
 
 enum class LinkState : std::uint8_t { none, copying, paused, sealed, failed_over };
 std::string_view text(LinkState state);

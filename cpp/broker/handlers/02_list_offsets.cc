@@ -12,6 +12,7 @@
 
 #include "broker/access.h"
 #include "broker/dispatch.h"
+#include "metadata/links.h"
 #include "runtime/partitions/split.h"
 #include "wire/list_offsets.h"
 
@@ -131,6 +132,11 @@ io::Task<wire::ListOffsetsResponse> handle_list_offsets(Context* context, Reques
     const runtime::Split<LookUp>::Visit visit = [&](runtime::Partition& partition, LookUp& each) {
         each.response->error_code = partition.check_leads(each.requested->current_leader_epoch);
         if (each.response->error_code != ErrorCode::none) return;
+        if (message.replica_id == metadata::link_replica_id &&
+            !(partition.copies() && partition.copy().is_agreed())) {
+            each.response->error_code = ErrorCode::offset_not_available;
+            return;
+        }
         look_up(partition, each.requested->timestamp, isolation, message.replica_id >= BrokerId(0),
                 each.response);
     };

@@ -220,6 +220,7 @@ private:
                     behind = text(partition) + " to reach " + text(ends[partition]) + report.text;
             }
             if (behind.empty()) break;
+            co_await look_at_group();
             const auto changes = consent_settings();
             if (consents_ != before) co_await change(copy(), changes);
             co_await retry(behind);
