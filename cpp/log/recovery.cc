@@ -88,6 +88,9 @@ IoStatus Recovery::run() {
 
     PABAL_TRY_ASSIGN(clean_, end_without_scan());
     if (!clean_) PABAL_TRY(scan());
+    // A loss of power may have kept the index entries of the batches that it took.
+    if (clean_ && !checkpoint_.clean_shutdown && log_.active().has_transactions())
+        PABAL_TRY(log_.active().transactions().truncate_to_offset(log_.log_end));
     PABAL_TRY(log_.sync_truncation());
     if (log_.log_end < checkpoint_.log_start_offset) {
         REACHED("recovery-begins-at-the-deleted");

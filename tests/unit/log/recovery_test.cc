@@ -202,6 +202,27 @@ TEST(RecoveryTest, ZerosAtTheEndAreTruncated) {
 }
 
 // After a power failure, any write since the last sync may be missing, even if later ones are not.
+TEST(RecoveryTest, AnAbortIsForgottenWithItsRecords) {
+    MemoryDisk disk;
+    auto log = open_log(disk);
+    must_append(*log);
+    ASSERT_TRUE(log->flush().ok());
+    const LogCheckpoint checkpoint = log->checkpoint();
+    const std::size_t synced_size = disk.bytes(first_segment).size();
+    must_append(*log, {.producer = ProducerId(1),
+                       .epoch = ProducerEpoch(0),
+                       .sequence = 0,
+                       .transactional = true});
+    const auto abort = marker(record::ControlRecordType::abort, ProducerId(1), ProducerEpoch(0));
+    ASSERT_TRUE(log->append(abort, LeaderEpoch(0), noon, AppendOrigin::coordinator).ok());
+    log.reset();
+    disk.bytes(first_segment).resize(synced_size);  // The index has survived the loss of power.
+    log = open_log(disk, {}, checkpoint);
+    ASSERT_EQ(log->log_end_offset(), Offset(1));
+    for (int i = 0; i < 3; ++i) must_append(*log);
+    EXPECT_TRUE(log->aborted_transactions(Offset(0), Offset(4))->empty());
+}
+
 TEST(RecoveryTest, APowerFailureTruncatesTheLogAtTheFirstCorruptBatch) {
     MemoryDisk disk;
     auto log = open_log(disk);
