@@ -402,8 +402,10 @@ private:
                 const auto& report = reports[partition];
                 load_.scheduler.trace().remark(load_.scheduler.now(), "operator",
                                                text(partition) + report.text);
-                if (report.state != state ||
-                    (state == "failed-over" && report.copied_end < Offset(0)))
+                // Until the copied records are committed, a new leader may have fewer.
+                const bool is_final =
+                    report.copied_end >= Offset(0) && report.committed >= report.copied_end;
+                if (report.state != state || (state == "failed-over" && !is_final))
                     missing = text(partition) + " to be " + state + report.text;
             }
             if (missing.empty()) co_return reports;
