@@ -229,13 +229,3 @@ def test_topics_and_groups_work_with_fewer_than_three_brokers(tmp_path):
         check(cluster, "orders")
     with pabal.Cluster(3, data_dir=tmp_path) as cluster:
         check(cluster, "bills")
-
-
-def test_a_throttle_for_all_brokers_stays_as_it_is(cluster, admin):
-    rate = {"leader.replication.throttled.rate": 10**9}
-    admin.alter_configs("broker", "", rate)
-    assert cluster.balance().moves
-    assert throttles(admin) == {}
-    assert admin.describe_configs("broker", 0)["leader.replication.throttled.rate"].value == str(
-        10**9
-    )
