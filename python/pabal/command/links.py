@@ -108,8 +108,8 @@ def _document(value: object) -> object:
     """A report as JSON."""
     if is_dataclass(value):
         return {field.name: _document(getattr(value, field.name)) for field in fields(value)}
-    if isinstance(value, tuple) and hasattr(value, "_asdict"):
-        return {name: _document(one) for name, one in value._asdict().items()}
+    if isinstance(value, tuple) and (names := getattr(value, "_fields", None)):
+        return dict(zip(names, map(_document, value), strict=True))
     if isinstance(value, dict):  # Counts by partition.
         return [{**partition._asdict(), "records": count} for partition, count in value.items()]
     if isinstance(value, tuple | list):

@@ -121,8 +121,8 @@ def rewinds(
         assigned = {TopicPartition(*one) for member in members for one in member[-1]}
         if members and starts.keys() & (offsets.keys() | assigned):
             running.append(group)
-        if back := [(*one, starts[one]) for one, at in offsets.items() if at > starts.get(one, at)]:
-            found[group] = back
+        if ahead := [one for one, at in offsets.items() if at > starts.get(one, at)]:
+            found[group] = [(one.topic, one.partition, starts[one]) for one in ahead]
     if running:
         raise LinkError(
             f"the logs cannot be cut while these groups read them: {listed(running, ', ')}; stop "
@@ -140,7 +140,8 @@ def settle(session: Session, topics: Collection[str], cuts: Mapping[TopicPartiti
             portions.append({})
         portions[turn].setdefault(partition.topic, []).append(partition)
         taken[partition.topic] += 1
-    for portion in portions:
+
+    def consent(portion: Mapping[str, list[TopicPartition]]) -> Survey:
         changes = {
             topic: {
                 _CONSENT: ",".join(
@@ -150,7 +151,9 @@ def settle(session: Session, topics: Collection[str], cuts: Mapping[TopicPartiti
             for topic, some in portion.items()
         }
         session.alter_topics(changes, {})
-        found = _settled(session, topics, {*chain.from_iterable(portion.values())})
+        return _settled(session, topics, {*chain.from_iterable(portion.values())})
+
+    *_, found = map(consent, portions)
     session.alter_topics({topic: {_CONSENT: None} for topic in topics}, {})
     return found
 

@@ -82,6 +82,7 @@ def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: b
     if is_all:  # A copy may have been created meanwhile.
         topics = before.topics_of(link, COPY_STATES)
     session.alter_topics({topic: {STATE: "paused"} for topic in topics}, {})
+    found = before
     for _ in attempts(monotonic() + _LEADER_SECONDS):
         found = survey(session)
         if all(
