@@ -153,7 +153,9 @@ def settle(session: Session, topics: Collection[str], cuts: Mapping[TopicPartiti
         session.alter_topics(changes, {})
         return _settled(session, topics, {*chain.from_iterable(portion.values())})
 
-    *_, found = map(consent, portions)
+    for portion in portions[:-1]:
+        consent(portion)
+    found = consent(portions[-1])
     session.alter_topics({topic: {_CONSENT: None} for topic in topics}, {})
     return found
 
