@@ -1,5 +1,5 @@
 pabal_folder(broker NO_EXCEPTIONS
-    LINKS runtime rpc log io metadata controller group replication record wire security base
+    LINKS runtime rpc log io metadata controller group share replication record wire security base
     COLD
         internal_replicas.cc listener_security.cc metrics_endpoint.cc refusals.cc security.cc
         topic_creation.cc faults/subjects.cc handlers/19_create_topics.cc
@@ -23,7 +23,12 @@ pabal_folder(broker NO_EXCEPTIONS
         handlers/67_allocate_producer_ids.cc handlers/69_consumer_group_describe.cc
         handlers/70_controller_registration.cc handlers/73_assign_replicas_to_dirs.cc
         handlers/74_list_config_resources.cc handlers/75_describe_topic_partitions.cc
+        handlers/76_share_group_heartbeat.cc handlers/77_share_group_describe.cc
         handlers/80_add_raft_voter.cc handlers/81_remove_raft_voter.cc
-        handlers/82_update_raft_voter.cc handlers/89_streams_group_describe.cc
+        handlers/82_update_raft_voter.cc handlers/83_initialize_share_group_state.cc
+        handlers/84_read_share_group_state.cc handlers/86_delete_share_group_state.cc
+        handlers/87_read_share_group_state_summary.cc handlers/89_streams_group_describe.cc
+        handlers/90_describe_share_group_offsets.cc handlers/91_alter_share_group_offsets.cc
+        handlers/92_delete_share_group_offsets.cc
         handlers/93_streams_group_topology_description_update.cc
         handlers/94_unregister_controller.cc)

@@ -96,12 +96,19 @@ constexpr ApiRights rights_of(wire::ApiKey api) {
         case Api::leave_group:
         case Api::streams_group_topology_description_update: return needs({request, read, group});
         case Api::consumer_group_heartbeat:
+        case Api::share_group_heartbeat:
         case Api::streams_group_heartbeat:  // Internal topics need the right of CreateTopics.
             return needs({request, read, group}, {each, describe, topic});
+        case Api::share_fetch:
+        case Api::share_acknowledge:
+        case Api::alter_share_group_offsets:
         case Api::offset_commit: return needs({request, read, group}, {each, read, topic});
+        case Api::delete_share_group_offsets:
         case Api::offset_delete: return needs({request, delete_, group}, {each, read, topic});
         case Api::offset_fetch:
         case Api::consumer_group_describe:
+        case Api::share_group_describe:
+        case Api::describe_share_group_offsets:
         case Api::streams_group_describe:
             return needs({each, describe, group}, {each, describe, topic});
         case Api::describe_groups: return needs({each, describe, group});
@@ -167,6 +174,11 @@ constexpr ApiRights rights_of(wire::ApiKey api) {
         case Api::controller_registration:
         case Api::alter_partition:
         case Api::allocate_producer_ids:
+        case Api::initialize_share_group_state:
+        case Api::read_share_group_state:
+        case Api::write_share_group_state:
+        case Api::delete_share_group_state:
+        case Api::read_share_group_state_summary:
         case Api::assign_replicas_to_dirs: return needs({request, cluster_action, cluster});
 
         default: return {.listed = false};

@@ -17,6 +17,11 @@ bool is_exempt_from_quotas(const RequestContext& request) {
         case api_versions:
         case sasl_handshake:
         case sasl_authenticate:
+        case initialize_share_group_state:
+        case read_share_group_state:
+        case write_share_group_state:
+        case delete_share_group_state:
+        case read_share_group_state_summary:
         case write_txn_markers: return true;
         case add_partitions_to_txn: return request.version >= 4;  // Only brokers send these.
         default: return request.peer->role == ListenerRole::controller;

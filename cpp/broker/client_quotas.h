@@ -41,6 +41,8 @@ public:
             if (message->replica_id.value() >= 0 || message->replica_state.replica_id.value() >= 0)
                 return;
             find_quotas(&message->max_bytes);
+        } else if constexpr (Request::api_key == wire::ApiKey::share_fetch) {
+            find_quotas(&message->max_bytes);
         } else {
             find_quotas(nullptr);
         }

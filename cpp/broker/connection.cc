@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "broker/routing.h"
+#include "broker/share_sessions.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/partitions/partitions.h"
 #include "wire/api_key.h"
@@ -194,6 +195,11 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
     }
     release_delayed();
     while (running_count_ > 0 || watching_) co_await changed_.wait(&shared_.context->clock);
+    if (const std::uint64_t id = peer_.share_connection; id != 0) {
+        shared_.context->siblings.notify(io::first_shard, [id](Context* first) {
+            first->share_sessions->connection_closed(id);
+        });
+    }
     // A connection that the broker ended says nothing about the client.
     if (peer_.group_heartbeat && !input_ended_) {
         const group::LastHeartbeat& last = *peer_.group_heartbeat;
@@ -440,8 +446,8 @@ io::Task<void> Connection::work_on(Work* work) {
     changed_.notify_all();
 }
 
-// Ends the wait of a delayed response, that of a heartbeat or a follower's fetch. Otherwise the
-// requests behind it would wait too. Such a request runs alone.
+// Ends the wait of a delayed response, that of a heartbeat, a share fetch or a follower's fetch.
+// Otherwise the requests behind it would wait too. Such a request runs alone.
 void Connection::release_delayed() {
     if (running_count_ == 0) return;
     RequestContext& request = last_started()->call.request;

@@ -28,6 +28,7 @@ class Fetchers;
 class GroupCoordinator;
 class Partitions;
 class Quorum;
+struct Shares;
 class TransactionCoordinator;
 }  // namespace pabal::runtime
 
@@ -41,6 +42,7 @@ class FetchSessions;
 class LostBrokers;
 class ProducerIds;
 class Security;
+class ShareSessions;
 class TopicCreation;
 
 struct Context {
@@ -63,6 +65,8 @@ struct Context {
     runtime::Quorum* quorum = nullptr;
     runtime::Fetchers* fetchers = nullptr;
     runtime::TransactionCoordinator* transactions = nullptr;
+    runtime::Shares* shares = nullptr;
+    ShareSessions* share_sessions = nullptr;
     LostBrokers* lost_brokers = nullptr;
     Authorizer* authorizer = nullptr;  // Null if everything is allowed.
     ClientQuotas* quotas = nullptr;

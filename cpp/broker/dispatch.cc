@@ -54,7 +54,8 @@ Status decode_body(Dispatch::Call* call) {
 io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
     Exchange* exchange = call->exchange.get();
     Usage usage = exchange->usage(context_);
-    if (usage.has_quota() && call->row->api->key == wire::ApiKey::fetch) {
+    const wire::ApiKey api = call->row->api->key;
+    if (usage.has_quota() && (api == wire::ApiKey::fetch || api == wire::ApiKey::share_fetch)) {
         co_await usage.look_up_debt();
     }
     Visit visit(context_, &call->request, exchange->shard(*context_));

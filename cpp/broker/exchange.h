@@ -21,6 +21,14 @@ namespace pabal::broker {
 template <class Request, class Response>
 struct Messages;
 
+// Returns a field of a message that is nullable in some APIs.
+inline std::string_view text_or_empty(const std::string& text) {
+    return text;
+}
+inline std::string_view text_or_empty(const std::optional<std::string>& text) {
+    return text ? *text : std::string_view();
+}
+
 class Exchange {
 public:
     explicit Exchange(wire::ApiKey api) : api_(api) {}
@@ -100,7 +108,7 @@ public:
             if (!context->authorizer) return true;
             std::string_view transactional_id, group;
             if constexpr (on_transaction) transactional_id = this->request.transactional_id;
-            if constexpr (on_group) group = this->request.group_id;
+            if constexpr (on_group) group = text_or_empty(this->request.group_id);
             const Status allowed = Access(context, request_).check_request(transactional_id, group);
             if (!allowed.ok()) {
                 refuse(allowed.error());

@@ -6,9 +6,8 @@
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 #include "metadata/cordon.h"
-#include "runtime/coordinators/group_coordinator.h"
-#include "runtime/coordinators/transaction_coordinator.h"
 #include "runtime/membership/controller_link.h"
+#include "runtime/partitions/internal_topics.h"
 #include "wire/alter_partition_reassignments.h"
 
 namespace pabal::broker {
@@ -59,13 +58,13 @@ std::vector<BrokerId> completed_replicas(const metadata::PartitionImage& partiti
 io::Task<void> InternalReplicas::run() {
     struct Watched {
         std::string_view topic;
-        std::string_view setting;
+        std::string setting;
         // Acting only when these change lets an operator take replicas off a broker that will go.
         std::vector<BrokerId> last_candidates;
     };
-    Watched topics[] = {
-        {runtime::group_topic, "offsets.topic.replication.factor", {}},
-        {runtime::transaction_topic, "transaction.state.log.replication.factor", {}}};
+    std::vector<Watched> topics;
+    for (const runtime::InternalTopic& each : runtime::internal_topics)
+        topics.push_back({each.name, std::string(each.settings_prefix) + "replication.factor", {}});
     running_ = true;
     while (!link_->is_stopped()) {
         const Offset seen = link_->image()->offset();

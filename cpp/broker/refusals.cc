@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "runtime/shares/state_messages.h"
 #include "wire/add_partitions_to_txn.h"
 #include "wire/alter_client_quotas.h"
 #include "wire/alter_configs.h"
@@ -18,6 +19,7 @@
 #include "wire/describe_configs.h"
 #include "wire/describe_groups.h"
 #include "wire/describe_producers.h"
+#include "wire/describe_share_group_offsets.h"
 #include "wire/describe_topic_partitions.h"
 #include "wire/describe_transactions.h"
 #include "wire/describe_user_scram_credentials.h"
@@ -33,6 +35,7 @@
 #include "wire/offset_fetch.h"
 #include "wire/offset_for_leader_epoch.h"
 #include "wire/produce.h"
+#include "wire/share_group_describe.h"
 #include "wire/streams_group_describe.h"
 #include "wire/txn_offset_commit.h"
 #include "wire/write_txn_markers.h"
@@ -68,6 +71,12 @@ Response refuse_commit(const Request& request, const Error& error) {
             result.partitions.push_back({partition.partition_index, error.code});
     }
     return response;
+}
+
+template <class Response>
+Response refuse_state_calls(std::vector<share::StateCall> calls, const Error& error) {
+    for (share::StateCall& call : calls) call.outcome = error;
+    return runtime::response_to<Response>(calls);
 }
 
 }  // namespace
@@ -424,6 +433,50 @@ wire::StreamsGroupDescribeResponse refusal_for(const wire::StreamsGroupDescribeR
     wire::StreamsGroupDescribeResponse response;
     for (const auto& id : request.group_ids) add_refused(&response.groups, error).group_id = id;
     return response;
+}
+
+wire::ShareGroupDescribeResponse refusal_for(const wire::ShareGroupDescribeRequest& request, int,
+                                             const Error& error) {
+    wire::ShareGroupDescribeResponse response;
+    for (const auto& id : request.group_ids) add_refused(&response.groups, error).group_id = id;
+    return response;
+}
+
+wire::DescribeShareGroupOffsetsResponse refusal_for(
+    const wire::DescribeShareGroupOffsetsRequest& request, int, const Error& error) {
+    wire::DescribeShareGroupOffsetsResponse response;
+    for (const auto& group : request.groups)
+        add_refused(&response.groups, error).group_id = group.group_id;
+    return response;
+}
+
+wire::DeleteShareGroupStateResponse refusal_for(const wire::DeleteShareGroupStateRequest& request,
+                                                int, const Error& error) {
+    return refuse_state_calls<wire::DeleteShareGroupStateResponse>(runtime::calls_in(request),
+                                                                   error);
+}
+
+wire::InitializeShareGroupStateResponse refusal_for(
+    const wire::InitializeShareGroupStateRequest& request, int, const Error& error) {
+    return refuse_state_calls<wire::InitializeShareGroupStateResponse>(runtime::calls_in(request),
+                                                                       error);
+}
+
+wire::ReadShareGroupStateResponse refusal_for(const wire::ReadShareGroupStateRequest& request, int,
+                                              const Error& error) {
+    return refuse_state_calls<wire::ReadShareGroupStateResponse>(runtime::calls_in(request), error);
+}
+
+wire::ReadShareGroupStateSummaryResponse refusal_for(
+    const wire::ReadShareGroupStateSummaryRequest& request, int, const Error& error) {
+    return refuse_state_calls<wire::ReadShareGroupStateSummaryResponse>(runtime::calls_in(request),
+                                                                        error);
+}
+
+wire::WriteShareGroupStateResponse refusal_for(const wire::WriteShareGroupStateRequest& request,
+                                               int, const Error& error) {
+    return refuse_state_calls<wire::WriteShareGroupStateResponse>(runtime::calls_in(request),
+                                                                  error);
 }
 
 wire::DescribeTopicPartitionsResponse refusal_for(

@@ -14,6 +14,7 @@
 #include "broker/affinity.h"
 #include "broker/faults/refused_batches.h"
 #include "group/consumer/last_heartbeat.h"
+#include "group/heartbeat.h"
 #include "io/gate.h"
 #include "security/principal.h"
 
@@ -38,6 +39,7 @@ struct Peer {
     BrokerId heartbeat_of = no_broker;
     BrokerEpoch heartbeat_epoch{-1};
     std::optional<group::LastHeartbeat> group_heartbeat;
+    std::uint64_t share_connection = 0;  // Set once it has opened a share session.
     Affinity affinity;
     bool is_forwarded = false;  // By another broker, so that there is no connection.
     // For use on the connection's shard.
@@ -88,6 +90,9 @@ struct RequestContext {
     // Set while the handler runs on another shard; calls `release` there.
     std::function<void()> release_elsewhere;
 
+    group::Caller caller() const {
+        return {0, client_id, "/" + peer->host, received, peer->principal.text};
+    }
     void release() {
         released = true;
         if (delayed) delayed->open();

@@ -31,6 +31,9 @@ constexpr HandledOn handled_on(wire::ApiKey api) {
         case describe_groups:
         case consumer_group_describe:
         case streams_group_describe:
+        case share_group_describe:
+        case describe_share_group_offsets:
+        case write_share_group_state:
         case delete_groups:
         case add_partitions_to_txn:
         case describe_transactions: return HandledOn::connection;
@@ -42,6 +45,9 @@ constexpr HandledOn handled_on(wire::ApiKey api) {
         case heartbeat:
         case leave_group:
         case consumer_group_heartbeat:
+        case share_group_heartbeat:
+        case alter_share_group_offsets:
+        case delete_share_group_offsets:
         case streams_group_heartbeat:
         case streams_group_topology_description_update: return HandledOn::group;
         case init_producer_id:

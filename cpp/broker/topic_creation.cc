@@ -5,17 +5,12 @@
 #include "broker/control_calls.h"
 #include "metadata/broker_config.h"
 #include "runtime/coordinators/group_coordinator.h"
+#include "runtime/coordinators/share_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "runtime/membership/controller_link.h"
+#include "runtime/partitions/internal_topics.h"
 
 namespace pabal::broker {
-namespace {
-
-std::string settings_prefix(bool of_groups) {
-    return of_groups ? "offsets.topic." : "transaction.state.log.";
-}
-
-}  // namespace
 
 struct TopicCreation::Creation {
     wire::CreateTopicsRequest request;
@@ -74,9 +69,9 @@ wire::CreateTopicsRequest TopicCreation::request_for(const std::vector<std::stri
         topic.name = name;
         topic.num_partitions = -1;
         topic.replication_factor = -1;
-        const bool of_groups = name == runtime::group_topic;
-        if (!of_groups && name != runtime::transaction_topic) continue;
-        const std::string prefix = settings_prefix(of_groups);
+        const runtime::InternalTopic* internal = runtime::internal_topic(name);
+        if (!internal) continue;
+        const std::string prefix(internal->settings_prefix);
         topic.num_partitions =
             static_cast<std::int32_t>(config_->integer(prefix + "num.partitions"));
         auto replicas = config_->integer(prefix + "replication.factor");
@@ -99,15 +94,18 @@ wire::CreateTopicsRequest TopicCreation::request_for(const std::vector<std::stri
             config.name = std::move(setting);
             config.value = std::move(value);
         };
-        set("compression.type", of_groups ? "producer" : "uncompressed");
+        set("compression.type", name == runtime::transaction_topic ? "uncompressed" : "producer");
         constexpr std::int64_t least_segment_bytes = 1 << 20;  // The minimum of segment.bytes.
         set("segment.bytes", std::to_string(std::max(config_->integer(prefix + "segment.bytes"),
                                                      least_segment_bytes)));
-        set("cleanup.policy", "compact");
-        if (of_groups) continue;
+        // The share coordinator deletes its old records itself.
+        set("cleanup.policy", name == runtime::share_topic ? "delete" : "compact");
+        if (name == runtime::share_topic) set("retention.ms", "-1");
+        if (name == runtime::share_topic) set("retention.bytes", "-1");
+        if (name == runtime::group_topic) continue;
         set("unclean.leader.election.enable", "false");
-        auto in_sync = config_->integer("transaction.state.log.min.isr");
-        if (!config_->is_set("transaction.state.log.min.isr") && !expects_more)
+        auto in_sync = config_->integer(prefix + "min.isr");
+        if (!config_->is_set(prefix + "min.isr") && !expects_more)
             in_sync = std::min(in_sync, replicas);
         set("min.insync.replicas", std::to_string(in_sync));
     }
@@ -122,11 +120,20 @@ io::Task<Status> TopicCreation::create_internal(std::string_view name) {
     Error error = refused.begin()->second;
     error.message = std::string(name) + " cannot be created: " + error.message;
     if (error.code == ErrorCode::invalid_replication_factor) {
-        const bool of_groups = name == runtime::group_topic;
-        error.message += " Start more brokers, or lower " + settings_prefix(of_groups) +
+        error.message += " Start more brokers, or lower " +
+                         std::string(runtime::internal_topic(name)->settings_prefix) +
                          "replication.factor.";
     }
     co_return error;
+}
+
+io::Task<Status> TopicCreation::create_own(Topic topic) {
+    if (runtime::is_internal_topic(topic.name)) co_return co_await create_internal(topic.name);
+    std::vector<Topic> topics{std::move(topic)};
+    const Instant deadline = clock_->now() + Duration::seconds(1);
+    const auto refused = co_await create(std::move(topics), nullptr, deadline);
+    if (refused.empty()) co_return Status();
+    co_return refused.begin()->second;
 }
 
 io::Task<void> TopicCreation::carry_out(std::shared_ptr<Creation> creation) {

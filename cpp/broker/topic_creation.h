@@ -51,6 +51,8 @@ public:
     // Creates the topic of a coordinator, and waits up to a second for it. Returns the controller's
     // refusal.
     io::Task<Status> create_internal(std::string_view name);
+    // The same for any topic that this broker needs itself, such as one for dead letters.
+    io::Task<Status> create_own(Topic topic);
     // Waits until no creation runs. The controller link must have been stopped.
     io::Task<void> idle();
 

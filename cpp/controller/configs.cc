@@ -141,7 +141,7 @@ Status check_group(const ConfigResource& resource, const Changes& changes,
                      name + " must be " + (low ? "at least " : "at most ") + broken +
                          ", which is " + std::to_string(config.integer(broken))};
     };
-    for (const std::string type : {"consumer", "streams"}) {
+    for (const std::string type : {"consumer", "share", "streams"}) {
         for (const std::string time : {"session.timeout.ms", "heartbeat.interval.ms"}) {
             PABAL_TRY(bounded(type + "." + time, "group." + type + ".min." + time,
                               "group." + type + ".max." + time));
@@ -151,6 +151,9 @@ Status check_group(const ConfigResource& resource, const Changes& changes,
                 ErrorCode::invalid_config,
                 type + ".session.timeout.ms must be more than " + type + ".heartbeat.interval.ms"};
     }
+    for (const std::string name :
+         {"delivery.count.limit", "record.lock.duration.ms", "partition.max.record.locks"})
+        PABAL_TRY(bounded("share." + name, "group.share.min." + name, "group.share.max." + name));
     return bounded("streams.num.standby.replicas", "", "group.streams.max.standby.replicas");
 }
 

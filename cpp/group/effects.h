@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "wire/consumer_group_heartbeat.h"
 #include "wire/heartbeat.h"
 #include "wire/join_group.h"
+#include "wire/share_group_heartbeat.h"
 #include "wire/sync_group.h"
 
 namespace pabal::group {
@@ -27,13 +29,15 @@ struct Moment {
 struct Reply {
     CallId call = 0;
     std::variant<wire::JoinGroupResponse, wire::SyncGroupResponse, wire::HeartbeatResponse,
-                 wire::ConsumerGroupHeartbeatResponse>
+                 wire::ConsumerGroupHeartbeatResponse, wire::ShareGroupHeartbeatResponse>
         response;
 };
 
 struct Effects {
     std::vector<record::KeyValue> records;
     std::vector<Reply> replies;
+    // Share groups that have chores for the share coordinators.
+    std::vector<std::string> with_chores;
 };
 
 }  // namespace pabal::group

@@ -9,6 +9,12 @@
 #include "wire/records/consumer_group_target_assignment_metadata_key.h"
 #include "wire/records/group_metadata_key.h"
 #include "wire/records/offset_commit_key.h"
+#include "wire/records/share_group_current_member_assignment_key.h"
+#include "wire/records/share_group_member_metadata_key.h"
+#include "wire/records/share_group_metadata_key.h"
+#include "wire/records/share_group_state_partition_metadata_key.h"
+#include "wire/records/share_group_target_assignment_member_key.h"
+#include "wire/records/share_group_target_assignment_metadata_key.h"
 #include "wire/records/streams_group_current_member_assignment_key.h"
 #include "wire/records/streams_group_member_metadata_key.h"
 #include "wire/records/streams_group_metadata_key.h"
@@ -111,6 +117,32 @@ record::KeyValue to_record(const StreamsCurrent& record) {
                 record.value);
 }
 
+record::KeyValue to_record(const ShareEpoch& record) {
+    return pair(wire::ShareGroupMetadataKey{record.group}, record.value);
+}
+
+record::KeyValue to_record(const ShareMemberMetadata& record) {
+    return pair(wire::ShareGroupMemberMetadataKey{record.group, record.member}, record.value);
+}
+
+record::KeyValue to_record(const ShareTargetEpoch& record) {
+    return pair(wire::ShareGroupTargetAssignmentMetadataKey{record.group}, record.value);
+}
+
+record::KeyValue to_record(const ShareTarget& record) {
+    return pair(wire::ShareGroupTargetAssignmentMemberKey{record.group, record.member},
+                record.value);
+}
+
+record::KeyValue to_record(const ShareCurrent& record) {
+    return pair(wire::ShareGroupCurrentMemberAssignmentKey{record.group, record.member},
+                record.value);
+}
+
+record::KeyValue to_record(const SharePartitions& record) {
+    return pair(wire::ShareGroupStatePartitionMetadataKey{record.group}, record.value);
+}
+
 record::KeyValue partition_metadata_tombstone(const std::string& group) {
     return {wire::encode_key(wire::ConsumerGroupPartitionMetadataKey{group}), std::nullopt};
 }
@@ -199,6 +231,24 @@ Result<GroupRecord> parse_group_record(const Bytes& key, const std::optional<Byt
         case StreamsGroupCurrentMemberAssignmentKey::api_key:
             return parse_of_member<StreamsCurrent, StreamsGroupCurrentMemberAssignmentKey,
                                    StreamsGroupCurrentMemberAssignmentValue>(reader, value);
+        case ShareGroupMetadataKey::api_key:
+            return parse_of_group<ShareEpoch, ShareGroupMetadataKey, ShareGroupMetadataValue>(
+                reader, value);
+        case ShareGroupMemberMetadataKey::api_key:
+            return parse_of_member<ShareMemberMetadata, ShareGroupMemberMetadataKey,
+                                   ShareGroupMemberMetadataValue>(reader, value);
+        case ShareGroupTargetAssignmentMetadataKey::api_key:
+            return parse_of_group<ShareTargetEpoch, ShareGroupTargetAssignmentMetadataKey,
+                                  ShareGroupTargetAssignmentMetadataValue>(reader, value);
+        case ShareGroupTargetAssignmentMemberKey::api_key:
+            return parse_of_member<ShareTarget, ShareGroupTargetAssignmentMemberKey,
+                                   ShareGroupTargetAssignmentMemberValue>(reader, value);
+        case ShareGroupCurrentMemberAssignmentKey::api_key:
+            return parse_of_member<ShareCurrent, ShareGroupCurrentMemberAssignmentKey,
+                                   ShareGroupCurrentMemberAssignmentValue>(reader, value);
+        case ShareGroupStatePartitionMetadataKey::api_key:
+            return parse_of_group<SharePartitions, ShareGroupStatePartitionMetadataKey,
+                                  ShareGroupStatePartitionMetadataValue>(reader, value);
         default: return GroupRecord(OtherRecord());
     }
 }

@@ -16,6 +16,12 @@
 #include "wire/records/consumer_group_target_assignment_metadata_value.h"
 #include "wire/records/group_metadata_value.h"
 #include "wire/records/offset_commit_value.h"
+#include "wire/records/share_group_current_member_assignment_value.h"
+#include "wire/records/share_group_member_metadata_value.h"
+#include "wire/records/share_group_metadata_value.h"
+#include "wire/records/share_group_state_partition_metadata_value.h"
+#include "wire/records/share_group_target_assignment_member_value.h"
+#include "wire/records/share_group_target_assignment_metadata_value.h"
 #include "wire/records/streams_group_current_member_assignment_value.h"
 #include "wire/records/streams_group_member_metadata_value.h"
 #include "wire/records/streams_group_metadata_value.h"
@@ -122,12 +128,49 @@ record::KeyValue to_record(const StreamsCurrent& record);
 using StreamsRecord = std::variant<StreamsEpoch, StreamsTopology, StreamsMemberMetadata,
                                    StreamsTargetEpoch, StreamsTarget, StreamsCurrent>;
 
+// The records of share groups (KIP-932). A record without a value is a tombstone.
+struct ShareEpoch {
+    std::string group;
+    std::optional<wire::ShareGroupMetadataValue> value;
+};
+struct ShareMemberMetadata {
+    std::string group;
+    std::string member;
+    std::optional<wire::ShareGroupMemberMetadataValue> value;
+};
+struct ShareTargetEpoch {
+    std::string group;
+    std::optional<wire::ShareGroupTargetAssignmentMetadataValue> value;
+};
+struct ShareTarget {
+    std::string group;
+    std::string member;
+    std::optional<wire::ShareGroupTargetAssignmentMemberValue> value;
+};
+struct ShareCurrent {
+    std::string group;
+    std::string member;
+    std::optional<wire::ShareGroupCurrentMemberAssignmentValue> value;
+};
+struct SharePartitions {
+    std::string group;
+    std::optional<wire::ShareGroupStatePartitionMetadataValue> value;
+};
+record::KeyValue to_record(const ShareEpoch& record);
+record::KeyValue to_record(const ShareMemberMetadata& record);
+record::KeyValue to_record(const ShareTargetEpoch& record);
+record::KeyValue to_record(const ShareTarget& record);
+record::KeyValue to_record(const ShareCurrent& record);
+record::KeyValue to_record(const SharePartitions& record);
+using ShareRecord = std::variant<ShareEpoch, ShareMemberMetadata, ShareTargetEpoch, ShareTarget,
+                                 ShareCurrent, SharePartitions>;
+
 // A record of a type that this broker ignores.
 struct OtherRecord {};
 
 using GroupRecord = std::variant<OtherRecord, OffsetCommit, GroupMetadata, ConsumerEpoch,
                                  ConsumerMemberMetadata, ConsumerTargetEpoch, ConsumerTarget,
-                                 ConsumerCurrent, ConsumerPattern, StreamsRecord>;
+                                 ConsumerCurrent, ConsumerPattern, StreamsRecord, ShareRecord>;
 
 // The message of an error names the malformed field.
 Result<GroupRecord> parse_group_record(const Bytes& key, const std::optional<Bytes>& value);

@@ -1,6 +1,6 @@
-// What the heartbeats of consumer groups (KIP-848) and of streams groups (KIP-1071) have in common:
-// their sender, special epochs, the states of members, the group's own settings, and the reasons to
-// refuse them.
+// What the heartbeats of consumer groups (KIP-848), streams groups (KIP-1071) and share groups
+// (KIP-932) have in common: their sender, special epochs, the states of members, the group's own
+// settings, and the reasons to refuse them.
 #pragma once
 
 #include <cstdint>
@@ -47,7 +47,13 @@ std::int32_t group_setting(const metadata::ClusterImage& image, const std::strin
                            std::string_view name, std::int32_t otherwise, std::int32_t least,
                            std::int32_t most);
 
-// Checks the fields of both kinds of heartbeats, except for the member id.
+// Returns how long a heartbeat without news is held back. librdkafka abandons one that gets no
+// response within the interval.
+inline Duration heartbeat_delay(std::int32_t interval_ms) {
+    return Duration::milliseconds(interval_ms * 3 / 4);
+}
+
+// Checks the fields of a heartbeat of a consumer or streams group, except for the member id.
 template <class Request>
 Status check_heartbeat_fields(const Request& request) {
     const auto invalid = [](const char* why) { return Error{ErrorCode::invalid_request, why}; };
@@ -71,7 +77,7 @@ Error fenced_instance(const std::string& member, const std::string& instance,
 Error unreleased_instance(const std::string& member, const std::string& instance,
                           const std::string& holder);
 Error fenced_epoch(std::int32_t sent, std::int32_t expected);
-// `type` is "consumer" or "streams".
+// `type` is "consumer", "streams" or "share".
 Error group_is_full(std::string_view type, std::size_t max_size);
 
 }  // namespace pabal::group

@@ -26,6 +26,19 @@ struct StreamsSettings {
     std::size_t max_size = INT32_MAX;
 };
 
+// Of share groups (KIP-932). A group may have values of its own within the limits.
+struct ShareSettings {
+    std::int32_t heartbeat_interval_ms = 1'000;
+    std::int32_t min_heartbeat_interval_ms = 1;
+    std::int32_t max_heartbeat_interval_ms = 15'000;
+    std::int32_t session_timeout_ms = 45'000;
+    std::int32_t min_session_timeout_ms = 1;
+    std::int32_t max_session_timeout_ms = 60'000;
+    std::size_t max_size = 200;
+    // How long beyond the heartbeat interval a member has to reconnect. Zero: its whole session.
+    Duration reconnect_timeout;
+};
+
 struct Settings {
     std::int32_t min_session_timeout_ms = 6'000;
     std::int32_t max_session_timeout_ms = 1'800'000;
@@ -57,6 +70,7 @@ struct Settings {
     bool may_upgrade = true;
     bool may_downgrade = true;
     StreamsSettings streams;
+    ShareSettings share;
     // With an authorizer, regular expressions match only topics that their subscribers may see.
     std::optional<metadata::AccessPolicy> access;
 };

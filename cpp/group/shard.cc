@@ -42,12 +42,28 @@ void Shard::remove(const std::string& id) {
 
 void Shard::arm(const std::string& id, Group* group) {
     Instant deadline = group->classic.deadline();
-    if (group->consumer) deadline = std::min(deadline, group->consumer->deadline());
-    if (group->streams) deadline = std::min(deadline, group->streams->deadline());
+    group->visit([&](const auto& modern) { deadline = std::min(deadline, modern.deadline()); });
     if (deadline == group->armed) return;
     if (group->armed != Instant::never()) timers_.erase({group->armed, id});
     group->armed = deadline;
     if (deadline != Instant::never()) timers_.emplace(deadline, id);
+}
+
+// The tombstone of the `Epoch` record ends the group.
+template <class Kind, class Epoch, class Record, class KindSettings>
+void Shard::replay_modern(const Record& any, const KindSettings* settings, Moment moment) {
+    const auto apply = [&](const auto& record) {
+        const std::string& id = record.group;
+        // Tombstones do not create groups.
+        Group* group = record.value ? find_or_create(id, moment) : find(id);
+        if (!record.value && !(group && group->as<Kind>())) return;
+        if (!group->as<Kind>()) group->modern = std::make_unique<Kind>(id, settings);
+        group->as<Kind>()->replay(record, moment);
+        if (!record.value && std::holds_alternative<Epoch>(any)) group->drop<Kind>();
+        arm(id, group);
+        if (!group->has_records()) remove(id);
+    };
+    std::visit(apply, any);
 }
 
 Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId producer) {
@@ -67,8 +83,9 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
     } else if (auto* metadata = std::get_if<GroupMetadata>(&parsed)) {
         if (metadata->value) {
             Group* group = find_or_create(metadata->group, moment);
-            group->streams
-                .reset();  // Releases without streams groups wrote no tombstones for them.
+            // Releases without these kinds of groups wrote no tombstones for them.
+            group->drop<StreamsGroup>();
+            group->drop<ShareGroup>();
             group->classic = ClassicGroup(metadata->group, settings_, *metadata->value, moment);
             group->has_record = true;
             arm(metadata->group, group);
@@ -84,7 +101,9 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
             arm(metadata->group, group);
         }
     } else if (const auto* of_streams = std::get_if<StreamsRecord>(&parsed)) {
-        replay_streams(*of_streams, moment);
+        replay_modern<StreamsGroup, StreamsEpoch>(*of_streams, &settings_->streams, moment);
+    } else if (const auto* of_shares = std::get_if<ShareRecord>(&parsed)) {
+        replay_modern<ShareGroup, ShareEpoch>(*of_shares, &settings_->share, moment);
     } else {
         replay_consumer(parsed, moment);
     }
@@ -93,8 +112,7 @@ Status Shard::replay(const record::KeyValue& record, Moment moment, ProducerId p
 
 Shard::Group* Shard::find_or_create_consumer(const std::string& id, Moment moment) {
     Group* group = find_or_create(id, moment);
-    group->streams.reset();  // As for a classic group.
-    if (!group->consumer) group->consumer = std::make_unique<ConsumerGroup>(id, settings_);
+    if (!group->consumer()) group->modern = std::make_unique<ConsumerGroup>(id, settings_);
     return group;
 }
 
@@ -103,50 +121,57 @@ void Shard::replay_consumer(const GroupRecord& record, Moment moment) {
     const auto group_for = [&](const std::string& id, bool removes) -> Group* {
         if (!removes) return find_or_create_consumer(id, moment);
         Group* group = find(id);
-        return group && group->consumer ? group : nullptr;
+        return group && group->consumer() ? group : nullptr;
     };
     if (const auto* epoch = std::get_if<ConsumerEpoch>(&record)) {
         Group* group = group_for(epoch->group, !epoch->value);
         if (!group) return;
         if (epoch->value) {
-            group->consumer->replay_epoch(epoch->value->epoch, epoch->value->metadata_hash);
+            group->consumer()->replay_epoch(epoch->value->epoch, epoch->value->metadata_hash);
         } else {
-            group->consumer.reset();
+            group->drop<ConsumerGroup>();
             arm(epoch->group, group);
             if (!group->has_records()) remove(epoch->group);
         }
     } else if (const auto* member = std::get_if<ConsumerMemberMetadata>(&record)) {
         Group* group = group_for(member->group, !member->value);
         if (!group) return;
-        group->consumer->replay(*member, moment);
+        group->consumer()->replay(*member, moment);
         arm(member->group, group);
     } else if (const auto* target_epoch = std::get_if<ConsumerTargetEpoch>(&record)) {
         Group* group = group_for(target_epoch->group, !target_epoch->value);
         if (group && target_epoch->value)
-            group->consumer->replay_target_epoch(target_epoch->value->assignment_epoch,
-                                                 target_epoch->value->assignment_timestamp);
+            group->consumer()->replay_target_epoch(target_epoch->value->assignment_epoch,
+                                                   target_epoch->value->assignment_timestamp);
     } else if (const auto* target = std::get_if<ConsumerTarget>(&record)) {
         if (Group* group = group_for(target->group, !target->value))
-            group->consumer->replay(*target);
+            group->consumer()->replay(*target);
     } else if (const auto* current = std::get_if<ConsumerCurrent>(&record)) {
         if (Group* group = group_for(current->group, !current->value)) {
-            group->consumer->replay(*current, moment);
+            group->consumer()->replay(*current, moment);
             arm(current->group, group);
         }
     } else if (const auto* pattern = std::get_if<ConsumerPattern>(&record)) {
         if (Group* group = group_for(pattern->group, !pattern->value))
-            group->consumer->replay(*pattern);
+            group->consumer()->replay(*pattern);
     }
 }
 
+Error Shard::no_such_group(const std::string& id, std::string_view type) const {
+    return {
+        ErrorCode::group_id_not_found,
+        "Group " + id + (find(id) ? " is not a " + std::string(type) + " group." : " not found.")};
+}
+
 bool Shard::is_empty(const Group& group) const {
-    if (group.streams) return group.streams->is_empty();
-    return group.consumer ? group.consumer->is_empty() : group.classic.is_empty();
+    bool is_empty = group.classic.is_empty();
+    group.visit([&](const auto& modern) { is_empty = modern.is_empty(); });
+    return is_empty;
 }
 
 bool Shard::subscribes(const Group& group, const std::string& topic) const {
-    if (group.streams) return group.streams->subscribes(topic);
-    return group.consumer ? group.consumer->subscribes(topic) : group.classic.subscribes(topic);
+    if (group.streams()) return group.streams()->subscribes(topic);
+    return group.consumer() ? group.consumer()->subscribes(topic) : group.classic.subscribes(topic);
 }
 
 // --- the consumer group protocol
@@ -164,8 +189,8 @@ Duration Shard::consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& re
     };
     const bool joins = request.member_epoch == join_epoch;
     if (!group && !joins) return refuse("Group " + id + " not found.");
-    if (!group || !group->consumer) {
-        if (group && (!joins || group->streams))
+    if (!group || !group->consumer()) {
+        if (group && (!joins || !group->is_classic()))
             return refuse("Group " + id + " is not a consumer group.");
         if (group && !group->classic.is_empty())
             return upgrade(group, request, caller, moment, effects);
@@ -173,8 +198,8 @@ Duration Shard::consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& re
         return begin_consumer(std::make_unique<ConsumerGroup>(id, settings_), request, caller,
                               moment, effects);
     }
-    if (request.member_epoch == leave_epoch && group->consumer->check_leave(request).ok() &&
-        group->consumer->becomes_classic_without({request.member_id})) {
+    if (request.member_epoch == leave_epoch && group->consumer()->check_leave(request).ok() &&
+        group->consumer()->becomes_classic_without({request.member_id})) {
         wire::ConsumerGroupHeartbeatResponse response;
         response.member_id = request.member_id;
         response.member_epoch = request.member_epoch;
@@ -182,7 +207,7 @@ Duration Shard::consumer_heartbeat(const wire::ConsumerGroupHeartbeatRequest& re
         downgrade(id, group, {request.member_id}, moment, effects);
         return Duration();
     }
-    const Duration delay = group->consumer->heartbeat(request, caller, *image_, moment, effects);
+    const Duration delay = group->consumer()->heartbeat(request, caller, *image_, moment, effects);
     arm(id, group);
     return delay;
 }
@@ -211,7 +236,7 @@ Duration Shard::begin_consumer(std::unique_ptr<ConsumerGroup> consumer,
     send_replies();
     group->classic = ClassicGroup(id, settings_, moment);
     group->has_record = false;
-    group->consumer = std::move(consumer);
+    group->modern = std::move(consumer);
     arm(id, group);
     return delay;
 }
@@ -237,14 +262,14 @@ Duration Shard::upgrade(Group* group, const wire::ConsumerGroupHeartbeatRequest&
         return Duration();
     }
     const Duration delay = begin_consumer(std::move(consumer), request, caller, moment, effects);
-    if (group->consumer) REACHED("classic-group-becomes-a-consumer-group");
+    if (group->consumer()) REACHED("classic-group-becomes-a-consumer-group");
     return delay;
 }
 
 void Shard::downgrade(const std::string& id, Group* group, const std::set<std::string>& leaving,
                       Moment moment, Effects* effects) {
     REACHED("consumer-group-becomes-a-classic-one");
-    ConsumerGroup& consumer = *group->consumer;
+    ConsumerGroup& consumer = *group->consumer();
     consumer.abandon(ErrorCode::rebalance_in_progress, effects, leaving);
     consumer.write_tombstones(effects);
     group->classic = ClassicGroup(id, settings_, consumer.epoch(),
@@ -254,21 +279,21 @@ void Shard::downgrade(const std::string& id, Group* group, const std::set<std::s
     // A rebalance reassigns the partitions of the members that left. It is not necessary if a
     // member was only replaced and all members have reached the current epoch.
     if (!leaving.empty() || !consumer.is_settled()) group->classic.rebalance(moment, effects);
-    group->consumer.reset();
+    group->drop<ConsumerGroup>();
     arm(id, group);
 }
 
 wire::ConsumerGroupHeartbeatResponse Shard::end_heartbeat_delay(
     const wire::ConsumerGroupHeartbeatRequest& request, CallId call) {
     Group* group = find(request.group_id);
-    if (group && group->consumer) return group->consumer->end_heartbeat_delay(request, call);
+    if (group && group->consumer()) return group->consumer()->end_heartbeat_delay(request, call);
     return {};
 }
 
 wire::ConsumerGroupDescribeResponse::DescribedGroup Shard::describe_consumer(
     const std::string& id) const {
     const Group* group = find(id);
-    if (group && group->consumer) return group->consumer->describe(*image_);
+    if (group && group->consumer()) return group->consumer()->describe(*image_);
     wire::ConsumerGroupDescribeResponse::DescribedGroup described;
     described.group_id = id;
     described.error_code = ErrorCode::group_id_not_found;
@@ -281,9 +306,9 @@ void Shard::learn(std::shared_ptr<const metadata::ClusterImage> image, Moment mo
                   Effects* effects) {
     image_ = std::move(image);
     for (auto& [id, group] : groups_) {
-        if (group->streams) group->streams->metadata_changed();
-        if (!group->consumer) continue;
-        group->consumer->metadata_changed(*image_, moment, effects);
+        if (group->streams()) group->streams()->metadata_changed();
+        if (group->share()) group->share()->metadata_changed(*image_, moment, effects);
+        if (group->consumer()) group->consumer()->metadata_changed(*image_, moment, effects);
         arm(id, group.get());
     }
 }
@@ -306,23 +331,24 @@ void Shard::join(const wire::JoinGroupRequest& request, const Joiner& joiner, Mo
         effects->replies.push_back({joiner.call, std::move(response)});
     };
     if (!group && !request.member_id.empty()) return refuse(ErrorCode::unknown_member_id);
-    if (group && group->streams) {
-        if (!group->streams->is_empty()) return refuse(ErrorCode::inconsistent_group_protocol);
+    if (group && group->share()) return refuse(ErrorCode::inconsistent_group_protocol);
+    if (group && group->streams()) {
+        if (!group->streams()->is_empty()) return refuse(ErrorCode::inconsistent_group_protocol);
         if (!request.member_id.empty()) return refuse(ErrorCode::unknown_member_id);
         // An empty streams group becomes a classic one, and keeps its offsets.
-        group->streams->write_tombstones(effects);
-        group->streams.reset();
+        group->streams()->write_tombstones(effects);
+        group->drop<StreamsGroup>();
     }
-    if (group && group->consumer) {
-        if (!group->consumer->is_empty()) {
-            group->consumer->join(request, joiner, *image_, moment, &random_, effects);
-            if (group->consumer->became_classic())
+    if (group && group->consumer()) {
+        if (!group->consumer()->is_empty()) {
+            group->consumer()->join(request, joiner, *image_, moment, &random_, effects);
+            if (group->consumer()->became_classic())
                 downgrade(request.group_id, group, {}, moment, effects);
             arm(request.group_id, group);
             return;
         }
-        group->consumer->write_tombstones(effects);
-        group->consumer.reset();
+        group->consumer()->write_tombstones(effects);
+        group->drop<ConsumerGroup>();
         arm(request.group_id, group);
     }
     const bool created = group == nullptr;
@@ -349,8 +375,8 @@ void Shard::sync(const wire::SyncGroupRequest& request, CallId call, Moment mome
         effects->replies.push_back({call, std::move(response)});
         return;
     }
-    if (group->consumer) {
-        group->consumer->sync(request, call, *image_, moment, effects);
+    if (group->consumer()) {
+        group->consumer()->sync(request, call, *image_, moment, effects);
         arm(request.group_id, group);
         return;
     }
@@ -364,8 +390,8 @@ ErrorCode Shard::heartbeat(const wire::HeartbeatRequest& request, Moment moment)
     Group* group = find(request.group_id);
     if (!group) return ErrorCode::unknown_member_id;
     // A heartbeat only extends the session, so the timer can stay as it is.
-    if (!group->consumer) return group->classic.heartbeat(request, moment);
-    const ErrorCode answer = group->consumer->heartbeat(request, moment);
+    if (!group->consumer()) return group->classic.heartbeat(request, moment);
+    const ErrorCode answer = group->consumer()->heartbeat(request, moment);
     // A member that has to rejoin gets a deadline for it.
     if (answer == ErrorCode::rebalance_in_progress) arm(request.group_id, group);
     return answer;
@@ -374,8 +400,8 @@ ErrorCode Shard::heartbeat(const wire::HeartbeatRequest& request, Moment moment)
 Duration Shard::delay_heartbeat(const wire::HeartbeatRequest& request, CallId call) {
     Group* group = find(request.group_id);
     if (!group) return Duration();
-    return group->consumer ? group->consumer->delay_heartbeat(request.member_id, call)
-                           : group->classic.delay_heartbeat(request.member_id, call);
+    return group->consumer() ? group->consumer()->delay_heartbeat(request.member_id, call)
+                             : group->classic.delay_heartbeat(request.member_id, call);
 }
 
 wire::LeaveGroupResponse Shard::leave(const wire::LeaveGroupRequest& request, Moment moment,
@@ -391,12 +417,13 @@ wire::LeaveGroupResponse Shard::leave(const wire::LeaveGroupRequest& request, Mo
         }
         return response;
     }
-    if (group->consumer) {
-        const std::set<std::string> leaving = group->consumer->leaving(request, &response.members);
-        if (group->consumer->becomes_classic_without(leaving)) {
+    if (group->consumer()) {
+        const std::set<std::string> leaving =
+            group->consumer()->leaving(request, &response.members);
+        if (group->consumer()->becomes_classic_without(leaving)) {
             downgrade(request.group_id, group, leaving, moment, effects);
         } else {
-            group->consumer->remove_members(leaving, *image_, moment, effects);
+            group->consumer()->remove_members(leaving, *image_, moment, effects);
         }
     } else {
         const std::size_t first = effects->records.size();
@@ -409,9 +436,10 @@ wire::LeaveGroupResponse Shard::leave(const wire::LeaveGroupRequest& request, Mo
 
 ErrorCode Shard::rebalance(const std::string& id, Moment moment, Effects* effects) {
     Group* group = find(id);
-    if (!group || group->streams || is_empty(*group)) return ErrorCode::group_id_not_found;
-    if (group->consumer) {
-        group->consumer->rebalance(*image_, moment, effects);
+    if (!group || group->streams() || group->share() || is_empty(*group))
+        return ErrorCode::group_id_not_found;
+    if (group->consumer()) {
+        group->consumer()->rebalance(*image_, moment, effects);
     } else if (group->classic.state() != GroupState::preparing_rebalance) {
         const std::size_t first = effects->records.size();
         group->classic.rebalance(moment, effects);
@@ -436,13 +464,16 @@ wire::DescribeGroupsResponse::DescribedGroup Shard::describe(const std::string& 
 wire::ListGroupsResponse::ListedGroup Shard::listing(const std::string& id, const Group& group) {
     wire::ListGroupsResponse::ListedGroup listed;
     listed.group_id = id;
-    if (group.consumer) {
+    if (group.consumer()) {
         listed.protocol_type = wire::consumer_protocol_type;
-        listed.group_state = group.consumer->state();
+        listed.group_state = group.consumer()->state();
         listed.group_type = "consumer";
-    } else if (group.streams) {
+    } else if (group.streams()) {
         listed.protocol_type = listed.group_type = "streams";
-        listed.group_state = group.streams->state();
+        listed.group_state = group.streams()->state();
+    } else if (group.share()) {
+        listed.protocol_type = listed.group_type = share_group_type;
+        listed.group_state = group.share()->state();
     } else {
         listed.protocol_type = group.classic.protocol_type().value_or("");
         listed.group_state = state_name(group.classic.state());
@@ -459,6 +490,7 @@ ErrorCode Shard::delete_group(const std::string& id, Effects* effects) {
     Group* group = find(id);
     if (!group) return ErrorCode::group_id_not_found;
     if (!is_empty(*group)) return ErrorCode::non_empty_group;
+    if (group->share() && group->share()->has_state()) return ErrorCode::coordinator_not_available;
     Offsets all = group->offsets;
     for (const auto& [producer, pending] : group->pending) {
         for (const auto& [topic, partitions] : pending.topics()) {
@@ -475,13 +507,8 @@ ErrorCode Shard::delete_group(const std::string& id, Effects* effects) {
 
 void Shard::remove_group(const std::string& id, Effects* effects) {
     Group* group = find(id);
-    if (group->consumer) {
-        group->consumer->write_tombstones(effects);
-    } else if (group->streams) {
-        group->streams->write_tombstones(effects);
-    } else {
-        effects->records.push_back(group_tombstone(id));
-    }
+    group->visit([&](const auto& modern) { modern.write_tombstones(effects); });
+    if (group->is_classic()) effects->records.push_back(group_tombstone(id));
     remove(id);
 }
 
@@ -491,14 +518,16 @@ Instant Shard::deadline() const {
 
 std::optional<Duration> Shard::time_to_reconnect(const LastHeartbeat& last) const {
     const Group* group = find(last.group_id);
-    if (!group || !group->consumer) return std::nullopt;
-    return group->consumer->time_to_reconnect(last, *image_);
+    if (group && group->share()) return group->share()->time_to_reconnect(last, *image_);
+    if (!group || !group->consumer()) return std::nullopt;
+    return group->consumer()->time_to_reconnect(last, *image_);
 }
 
 void Shard::reconnect_timed_out(const LastHeartbeat& last, Moment moment) {
     if (!time_to_reconnect(last)) return;
     Group* group = find(last.group_id);
-    group->consumer->end_session(last.member_id, moment);
+    if (group->share()) group->share()->end_session(last.member_id, moment);
+    if (group->consumer()) group->consumer()->end_session(last.member_id, moment);
     arm(last.group_id, group);
 }
 
@@ -507,16 +536,18 @@ void Shard::elapsed(Moment moment, Effects* effects) {
         const std::string id = timers_.begin()->second;
         Group* group = find(id);
         const std::size_t first = effects->records.size();
-        if (group->streams) {
-            group->streams->elapsed(moment, effects);
-        } else if (!group->consumer) {
+        if (group->streams()) {
+            group->streams()->elapsed(moment, effects);
+        } else if (group->share()) {
+            group->share()->elapsed(*image_, moment, effects);
+        } else if (!group->consumer()) {
             group->classic.elapsed(moment, effects);
             note_records(id, first, effects);
-        } else if (const auto leaving = group->consumer->overdue(moment);
-                   !leaving.empty() && group->consumer->becomes_classic_without(leaving)) {
+        } else if (const auto leaving = group->consumer()->overdue(moment);
+                   !leaving.empty() && group->consumer()->becomes_classic_without(leaving)) {
             downgrade(id, group, leaving, moment, effects);
         } else {
-            group->consumer->elapsed(*image_, moment, effects);
+            group->consumer()->elapsed(*image_, moment, effects);
         }
         arm(id, group);
     }
@@ -525,7 +556,8 @@ void Shard::elapsed(Moment moment, Effects* effects) {
 void Shard::abandon(ErrorCode error, Effects* effects) {
     for (auto& [id, group] : groups_) {
         group->classic.abandon(error, effects);
-        if (group->consumer) group->consumer->abandon(error, effects);
+        if (group->consumer()) group->consumer()->abandon(error, effects);
+        if (group->share()) group->share()->abandon(error, effects);
     }
 }
 

@@ -11,6 +11,7 @@
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/error_code.h"
@@ -22,6 +23,7 @@
 #include "group/group_record.h"
 #include "group/offsets.h"
 #include "group/settings.h"
+#include "group/share/group.h"
 #include "group/streams/group.h"
 #include "group/summary.h"
 #include "wire/delete_groups.h"
@@ -85,6 +87,17 @@ public:
     // Adds the streams groups that have members to the counts.
     void count_streams_groups(std::map<std::string_view, std::size_t>* by_state) const;
 
+    // See ShareGroup. Further error: GROUP_ID_NOT_FOUND as for streams groups.
+    Duration share_heartbeat(const wire::ShareGroupHeartbeatRequest& request, const Caller& caller,
+                             Moment moment, Effects* effects);
+    wire::ShareGroupHeartbeatResponse end_heartbeat_delay(
+        const wire::ShareGroupHeartbeatRequest& request, CallId call);
+    // Calls `use` with a share group, which is first created if `creates` is set.
+    using UseShareGroup =
+        std::function<Status(ShareGroup*, const metadata::ClusterImage&, Moment, Effects*)>;
+    Status use_share_group(const std::string& group, bool creates, const UseShareGroup& use,
+                           Moment moment, Effects* effects);
+
     // Updates the cluster metadata after a change that affects no topics. Settings of groups may
     // have changed.
     void learn_settings(std::shared_ptr<const metadata::ClusterImage> image) {
@@ -120,6 +133,7 @@ public:
     wire::DescribeGroupsResponse::DescribedGroup describe(const std::string& group) const;
     // Appends all groups to `listed`, ordered by group id.
     void list(std::vector<wire::ListGroupsResponse::ListedGroup>* listed) const;
+    // COORDINATOR_NOT_AVAILABLE for a share group whose state has not been deleted.
     ErrorCode delete_group(const std::string& group, Effects* effects);
 
     // Removes the offsets of a deleted topic, from all groups or from one.
@@ -157,15 +171,37 @@ public:
 private:
     struct Group {
         explicit Group(ClassicGroup made) : classic(std::move(made)) {}
-        ClassicGroup classic;  // Has no members while one of the next two is set.
-        std::unique_ptr<ConsumerGroup> consumer;  // Null unless it is a consumer group.
-        std::unique_ptr<StreamsGroup> streams;    // Null unless it is a streams group.
+        ClassicGroup classic;  // Has no members while `modern` is set.
+        std::variant<std::monostate, std::unique_ptr<ConsumerGroup>, std::unique_ptr<StreamsGroup>,
+                     std::unique_ptr<ShareGroup>>
+            modern;
         Offsets offsets;
         std::map<ProducerId, Offsets> pending;  // The offsets of open transactions.
         bool has_record = false;                // The log has a GroupMetadata record of the group.
         Instant armed = Instant::never();       // The group's deadline in timers_.
 
-        bool is_classic() const { return !consumer && !streams; }
+        // These return null if the group is of another kind.
+        template <class Kind>
+        Kind* as() const {
+            const auto* held = std::get_if<std::unique_ptr<Kind>>(&modern);
+            return held ? held->get() : nullptr;
+        }
+        ConsumerGroup* consumer() const { return as<ConsumerGroup>(); }
+        StreamsGroup* streams() const { return as<StreamsGroup>(); }
+        ShareGroup* share() const { return as<ShareGroup>(); }
+        // Calls `use` with the group, unless it is a classic one.
+        template <class Use>
+        void visit(Use use) const {
+            if (consumer()) use(*consumer());
+            if (streams()) use(*streams());
+            if (share()) use(*share());
+        }
+        template <class Kind>
+        void drop() {
+            if (as<Kind>()) modern = std::monostate();
+        }
+
+        bool is_classic() const { return std::holds_alternative<std::monostate>(modern); }
         bool has_records() const {
             return has_record || !is_classic() || !offsets.empty() || !pending.empty();
         }
@@ -201,8 +237,10 @@ private:
     bool subscribes(const Group& group, const std::string& topic) const;
     Group* find_or_create_consumer(const std::string& id, Moment moment);
     void replay_consumer(const GroupRecord& record, Moment moment);
-    void replay_streams(const StreamsRecord& record, Moment moment);
-    Error no_streams_group(const std::string& id) const;
+    template <class Kind, class Epoch, class Record, class KindSettings>
+    void replay_modern(const Record& any, const KindSettings* settings, Moment moment);
+    // `type` is that of the request, such as "streams".
+    Error no_such_group(const std::string& id, std::string_view type) const;
     // Handles the heartbeat with which the first member of the consumer protocol joins, and makes
     // the group a consumer group. Members that `consumer` already has are classic ones.
     Duration begin_consumer(std::unique_ptr<ConsumerGroup> consumer,

@@ -17,8 +17,9 @@ std::optional<std::size_t> Shard::idle_bytes(const std::string& id) const {
     if (!group) return 0;
     if (!is_empty(*group) || !group->pending.empty() || group->armed != Instant::never())
         return std::nullopt;
-    return sizeof(Group) + 2 * id.size() + (group->consumer ? sizeof(ConsumerGroup) : 0) +
-           (group->streams ? group->streams->memory_bytes() : 0) + group->offsets.memory_bytes();
+    return sizeof(Group) + 2 * id.size() + (group->consumer() ? sizeof(ConsumerGroup) : 0) +
+           (group->streams() ? group->streams()->memory_bytes() : 0) +
+           (group->share() ? group->share()->memory_bytes() : 0) + group->offsets.memory_bytes();
 }
 
 bool Shard::evict(const std::string& id) {
@@ -64,8 +65,7 @@ void Shard::snapshot(const std::string& id,
                      const std::function<void(record::KeyValue, ProducerId)>& take) const {
     const Group* group = find(id);
     Effects effects;
-    if (group->consumer) group->consumer->snapshot(&effects);
-    if (group->streams) group->streams->snapshot(&effects);
+    group->visit([&](const auto& modern) { modern.snapshot(&effects); });
     if (group->has_record)
         effects.records.push_back(group_metadata_record(id, group->classic.metadata()));
     for (auto& record : effects.records) take(std::move(record), no_producer_id);

@@ -37,20 +37,21 @@ bool is_behind(const Group* group, const std::string& topic, PartitionIndex inde
 template <class Topics>
 ErrorCode Shard::check_member(const Group& group, const std::string& member, std::int32_t epoch,
                               int version, const Topics& topics) const {
+    if (group.share()) return ErrorCode::group_id_not_found;
     bool former = false;
-    const ErrorCode error = group.streams
-                                ? group.streams->check_commit(member, epoch, version, &former)
-                                : group.consumer->check_commit(member, epoch, version, &former);
+    const ErrorCode error = group.streams()
+                                ? group.streams()->check_commit(member, epoch, version, &former)
+                                : group.consumer()->check_commit(member, epoch, version, &former);
     if (!former) return error;
     for (const auto& topic : topics) {
         for (const auto& partition : topic.partitions) {
             if (is_too_long(partition.committed_metadata, settings_->offset_metadata_max_bytes))
                 continue;
             const PartitionIndex index = partition.partition_index;
-            const ErrorCode refusal = group.streams ? group.streams->check_partition_commit(
-                                                          member, epoch, topic.name, index)
-                                                    : group.consumer->check_partition_commit(
-                                                          member, epoch, {topic.topic_id, index});
+            const ErrorCode refusal = group.streams() ? group.streams()->check_partition_commit(
+                                                            member, epoch, topic.name, index)
+                                                      : group.consumer()->check_partition_commit(
+                                                            member, epoch, {topic.topic_id, index});
             if (refusal != ErrorCode::none) return refusal;
         }
     }
@@ -133,6 +134,7 @@ ErrorCode Shard::check_commit_in_transaction(const wire::TxnOffsetCommitRequest&
     Group* group = find(request.group_id);
     const std::int32_t epoch = request.generation_id_or_member_epoch;
     if (!group) return epoch >= 0 ? ErrorCode::group_id_not_found : ErrorCode::none;
+    if (group->share()) return ErrorCode::group_id_not_found;
     // Before KIP-447, producers did not send the member for which they commit.
     const bool names_member =
         epoch >= 0 || !request.member_id.empty() || request.group_instance_id.has_value();
@@ -197,10 +199,12 @@ wire::OffsetFetchResponse::OffsetFetchResponseGroup Shard::fetch(
     response.group_id = request.group_id;
     // A group that does not exist has no committed offsets, which is not an error.
     const Group* group = find(request.group_id);
-    if (group && group->consumer)
-        response.error_code = group->consumer->check_fetch(request.member_id, request.member_epoch);
-    if (group && group->streams)
-        response.error_code = group->streams->check_fetch(request.member_id, request.member_epoch);
+    if (group && group->consumer())
+        response.error_code =
+            group->consumer()->check_fetch(request.member_id, request.member_epoch);
+    if (group && group->streams())
+        response.error_code =
+            group->streams()->check_fetch(request.member_id, request.member_epoch);
     if (response.error_code != ErrorCode::none) return response;
     const auto answer = [&](const std::string& topic, PartitionIndex index,
                             const CommittedOffset* offset) {
@@ -246,11 +250,11 @@ wire::OffsetDeleteResponse Shard::delete_offsets(const wire::OffsetDeleteRequest
                                                  Effects* effects) {
     wire::OffsetDeleteResponse response;
     Group* group = find(request.group_id);
-    if (!group) {
+    if (!group || group->share()) {
         response.error_code = ErrorCode::group_id_not_found;
         return response;
     }
-    if (!group->consumer && !group->classic.is_empty() && !group->classic.is_consumer_group()) {
+    if (!group->consumer() && !group->classic.is_empty() && !group->classic.is_consumer_group()) {
         response.error_code = ErrorCode::non_empty_group;
         return response;
     }
@@ -319,7 +323,7 @@ void Shard::expire_offsets(Moment moment, Effects* effects) {
 // KIP-211: offsets of topics to which the members subscribe do not expire.
 void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effects) {
     Group* group = find(id);
-    if (!group) return;
+    if (!group || group->share()) return;
     const std::int64_t now = moment.wall.milliseconds;
     const std::int64_t retention = settings_->offsets_retention.to_milliseconds();
     const ClassicGroup& classic = group->classic;

@@ -1,26 +1,22 @@
-// Passes the requests and records of streams groups (KIP-1071) to the groups of a shard.
+// Passes the requests of streams groups (KIP-1071) to the groups of a shard.
 #include "group/shard.h"
 
 namespace pabal::group {
-
-Error Shard::no_streams_group(const std::string& id) const {
-    return {ErrorCode::group_id_not_found,
-            "Group " + id + (find(id) ? " is not a streams group." : " not found.")};
-}
 
 Result<StreamsReply> Shard::streams_heartbeat(const wire::StreamsGroupHeartbeatRequest& request,
                                               int version, const Caller& caller, Moment moment,
                                               Effects* effects) {
     const std::string& id = request.group_id;
     Group* group = find(id);
-    if (group && group->streams) {
-        auto reply = group->streams->heartbeat(request, version, caller, *image_, moment, effects);
+    if (group && group->streams()) {
+        auto reply =
+            group->streams()->heartbeat(request, version, caller, *image_, moment, effects);
         arm(id, group);
         return reply;
     }
     // An empty classic group becomes a streams group, and keeps its offsets.
     const bool is_free = !group || (group->is_classic() && group->classic.is_empty());
-    if (!is_free || request.member_epoch != join_epoch) return no_streams_group(id);
+    if (!is_free || request.member_epoch != join_epoch) return no_such_group(id, "streams");
     auto streams = std::make_unique<StreamsGroup>(id, &settings_->streams);
     Effects joined;
     auto reply = streams->heartbeat(request, version, caller, *image_, moment, &joined);
@@ -30,7 +26,7 @@ Result<StreamsReply> Shard::streams_heartbeat(const wire::StreamsGroupHeartbeatR
     std::ranges::move(joined.records, std::back_inserter(effects->records));
     group->classic = ClassicGroup(id, settings_, moment);
     group->has_record = false;
-    group->streams = std::move(streams);
+    group->modern = std::move(streams);
     arm(id, group);
     return reply;
 }
@@ -38,38 +34,22 @@ Result<StreamsReply> Shard::streams_heartbeat(const wire::StreamsGroupHeartbeatR
 Status Shard::set_topology_description(
     const wire::StreamsGroupTopologyDescriptionUpdateRequest& request) {
     Group* group = find(request.group_id);
-    if (!group || !group->streams) return no_streams_group(request.group_id);
-    return group->streams->set_description(request);
+    if (!group || !group->streams()) return no_such_group(request.group_id, "streams");
+    return group->streams()->set_description(request);
 }
 
 Result<StreamsGroup::Described> Shard::describe_streams(const std::string& id,
                                                         bool with_description) const {
     const Group* group = find(id);
-    if (!group || !group->streams) return no_streams_group(id);
-    return group->streams->describe(*image_, with_description);
+    if (!group || !group->streams()) return no_such_group(id, "streams");
+    return group->streams()->describe(*image_, with_description);
 }
 
 void Shard::count_streams_groups(std::map<std::string_view, std::size_t>* by_state) const {
     // Groups with members have timers.
     for (const auto& [deadline, id] : timers_) {
-        if (const auto& streams = find(id)->streams) ++(*by_state)[streams->state()];
+        if (const auto* streams = find(id)->streams()) ++(*by_state)[streams->state()];
     }
-}
-
-void Shard::replay_streams(const StreamsRecord& any, Moment moment) {
-    const auto apply = [&](const auto& record) {
-        const std::string& id = record.group;
-        // Tombstones do not create groups.
-        Group* group = record.value ? find_or_create(id, moment) : find(id);
-        if (!record.value && !(group && group->streams)) return;
-        if (!group->streams)
-            group->streams = std::make_unique<StreamsGroup>(id, &settings_->streams);
-        group->streams->replay(record, moment);
-        if (!record.value && std::holds_alternative<StreamsEpoch>(any)) group->streams.reset();
-        arm(id, group);
-        if (!group->has_records()) remove(id);
-    };
-    std::visit(apply, any);
 }
 
 }  // namespace pabal::group

@@ -1,12 +1,14 @@
 #include "group/summary.h"
 
 #include "group/group_record.h"
+#include "group/share/group.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace pabal::group {
 
 bool Summary::may_expire(WallTime now, Duration retention) const {
+    if (listed.group_type == share_group_type) return false;
     return topics.empty() || now.milliseconds >= expire_timestamp ||
            now.milliseconds - retention.to_milliseconds() >= retained_since;
 }

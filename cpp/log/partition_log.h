@@ -130,6 +130,30 @@ struct ReadResult {
     bool first_batch_larger_than_limit = false;
 };
 
+// Asks for the batches that have offsets from `first` to `last`, below `bound`.
+struct BatchQuery {
+    Offset first;
+    Offset last;
+    Offset bound;  // A batch boundary.
+    std::int64_t max_bytes = 0;
+    bool at_least_one = false;
+    bool marks_aborted = false;
+};
+
+struct ListedBatch {
+    Offset first;
+    Offset last;
+    ProducerId transaction = no_producer_id;
+    bool is_control = false;
+    bool is_aborted = false;
+    FileRange bytes;
+};
+
+struct BatchListing {
+    std::vector<ListedBatch> batches;
+    Offset end;  // From the query's first offset up to here, the log has no other records.
+};
+
 // An aborted transaction: a read_committed consumer skips the producer's records from
 // `first_offset` on.
 struct AbortedTransaction {
@@ -228,6 +252,9 @@ public:
     // so it may return less. Errors: offset_out_of_range, kafka_storage_error.
     Result<ReadResult> read(Offset from, Offset bound, std::int32_t max_bytes,
                             bool at_least_one) const;
+
+    // Like `read`, but says where each batch begins and ends. Errors: kafka_storage_error.
+    Result<BatchListing> list_batches(const BatchQuery& query) const;
 
     // Finds the first record below `bound` with a timestamp at or after `timestamp`.
     Result<std::optional<TimestampAndOffset>> find_timestamp(WallTime timestamp,

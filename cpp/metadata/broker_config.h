@@ -151,6 +151,11 @@ public:
     bool topic_boolean(std::string_view topic, std::string_view name) const;
     std::vector<std::string> topic_list(std::string_view topic, std::string_view name) const;
 
+    // The same for a group setting such as "share.isolation.level".
+    std::optional<std::string> group_value(std::string_view group, std::string_view name) const;
+    std::int64_t group_integer(std::string_view group, std::string_view name) const;
+    bool group_boolean(std::string_view group, std::string_view name) const;
+
     // Returns all settings of a resource ordered by name, for DescribeConfigs.
     std::vector<EffectiveConfig> describe_topic(std::string_view topic) const;
     // Does the same for a topic with these settings.

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "metadata/broker_config.h"
 #include "metadata/links.h"
+#include "metadata/share_settings.h"
 #include "wire/config_table.h"
 
 namespace pabal::metadata {
@@ -209,6 +210,25 @@ std::optional<std::string> ConfigView::topic_value(std::string_view topic,
     return scaled(*candidates.front().place.value, candidates.front().factor);
 }
 
+std::optional<std::string> ConfigView::group_value(std::string_view group,
+                                                   std::string_view name) const {
+    const ConfigRow* row = wire::find_config(ConfigScope::group, name);
+    ASSERT(row, "only settings of the table are read");
+    const auto candidates =
+        own_candidates(config_, image_, image_.config(ResourceType::group, group), *row);
+    if (candidates.empty()) return std::nullopt;
+    return candidates.front().place.value;
+}
+
+std::int64_t ConfigView::group_integer(std::string_view group, std::string_view name) const {
+    return parsed_or_default<std::int64_t>(*wire::find_config(ConfigScope::group, name),
+                                           group_value(group, name));
+}
+bool ConfigView::group_boolean(std::string_view group, std::string_view name) const {
+    return parsed_or_default<bool>(*wire::find_config(ConfigScope::group, name),
+                                   group_value(group, name));
+}
+
 std::int64_t ConfigView::topic_integer(std::string_view topic, std::string_view name) const {
     return parsed_or_default<std::int64_t>(topic_row(name), topic_value(topic, name));
 }
@@ -302,6 +322,7 @@ Status validate_config(ResourceType type, std::string_view name, std::string_vie
     if (auto parsed_value = wire::parse_config(*row, value); !parsed_value.ok())
         return parsed_value.error();
     if (name == "max.connections.per.ip.overrides") PABAL_TRY(parse_address_limits(value));
+    if (type == ResourceType::group) PABAL_TRY(validate_share_setting(name, value));
     return {};
 }
 

@@ -1,5 +1,4 @@
-// The features of Kafka 4.4 and the levels that this version of pabal supports. A feature that is
-// not supported yet has level 0 only.
+// The features of Kafka 4.4 and the levels that this version of pabal supports.
 #pragma once
 
 #include <array>
@@ -19,6 +18,9 @@ struct SupportedFeature {
 
 // The consumer group protocol (KIP-848).
 inline constexpr std::int16_t group_version = 1;
+// Share groups (KIP-932), and their dead letters (KIP-1191).
+inline constexpr std::string_view share_feature = "share.version";
+inline constexpr std::int16_t share_version_with_dead_letters = 2;
 // Streams groups (KIP-1071).
 inline constexpr std::string_view streams_feature = "streams.version";
 inline constexpr std::int16_t streams_version = 1;
@@ -41,7 +43,7 @@ inline constexpr std::array<SupportedFeature, 7> supported_features() {
              {"group.version", {0, group_version}},
              {kraft_version_feature, {0, 1}},
              {"metadata.version", {lowest_metadata_version, highest_metadata_version}},
-             {"share.version", {0, 0}},
+             {share_feature, {0, share_version_with_dead_letters}},
              {streams_feature, {0, streams_version}},
              {"transaction.version", {0, transaction_version}}}};
 }

@@ -1,6 +1,7 @@
 #include "node/broker_shard.h"
 
 #include "broker/producer_ids.h"
+#include "broker/topic_creation.h"
 #include "metadata/broker_config.h"
 #include "runtime/membership/controller_link.h"
 
@@ -27,6 +28,10 @@ auto alter_partition(BrokerShard* first, wire::AlterPartitionRequest request, In
 
 auto next_producer_id(BrokerShard* first, Instant deadline) {
     return first->context->producer_ids->next(deadline);
+}
+
+auto create_own_topic(BrokerShard* first, broker::TopicCreation::Topic topic) {
+    return first->context->topic_creation->create_own(std::move(topic));
 }
 
 }  // namespace
@@ -57,6 +62,18 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
             return siblings.call(io::first_shard, &next_producer_id, deadline);
         },
         log);
+    shares = std::make_unique<runtime::Shares>(
+        &ports, config, partitions.get(), groups.get(), peers.get(), log,
+        [this](broker::TopicCreation::Topic topic) {
+            return siblings.call(io::first_shard, &create_own_topic, std::move(topic));
+        });
+    share_sessions = std::make_unique<broker::ShareSessions>(
+        static_cast<std::size_t>(config->integer("group.share.max.share.sessions")),
+        [this](const broker::ShareSession& ended) {
+            siblings.notify_each([group = ended.group, holder = ended.holder](BrokerShard* each) {
+                each->shares->partitions.release_all(group, holder);
+            });
+        });
     const std::int64_t slots = config->integer("max.incremental.fetch.session.cache.slots");
     fetch_sessions = std::make_unique<broker::FetchSessions>(
         static_cast<std::size_t>(io::share_of(slots, siblings.count())),
@@ -72,6 +89,8 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
     context->faults = faults.get();
     context->fetchers = fetchers.get();
     context->transactions = transactions.get();
+    context->shares = shares.get();
+    context->share_sessions = share_sessions.get();
 }
 
 void BrokerShard::connect_parts() {
@@ -84,6 +103,10 @@ void BrokerShard::connect_parts() {
     std::vector<runtime::TransactionMarkers*> markers;
     for (auto* coordinator : coordinators) markers.push_back(&coordinator->markers());
     transactions->markers().siblings.connect(mailbox, std::move(markers));
+    std::vector<runtime::ShareCoordinator*> share_coordinators;
+    for (auto* each : of_all(siblings, &BrokerShard::shares))
+        share_coordinators.push_back(&each->coordinator);
+    shares->coordinator.siblings.connect(mailbox, std::move(share_coordinators));
     context->siblings.connect(mailbox, of_all(siblings, &BrokerShard::context));
     connections = std::make_unique<broker::Connections>(context.get(), dispatch.get());
 }
@@ -97,6 +120,7 @@ void BrokerShard::apply(const std::shared_ptr<const metadata::ClusterDelta>& del
     fetchers->apply(*delta);
     groups->apply(*delta, image);
     transactions->apply(image);
+    shares->apply(*delta, image);
     context->applied_image = image;
 }
 
@@ -130,6 +154,9 @@ void BrokerShard::add_metrics(Metrics* sum) {
     }
     gauge("pabal_transactional_ids", "Transactional ids that this broker coordinates.",
           transactions->transactional_id_count());
+    gauge("pabal_share_sessions", "Members of share groups that fetch from this broker.",
+          share_sessions->size());
+    shares->partitions.add_metrics(sum);
     const runtime::Traffic& traffic = partitions->traffic();
     total("pabal_log_appended_bytes_total", "Bytes of record batches appended.", traffic.bytes_in);
     total("pabal_log_appended_records_total", "Records appended.", traffic.records_in);
@@ -160,7 +187,9 @@ io::Task<void> BrokerShard::carry_out(const broker::Fault* fault) {
 
 io::Task<void> BrokerShard::stop_coordinators() {
     transactions->stop();
+    io::Task<void> shares_stopped = shares->stop();
     co_await groups->stop();
+    co_await shares_stopped;
 }
 
 io::Task<void> BrokerShard::stop_replication(bool killed) {
@@ -176,6 +205,7 @@ io::Task<void> BrokerShard::stop_replication(bool killed) {
 io::Task<void> BrokerShard::stop_peers() {
     co_await peers->stop();
     co_await transactions->ended();
+    co_await shares->ended();
 }
 
 io::Task<void> BrokerShard::drain() {
@@ -190,6 +220,8 @@ void BrokerShard::release() {
     authorizer.reset();
     context.reset();
     fetch_sessions.reset();
+    share_sessions.reset();
+    shares.reset();
     transactions.reset();
     groups.reset();
     peers.reset();

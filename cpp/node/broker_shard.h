@@ -8,12 +8,14 @@
 #include "broker/connections.h"
 #include "broker/faults/fault_hook.h"
 #include "broker/fetch_sessions.h"
+#include "broker/share_sessions.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "runtime/membership/isr_changes.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/quorum/peers.h"
 #include "runtime/replicas/fetchers.h"
+#include "runtime/shares/shares.h"
 #include "runtime/storage/broker_store.h"
 
 namespace pabal::node {
@@ -59,6 +61,8 @@ struct BrokerShard {
     std::unique_ptr<runtime::Peers> peers;
     std::unique_ptr<runtime::GroupCoordinator> groups;
     std::unique_ptr<runtime::TransactionCoordinator> transactions;
+    std::unique_ptr<runtime::Shares> shares;
+    std::unique_ptr<broker::ShareSessions> share_sessions;  // Used on the first shard.
     std::unique_ptr<broker::FetchSessions> fetch_sessions;
     std::unique_ptr<broker::Context> context;
     std::unique_ptr<broker::Authorizer> authorizer;

@@ -1,9 +1,11 @@
 pabal_folder(runtime NO_EXCEPTIONS
-    LINKS rpc log io raft metadata controller group transaction replication record wire security base
+    LINKS rpc log io raft metadata controller group share transaction replication record wire
+        security base
     COLD
         controller/answers.cc controller/controller.cc controller/liveness.cc
         membership/broker_lifecycle.cc membership/controller_link.cc
         membership/controller_registration.cc membership/directory_assignments.cc
         membership/isr_changes.cc quorum/follower.cc quorum/image_store.cc quorum/messages.cc
         quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
-        quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc)
+        quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc
+        shares/dead_letters.cc shares/end_offsets.cc shares/share_offsets.cc)

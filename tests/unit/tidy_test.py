@@ -25,6 +25,7 @@ RINGS = {
     "metadata": 2,
     "controller": 2,
     "group": 2,
+    "share": 2,
     "transaction": 2,
     "replication": 2,
     "streams": 2,

@@ -24,6 +24,13 @@ template <class Request>
 constexpr bool keeps_its_parts =
     is_one_of<Request, wire::FetchRequest, wire::DescribeTopicPartitionsRequest>;
 
+// A ShareFetch names only the partitions that change in its session. The responses of the other two
+// have one error for all.
+template <class Request>
+constexpr bool fails_as_a_whole =
+    is_one_of<Request, wire::ShareFetchRequest, wire::AlterShareGroupOffsetsRequest,
+              wire::DeleteShareGroupOffsetsRequest>;
+
 // The field of a Subject for the elements of a list of strings.
 using NameField = std::string_view Subject::*;
 
@@ -68,13 +75,6 @@ std::vector<Element>* elements_of(std::optional<std::vector<Element>>& list) {
     return list ? &*list : nullptr;
 }
 
-std::string_view view_of(const std::string& text) {
-    return text;
-}
-std::string_view view_of(const std::optional<std::string>& text) {
-    return text ? *text : std::string_view();
-}
-
 // Adds what `item` itself names to `subject`.
 template <class Item>
 void read_subject(const Item& item, NameField names, Subject* subject) {
@@ -82,12 +82,13 @@ void read_subject(const Item& item, NameField names, Subject* subject) {
     if constexpr (requires { item.field; }) subject->target = value
     if constexpr (std::is_same_v<Item, std::string>) subject->*names = item;
     if constexpr (std::is_same_v<Item, PartitionIndex>) subject->partition = item.value();
-    PABAL_FIELD(group_id, group, item.group_id);
-    PABAL_FIELD(transactional_id, transactional_id, view_of(item.transactional_id));
+    PABAL_FIELD(group_id, group, text_or_empty(item.group_id));
+    PABAL_FIELD(transactional_id, transactional_id, text_or_empty(item.transactional_id));
     PABAL_FIELD(v3_and_below_transactional_id, transactional_id,
                 item.v3_and_below_transactional_id);
-    PABAL_FIELD(name, topic, view_of(item.name));
+    PABAL_FIELD(name, topic, text_or_empty(item.name));
     PABAL_FIELD(topic, topic, item.topic);
+    PABAL_FIELD(topic_name, topic, item.topic_name);
     PABAL_FIELD(topic_id, topic_id, item.topic_id);
     PABAL_FIELD(index, partition, item.index.value());
     PABAL_FIELD(partition, partition, item.partition.value());
@@ -96,7 +97,8 @@ void read_subject(const Item& item, NameField names, Subject* subject) {
     PABAL_FIELD(base_offset, offset, item.base_offset.value());
     PABAL_FIELD(fetch_offset, offset, item.fetch_offset.value());
     PABAL_FIELD(committed_offset, offset, item.committed_offset.value());
-    PABAL_FIELD(records, records, item.records ? &*item.records : nullptr);
+    PABAL_FIELD(records.has_value(), records, item.records ? &*item.records : nullptr);
+    PABAL_FIELD(records.pieces(), records, &item.records);
     if constexpr (requires { item.key; }) subject->*names = item.key;
     if constexpr (requires { item.resource_name; }) {
         const metadata::ResourceType type{static_cast<std::int8_t>(item.resource_type)};
@@ -206,6 +208,23 @@ wire::FetchResponse refuse_parts(const wire::FetchRequest& request, int, const E
 }
 
 template <>
+wire::ShareAcknowledgeResponse refuse_parts(const wire::ShareAcknowledgeRequest& request, int,
+                                            const Error& error) {
+    wire::ShareAcknowledgeResponse response;
+    for (const auto& topic : request.topics) {
+        auto& result = response.responses.emplace_back();
+        result.topic_id = topic.topic_id;
+        for (const auto& partition : topic.partitions) {
+            result.partitions.push_back({partition.partition_index,
+                                         error.code,
+                                         error.message,
+                                         {no_broker, no_leader_epoch}});
+        }
+    }
+    return response;
+}
+
+template <>
 wire::OffsetFetchResponse refuse_parts(const wire::OffsetFetchRequest& request, int,
                                        const Error& error) {
     const auto refuse_topics = [&](const auto& topics, auto* results) {
@@ -277,7 +296,7 @@ std::function<void()> fail_parts(Messages<wire::MetadataRequest, wire::MetadataR
                                  const Error& error) {
     return [&messages, pattern = fault.topic, code = error.code] {
         for (auto& topic : messages.response.topics) {
-            if (!matches(pattern, view_of(topic.name))) continue;
+            if (!matches(pattern, text_or_empty(topic.name))) continue;
             topic.error_code = code;
             topic.partitions.clear();
         }
@@ -296,7 +315,7 @@ public:
     std::function<void()> fail(Exchange& exchange, int version, const Fault& fault,
                                const Select& select, const Error& error) const override {
         auto& messages = messages_of(exchange);
-        if constexpr (lists_parts<Request>()) {
+        if constexpr (lists_parts<Request>() && !fails_as_a_whole<Request>) {
             if (!fault.fails_whole_request)
                 return fail_parts(messages, version, fault, select, error);
         }

@@ -1,16 +1,18 @@
-// FindCoordinator: returns the broker that coordinates a group or a transactional id.
+// FindCoordinator: returns the broker that coordinates a group, a transactional id or a share
+// partition.
 //
 // 0-3   one key · 1 key types, error messages · 4 several keys (KIP-699)
-// 6     share partitions (KIP-932), which are not supported yet
+// 6     share partitions (KIP-932)
 //
-// The coordinator of a group is the leader of the group's partition of __consumer_offsets; that of
-// a transactional id is the leader of its partition of __transaction_state. The first request
-// creates the topic and waits up to a second for it.
+// The coordinator of a group is the leader of the group's partition of __consumer_offsets. The
+// others lead partitions of __transaction_state and __share_group_state. The first request creates
+// the topic and waits up to a second for it.
 #include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
 #include "broker/topic_creation.h"
 #include "runtime/coordinators/group_coordinator.h"
+#include "runtime/coordinators/share_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "wire/find_coordinator.h"
 
@@ -28,11 +30,21 @@ void refuse(Coordinator* coordinator, ErrorCode code, std::string message) {
     coordinator->error_message = std::move(message);
 }
 
-std::string unsupported_type(std::int8_t key_type) {
-    if (static_cast<KeyType>(key_type) == KeyType::share)
-        return "share groups are not supported yet";
-    return "unknown coordinator type " + std::to_string(key_type) +
-           ": expected 0 (group) or 1 (transaction)";
+// Returns the topic of the coordinators of this type.
+Result<std::string_view> coordinator_topic(KeyType type, int version, std::string_view key) {
+    const auto invalid = [](std::string why) {
+        return Error{ErrorCode::invalid_request, std::move(why)};
+    };
+    switch (type) {
+        case KeyType::group: return runtime::group_topic;
+        case KeyType::transaction: return runtime::transaction_topic;
+        case KeyType::share:
+            if (version < 6) return invalid("share coordinators need version 6 of this request");
+            if (!share::Key::parse(key)) return invalid("the key must be group:topicId:partition");
+            return runtime::share_topic;
+    }
+    return invalid("unknown coordinator type " + std::to_string(static_cast<int>(type)) +
+                   ": expected 0 (group), 1 (transaction) or 2 (share)");
 }
 
 Status check_key(const Access& access, KeyType type, std::string_view key) {
@@ -74,10 +86,7 @@ io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
     Context* context, RequestContext* request, wire::FindCoordinatorRequest message) {
     const Access access(context, request);
     const KeyType type = static_cast<KeyType>(message.key_type);
-    std::string topic;
-    if (type == KeyType::group) topic = runtime::group_topic;
-    if (type == KeyType::transaction) topic = runtime::transaction_topic;
-    bool is_missing = !topic.empty() && !context->image()->topic(topic);
+    bool has_tried_to_create = false;
     Status created;
     const bool one = request->version < 4;
     if (one) message.coordinator_keys = {std::move(message.key)};
@@ -86,16 +95,17 @@ io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
         Coordinator coordinator;
         coordinator.key = std::move(key);
         const Status allowed = check_key(access, type, coordinator.key);
+        const auto topic = coordinator_topic(type, request->version, coordinator.key);
         if (!allowed.ok()) {
             refuse(&coordinator, allowed.error().code, allowed.error().message);
-        } else if (!topic.empty()) {
-            if (std::exchange(is_missing, false))
-                created = co_await context->topic_creation->create_internal(topic);
+        } else if (topic.ok()) {
+            if (!context->image()->topic(*topic) && !std::exchange(has_tried_to_create, true))
+                created = co_await context->topic_creation->create_internal(*topic);
             const auto image = context->image();
-            find(&coordinator, topic, *image, ClusterView(*image, request->peer->listener_name));
+            find(&coordinator, *topic, *image, ClusterView(*image, request->peer->listener_name));
             if (!created.ok()) coordinator.error_message = created.error().message;
         } else {
-            refuse(&coordinator, ErrorCode::invalid_request, unsupported_type(message.key_type));
+            refuse(&coordinator, topic.error().code, topic.error().message);
         }
         request->failed(coordinator.error_code);
         if (one) {

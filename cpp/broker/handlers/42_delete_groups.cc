@@ -5,6 +5,7 @@
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
 #include "broker/routing.h"
+#include "broker/share_groups.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/delete_groups.h"
 
@@ -17,6 +18,19 @@ std::optional<std::string> deletion_message(ErrorCode error) {
     if (error == ErrorCode::non_empty_group)
         return "The group is not empty. Stop its consumers first.";
     return std::nullopt;
+}
+
+io::Task<ErrorCode> delete_one_group(Context* context, std::string group) {
+    if (context->shares) {
+        const std::optional<std::set<TopicId>> all_topics;
+        const auto removed =
+            co_await ask_share_offsets(context, &runtime::ShareOffsets::remove, group, all_topics);
+        // A group of another type has no state at the share coordinators.
+        if (!removed.ok() && removed.error().code != ErrorCode::group_id_not_found)
+            co_return removed.error().code;
+    }
+    const io::ShardId shard = shard_of_group(*context, group);
+    co_return co_await ask_groups(context, shard, &runtime::GroupCoordinator::delete_group, group);
 }
 
 }  // namespace
@@ -33,9 +47,7 @@ io::Task<wire::DeleteGroupsResponse> handle_delete_groups(Context* context, Requ
             request->failed(refused.error_code);
             continue;
         }
-        const io::ShardId shard = shard_of_group(*context, group);
-        ErrorCode error =
-            co_await ask_groups(context, shard, &runtime::GroupCoordinator::delete_group, group);
+        const ErrorCode error = co_await delete_one_group(context, group);
         auto& result = response.results.emplace_back();
         result.group_id = std::move(group);
         result.error_code = error;

@@ -62,11 +62,7 @@ io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
     }
     if (message.member_id.empty())
         message.member_id = group::make_member_id(request->client_id, &context->random);
-    group::Caller caller;
-    caller.client_id = request->client_id;
-    caller.client_host = "/" + request->peer->host;
-    caller.principal = request->peer->principal.text;
-    caller.received = request->received;
+    group::Caller caller = request->caller();
     group::LastHeartbeat last{message.group_id, message.member_id, request->received, Duration()};
     io::Gate** delayed = request->peer->supports_long_heartbeats() ? &request->delayed : nullptr;
     response =

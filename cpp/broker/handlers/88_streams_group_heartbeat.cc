@@ -77,9 +77,7 @@ io::Task<wire::StreamsGroupHeartbeatResponse> handle_streams_group_heartbeat(
         set_error(&response, valid.error());
         co_return response;
     }
-    group::Caller caller;
-    caller.client_id = request->client_id;
-    caller.client_host = "/" + request->peer->host;
+    group::Caller caller = request->caller();
     Result<group::StreamsReply> reply =
         co_await context->groups.streams_heartbeat(std::move(message), request->version, caller);
     if (!reply.ok()) {

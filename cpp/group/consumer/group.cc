@@ -133,8 +133,7 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
         joins && member->state == MemberState::unreleased && member->assigned.empty();
     if (!has_changes || waits_for_partitions) {
         member->delayed_heartbeat = caller.call;
-        // librdkafka abandons a heartbeat that gets no response within the interval.
-        return Duration::milliseconds(heartbeat_interval_ms_ * 3 / 4);
+        return heartbeat_delay(heartbeat_interval_ms_);
     }
     effects->replies.push_back({caller.call, response_for(*member, with_assignment)});
     return Duration();
@@ -659,12 +658,7 @@ std::optional<Duration> ConsumerGroup::time_to_reconnect(
     if (member.last_heartbeat != last.received || member.instance_id ||
         image.config(metadata::ResourceType::group, id_).count("consumer.session.timeout.ms") > 0)
         return std::nullopt;
-    const Duration time =
-        Duration::milliseconds(heartbeat_interval_ms_) + settings_->consumer_reconnect_timeout;
-    // librdkafka closes the connection if a response takes the whole interval.
-    const bool was_slow =
-        last.response_time > Duration::milliseconds(heartbeat_interval_ms_ / 10 * 9);
-    return was_slow ? time + longest_reconnect_backoff : time;
+    return last.time_to_reconnect(heartbeat_interval_ms_, settings_->consumer_reconnect_timeout);
 }
 
 void ConsumerGroup::end_session(const std::string& member, Moment moment) {

@@ -40,6 +40,8 @@ std::vector<Record> first_features() {
             feature_level(std::string(metadata::eligible_leaders_feature),
                           metadata::eligible_leaders_version),
             feature_level("group.version", metadata::group_version),
+            feature_level(std::string(metadata::share_feature),
+                          metadata::share_version_with_dead_letters),
             feature_level(std::string(metadata::streams_feature), metadata::streams_version),
             feature_level("transaction.version", metadata::transaction_version)};
 }

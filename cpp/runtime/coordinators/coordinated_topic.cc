@@ -46,6 +46,7 @@ CoordinatedTopic::CoordinatedTopic(io::Ports* ports, Partitions* partitions, Opt
     context_.store = &partitions->store();
     context_.log = log;
     context_.family = options.store_family;
+    context_.is_pruned = options.is_pruned;
     context_.make_state = options.make_state;
     context_.small_log_bytes = std::min(max_small_log_bytes, options.cache_bytes);
     context_.advanced = [this](PartitionIndex index) {
@@ -196,10 +197,16 @@ CoordinatedTopic::Pointer CoordinatedTopic::ready(std::string_view id) {
 }
 
 io::Task<Result<CoordinatedTopic::Pointer>> CoordinatedTopic::serving(std::string id) {
-    Pointer partition = ready(id);
-    if (partition) co_return partition;
+    const PartitionIndex index = coordinating_partition(id, std::max(partition_count_, 1));
+    return serving(index, std::move(id));
+}
+
+io::Task<Result<CoordinatedTopic::Pointer>> CoordinatedTopic::serving(PartitionIndex index,
+                                                                      std::string id) {
+    Pointer partition = find(index);
+    if (partition && partition->loaded_ && partition->resident_->use(id)) co_return partition;
     // If the store turns out to be damaged, the partition is replaced by one that is loaded anew.
-    for (partition = find(id); partition; partition = find(id)) {
+    for (; partition; partition = find(index)) {
         ErrorCode error = co_await loaded(partition);
         if (error != ErrorCode::none)
             co_return Error{error, "the partition of " + id + " is being loaded"};

@@ -1,8 +1,8 @@
-// The partitions of a coordinator's topic (__consumer_offsets, __transaction_state) that this
-// broker holds. Each has a copy of its state in the store (StateCopy). Those that the broker leads
-// also have a state machine with the ids that are in use (ResidentIds). If records cannot be
-// written or the copy is lost, the machine is dropped and loaded again. Owned by the coordinator;
-// lives on the shard.
+// The partitions of a coordinator's topic (__consumer_offsets, __transaction_state,
+// __share_group_state) that this broker holds. Each has a copy of its state in the store
+// (StateCopy). Those that the broker leads also have a state machine with the ids that are in use
+// (ResidentIds). If records cannot be written or the copy is lost, the machine is dropped and
+// loaded again. Owned by the coordinator; lives on the shard.
 //
 //   absent ──becomes leader──▶ loading ─────loaded─────▶ active ──append failed──▶ loading
 //      ▲                         │                         │
@@ -92,6 +92,7 @@ public:
         // How long a request waits until its records are committed.
         Duration write_patience = Duration::seconds(5);
         Duration expiry_interval;
+        bool is_pruned = false;  // See CopyContext.
     };
 
     // `ports`, `partitions`, `log` and everything that `make` refers to outlive this object.
@@ -117,6 +118,8 @@ public:
     // Waits until the partition and the id are loaded. An idle id stays in the machine only until
     // the caller suspends. NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
     io::Task<Result<Pointer>> serving(std::string id);
+    // The same for a topic in which the id alone does not decide the partition.
+    io::Task<Result<Pointer>> serving(PartitionIndex index, std::string id);
     io::Task<ErrorCode> loaded(Pointer partition);
     // All partitions at this moment, loaded or not.
     std::vector<Pointer> held() const;

@@ -119,6 +119,15 @@ ErrorCode CoordinatorLog::check_writable() const {
                                     : error;
 }
 
+std::pair<Offset, Offset> CoordinatorLog::bounds() const {
+    if (check_leads() != ErrorCode::none) return {};
+    return {partition_->log()->log_start_offset(), partition_->log()->log_end_offset()};
+}
+
+void CoordinatorLog::delete_before(Offset offset) {
+    if (check_leads() == ErrorCode::none) static_cast<void>(partition_->delete_records(offset));
+}
+
 void CoordinatorLog::enqueue(const std::shared_ptr<CoordinatorLog>& self, Write write) {
     if (self->closed_) {
         write.done(self->closed_because_);

@@ -75,6 +75,10 @@ public:
     ErrorCode check_writable() const;
     // The transaction markers so far, also those not written yet (Partition::markers).
     const RecentMarkers& markers() const { return markers_; }
+    // The log's start and end offset; both are 0 once this broker no longer leads.
+    std::pair<Offset, Offset> bounds() const;
+    // Deletes committed records. A failure has been logged, and only leaves them there.
+    void delete_before(Offset offset);
     // Appends nothing more. All waits end with `error`.
     void close(ErrorCode error);
 

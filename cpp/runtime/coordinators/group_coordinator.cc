@@ -30,6 +30,24 @@ group::StreamsSettings streams_settings_of(const metadata::BrokerConfig& config)
     return settings;
 }
 
+group::ShareSettings share_settings_of(const metadata::BrokerConfig& config) {
+    const auto number = [&](const char* name) {
+        return static_cast<std::int32_t>(config.integer(name));
+    };
+    group::ShareSettings settings;
+    settings.heartbeat_interval_ms = number("group.share.heartbeat.interval.ms");
+    settings.min_heartbeat_interval_ms = number("group.share.min.heartbeat.interval.ms");
+    settings.max_heartbeat_interval_ms = number("group.share.max.heartbeat.interval.ms");
+    settings.session_timeout_ms = number("group.share.session.timeout.ms");
+    settings.min_session_timeout_ms = number("group.share.min.session.timeout.ms");
+    settings.max_session_timeout_ms = number("group.share.max.session.timeout.ms");
+    settings.max_size = static_cast<std::size_t>(config.integer("group.share.max.size"));
+    if (!config.is_set("group.share.session.timeout.ms"))
+        settings.reconnect_timeout =
+            Duration::milliseconds(number("pabal.group.reconnect.timeout.ms"));
+    return settings;
+}
+
 // The failure of a call whose result has no field for an error.
 template <class Outcome>
 constexpr auto fail_as = [](const auto&, ErrorCode error) -> Outcome {
@@ -69,6 +87,7 @@ group::Settings settings_of(const metadata::BrokerConfig& config) {
         static_cast<std::size_t>(config.integer("group.consumer.max.size"));
     settings.consumer_assignors = config.list("group.consumer.assignors");
     settings.streams = streams_settings_of(config);
+    settings.share = share_settings_of(config);
     settings.offset_metadata_max_bytes =
         static_cast<std::size_t>(config.integer("offset.metadata.max.bytes"));
     settings.offsets_retention =
@@ -223,6 +242,7 @@ group::Moment GroupCoordinator::moment() const {
 }
 
 void GroupCoordinator::carry_out(Active* active, group::Effects effects) {
+    announce_chores(effects);
     if (effects.records.empty() && effects.replies.empty()) return;
     topic_.write(active->shared_from_this(), std::move(effects.records),
                  answering(std::move(effects.replies)));
@@ -230,8 +250,14 @@ void GroupCoordinator::carry_out(Active* active, group::Effects effects) {
 
 io::Task<ErrorCode> GroupCoordinator::written(ActivePointer active, group::Effects effects,
                                               CoordinatorLog::Producer producer) {
+    announce_chores(effects);
     return topic_.written(std::move(active), std::move(effects.records),
                           answering(std::move(effects.replies)), producer);
+}
+
+void GroupCoordinator::announce_chores(const group::Effects& effects) const {
+    if (!has_chores_) return;
+    for (const std::string& group : effects.with_chores) has_chores_(group);
 }
 
 CoordinatorLog::Done GroupCoordinator::answering(std::vector<group::Reply> replies) {
@@ -344,45 +370,58 @@ io::Task<wire::HeartbeatResponse> GroupCoordinator::heartbeat(wire::HeartbeatReq
     co_return std::get<wire::HeartbeatResponse>(std::move(call.response));
 }
 
-io::Task<wire::ConsumerGroupHeartbeatResponse> GroupCoordinator::consumer_heartbeat(
-    wire::ConsumerGroupHeartbeatRequest request, group::Caller caller, io::Gate** delayed) {
-    const ActivePointer known = find(request.group_id);
-    const bool at_once = !delayed || !known || !known->is_loaded();
+template <class Response, class Request, class Beat>
+io::Task<Response> GroupCoordinator::delayed_heartbeat(Request request, group::Caller caller,
+                                                       Beat beat, bool at_once,
+                                                       io::Gate** delayed) {
+    const Instant began = ports_->clock.now();
+    Response failed;
     Result<ActivePointer> active = co_await serving(request.group_id);
     if (!active.ok()) {
-        wire::ConsumerGroupHeartbeatResponse response;
-        response.error_code = active.error().code;
-        co_return response;
+        failed.error_code = active.error().code;
+        co_return failed;
     }
-    if (settings_.consumer_reconnect_timeout > Duration())
-        reconnect_timers_.watch(Duration::milliseconds(settings_.consumer_session_timeout_ms));
     Call call(ports_->clock);
     caller.call = ++last_call_;
     calls_[caller.call] = &call;
     group::Effects effects;
-    const Duration patience =
-        (*active)->machine.consumer_heartbeat(request, caller, moment(), &effects);
+    const Duration patience = ((*active)->machine.*beat)(request, caller, moment(), &effects);
     (*active)->carry_out(std::move(effects));
     topic_.arm(*active);
     Instant deadline = Instant::never();
     if (patience > Duration()) {
-        deadline = at_once ? ports_->clock.now() : ports_->clock.now() + patience;
+        deadline = at_once ? ports_->clock.now() : began + patience;
         if (delayed) *delayed = &call.gate;
     }
     co_await call.gate.opened(deadline);
     if (delayed) *delayed = nullptr;
     // Without a response from the state machine, nothing has changed.
     if (calls_.erase(caller.call) > 0) {
-        wire::ConsumerGroupHeartbeatResponse response =
-            (*active)->machine.end_heartbeat_delay(request, caller.call);
+        Response response = (*active)->machine.end_heartbeat_delay(request, caller.call);
         group::Effects nothing;
-        ErrorCode error = co_await written(*active, std::move(nothing));
-        if (error == ErrorCode::none) co_return response;
-        wire::ConsumerGroupHeartbeatResponse failed;
-        failed.error_code = error;
+        failed.error_code = co_await written(*active, std::move(nothing));
+        if (failed.error_code == ErrorCode::none) co_return response;
         co_return failed;
     }
-    co_return std::get<wire::ConsumerGroupHeartbeatResponse>(std::move(call.response));
+    co_return std::get<Response>(std::move(call.response));
+}
+
+io::Task<wire::ConsumerGroupHeartbeatResponse> GroupCoordinator::consumer_heartbeat(
+    wire::ConsumerGroupHeartbeatRequest request, group::Caller caller, io::Gate** delayed) {
+    const ActivePointer known = find(request.group_id);
+    const bool at_once = !delayed || !known || !known->is_loaded();
+    if (known && settings_.consumer_reconnect_timeout > Duration())
+        reconnect_timers_.watch(Duration::milliseconds(settings_.consumer_session_timeout_ms));
+    return delayed_heartbeat<wire::ConsumerGroupHeartbeatResponse>(
+        std::move(request), std::move(caller), &group::Shard::consumer_heartbeat, at_once, delayed);
+}
+
+io::Task<wire::ShareGroupHeartbeatResponse> GroupCoordinator::share_heartbeat(
+    wire::ShareGroupHeartbeatRequest request, group::Caller caller, io::Gate** delayed) {
+    if (find(request.group_id) && settings_.share.reconnect_timeout > Duration())
+        reconnect_timers_.watch(Duration::milliseconds(settings_.share.session_timeout_ms));
+    return delayed_heartbeat<wire::ShareGroupHeartbeatResponse>(
+        std::move(request), std::move(caller), &group::Shard::share_heartbeat, !delayed, delayed);
 }
 
 // Most requests: the state machine responds at once, and the response is sent when everything
@@ -448,6 +487,16 @@ io::Task<Result<group::StreamsGroup::Described>> GroupCoordinator::describe_stre
         return machine.describe_streams(id, with_description);
     };
     return ask(group, group, work, fail_as<Result<group::StreamsGroup::Described>>);
+}
+
+io::Task<Status> GroupCoordinator::use_share_group(std::string group, bool creates,
+                                                   group::Shard::UseShareGroup use) {
+    const auto work = [creates, use = std::move(use)](group::Shard& machine, const std::string& id,
+                                                      group::Moment moment,
+                                                      group::Effects* effects) {
+        return machine.use_share_group(id, creates, use, moment, effects);
+    };
+    return ask(group, group, work, fail_as<Status>);
 }
 
 std::map<std::string_view, std::size_t> GroupCoordinator::streams_group_counts() const {

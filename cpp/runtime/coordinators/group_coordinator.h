@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -73,6 +74,16 @@ public:
         wire::StreamsGroupTopologyDescriptionUpdateRequest request);
     io::Task<Result<group::StreamsGroup::Described>> describe_streams(std::string group,
                                                                       bool with_description);
+    // The request was validated. The response is delayed like that of a consumer group.
+    io::Task<wire::ShareGroupHeartbeatResponse> share_heartbeat(
+        wire::ShareGroupHeartbeatRequest request, group::Caller caller, io::Gate** delayed);
+    // See group::Shard::use_share_group. Ends when everything up to its records is committed.
+    io::Task<Status> use_share_group(std::string group, bool creates,
+                                     group::Shard::UseShareGroup use);
+    // `action` is called for each share group that has chores, in the midst of its changes.
+    void on_share_chores(std::function<void(const std::string& group)> action) {
+        has_chores_ = std::move(action);
+    }
     // The topics of the request exist and have names and ids.
     io::Task<wire::OffsetCommitResponse> commit(wire::OffsetCommitRequest request, int version);
     // The offsets of one group, by topic name.
@@ -122,6 +133,10 @@ private:
     auto ask(std::string group, Request request, Work work, Fail fail, bool always_writes = false)
         -> io::Task<std::invoke_result_t<Fail, const Request&, ErrorCode>>;
 
+    // `beat` passes the heartbeat to the machine, and returns how long its response may wait.
+    template <class Response, class Request, class Beat>
+    io::Task<Response> delayed_heartbeat(Request request, group::Caller caller, Beat beat,
+                                         bool at_once, io::Gate** delayed);
     void reconnect_timed_out(const group::LastHeartbeat& last);
 
     group::Moment moment() const;
@@ -131,6 +146,7 @@ private:
     io::Task<ErrorCode> written(ActivePointer active, group::Effects effects,
                                 CoordinatorLog::Producer producer = {});
     CoordinatorLog::Done answering(std::vector<group::Reply> replies);
+    void announce_chores(const group::Effects& effects) const;
     void answer(std::vector<group::Reply>* replies, ErrorCode error);
 
     io::Ports* ports_;
@@ -139,6 +155,7 @@ private:
     std::shared_ptr<const metadata::ClusterImage> image_;
     std::unordered_map<group::CallId, Call*> calls_;
     group::CallId last_call_ = 0;
+    std::function<void(const std::string&)> has_chores_;
     ReconnectTimers reconnect_timers_;
     CoordinatedTopic topic_;
 };

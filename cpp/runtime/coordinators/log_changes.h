@@ -45,8 +45,8 @@ struct LogChanges {
 // Returns the changes from offset `from` on. KAFKA_STORAGE_ERROR, CORRUPT_MESSAGE.
 Result<LogChanges> read_changes(const Rope& batches, Offset from);
 
-// Returns the group id or transactional id of a record: in both topics it follows the record's type
-// in the key. Nothing if the key is too short.
+// Returns the group id or transactional id of a record: in all three topics it follows the record's
+// type in the key. Nothing if the key is too short.
 std::optional<std::string_view> coordinated_id(const record::KeyValue& record);
 
 }  // namespace pabal::runtime

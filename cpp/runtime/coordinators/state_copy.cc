@@ -217,7 +217,13 @@ WallTime StateCopy::tombstones_stay_until() const {
 
 bool StateCopy::is_verified() const {
     return !truncated_ && verified_log_ == partition_->log_generation() &&
-           position_.log_start == partition_->log()->log_start_offset();
+           fits_log_start(position_);
+}
+
+bool StateCopy::fits_log_start(const StoredPosition& position) const {
+    const Offset start = partition_->log()->log_start_offset();
+    if (position.log_start == start) return true;
+    return context_->is_pruned && position.log_start < start && start < position.applied.offset;
 }
 
 io::Task<Status> StateCopy::verify() {
@@ -253,8 +259,7 @@ io::Task<Status> StateCopy::check_fit(StoredPosition stored) {
     const log::PartitionLog* log = partition_->log();
     if (stored.topic != partition_->id().topic)
         co_return copy_error("it belongs to another topic with the same name");
-    if (stored.log_start != log->log_start_offset())
-        co_return copy_error("the log start offset has changed");
+    if (!fits_log_start(stored)) co_return copy_error("the log start offset has changed");
     if (stored.applied.offset > log->log_end_offset())
         co_return copy_error("it is ahead of the log");
     read_end_ = stored.applied.offset;

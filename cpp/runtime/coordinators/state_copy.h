@@ -35,6 +35,8 @@ public:
     MakeReplayedState make_state;
     // A smaller log is replayed quickly enough without a copy.
     std::int64_t small_log_bytes = 0;
+    // Only redundant records are deleted from the log, so a copy that has applied them stays valid.
+    bool is_pruned = false;
     std::function<void(PartitionIndex)> advanced;
     std::function<void(PartitionIndex)> discarded;
 
@@ -93,6 +95,7 @@ private:
 
     bool has_log() const { return !closed_ && partition_->log(); }
     bool is_verified() const;
+    bool fits_log_start(const StoredPosition& position) const;
     io::Task<Status> step();
     io::Task<Status> verify();
     io::Task<Status> check_fit(StoredPosition stored);

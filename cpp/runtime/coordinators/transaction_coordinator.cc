@@ -429,10 +429,8 @@ io::Task<TransactionCoordinator::PartitionErrors> TransactionCoordinator::take_p
             co_await siblings.call(shard, &TransactionCoordinator::add_partitions, producer,
                                    partitions, verify_only, transaction::version_with_epoch_bump);
     } else {
-        const auto* broker = image_->broker(leader);
-        const auto* endpoint =
-            broker ? broker->endpoint(config_->inter_broker_listener()) : nullptr;
-        if (!endpoint) co_return for_all(partitions, ErrorCode::coordinator_not_available);
+        Result<io::Address> address = address_of(leader, *image_, *config_);
+        if (!address.ok()) co_return for_all(partitions, ErrorCode::coordinator_not_available);
         wire::AddPartitionsToTxnRequest request;
         auto& asked = request.transactions.emplace_back();
         asked.transactional_id = producer.transactional_id;
@@ -444,10 +442,9 @@ io::Task<TransactionCoordinator::PartitionErrors> TransactionCoordinator::take_p
             named.name = name;
             named.partitions.assign(indexes.begin(), indexes.end());
         }
-        io::Address address{endpoint->host, endpoint->port};
         const Instant deadline = ports_->clock.now() + call_timeout;
         auto response = co_await peers_->call<wire::AddPartitionsToTxnResponse>(
-            std::move(address), Purpose::participation, std::move(request), deadline);
+            std::move(*address), Purpose::participation, std::move(request), deadline);
         if (!response.ok()) co_return for_all(partitions, ErrorCode::network_exception);
         errors = for_all(partitions, response->error_code == ErrorCode::none
                                          ? ErrorCode::unknown_server_error

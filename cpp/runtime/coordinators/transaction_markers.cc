@@ -19,7 +19,6 @@ constexpr Duration marker_pause = Duration::milliseconds(20);
 // How long a leader waits until its markers are committed, and a coordinator for the response.
 constexpr Duration write_timeout = Duration::seconds(5);
 constexpr Duration marker_timeout = Duration::seconds(10);
-constexpr std::size_t most_markers_in_request = 1'000;
 
 std::size_t count(const transaction::Partitions& partitions) {
     std::size_t sum = 0;
@@ -50,17 +49,6 @@ struct TransactionMarkers::Ending {
     }
 };
 
-// The partitions of one transaction with the same leader.
-struct TransactionMarkers::PendingMarkers {
-    std::shared_ptr<Ending> ending;
-    transaction::Partitions partitions;
-};
-
-struct TransactionMarkers::Destination {
-    std::vector<PendingMarkers> queue;
-    bool sending = false;
-};
-
 TransactionMarkers::TransactionMarkers(io::Ports* ports, const metadata::BrokerConfig* config,
                                        Partitions* partitions, GroupCoordinator* groups,
                                        Peers* peers, const Logger* log)
@@ -69,11 +57,10 @@ TransactionMarkers::TransactionMarkers(io::Ports* ports, const metadata::BrokerC
       partitions_(partitions),
       groups_(groups),
       peers_(peers),
-      log_(log) {}
-
-TransactionMarkers::~TransactionMarkers() {
-    ASSERT(running_ == 0, "markers are stopped before they go");
-}
+      log_(log),
+      queues_(&ports->clock, [this](BrokerId broker, std::vector<PendingMarkers> batch) {
+          return send_batch(broker, std::move(batch));
+      }) {}
 
 // --- as the coordinator
 
@@ -109,62 +96,38 @@ void TransactionMarkers::distribute(const std::shared_ptr<Ending>& ending,
             }
         }
     }
-    for (auto& [broker, pending] : by_leader) queue(broker, std::move(pending));
+    for (auto& [broker, pending] : by_leader) queues_.push(broker, std::move(pending));
     if (!without_leader.partitions.empty()) try_later(ending, std::move(without_leader.partitions));
     ending->end_if_all_have_it();
 }
 
-void TransactionMarkers::queue(BrokerId broker, PendingMarkers pending) {
-    std::unique_ptr<Destination>& known = destinations_[broker];
-    if (!known) known = std::make_unique<Destination>();
-    known->queue.push_back(std::move(pending));
-    if (known->sending) return;
-    known->sending = true;
-    ++running_;
-    // Markers of the same turn share a request.
-    ports_->clock.post([this, broker] { io::detach(send_queued(broker)); });
-}
-
-io::Task<void> TransactionMarkers::send_queued(BrokerId broker) {
-    Destination* destination = destinations_[broker].get();
-    while (!stopped_) {
-        std::vector<PendingMarkers>& waiting = destination->queue;
-        std::vector<PendingMarkers> batch;
-        const std::size_t taken = std::min(waiting.size(), most_markers_in_request);
-        const auto end = waiting.begin() + static_cast<std::ptrdiff_t>(taken);
-        batch.assign(std::make_move_iterator(waiting.begin()), std::make_move_iterator(end));
-        waiting.erase(waiting.begin(), end);
-        std::erase_if(batch, [](const PendingMarkers& each) { return !each.ending->is_wanted(); });
-        if (taken == 0) break;
-        if (batch.empty()) continue;
-        wire::WriteTxnMarkersRequest request;
-        for (const PendingMarkers& pending : batch) {
-            const transaction::Markers& markers = pending.ending->markers;
-            auto& marker = request.markers.emplace_back();
-            marker.producer_id = markers.producer.id;
-            marker.producer_epoch = markers.producer.epoch;
-            marker.transaction_result = markers.commit;
-            marker.coordinator_epoch = pending.ending->coordinator->epoch().value();
-            marker.transaction_version = static_cast<std::int8_t>(markers.transaction_version);
-            for (const auto& [topic, indexes] : pending.partitions) {
-                auto& named = marker.topics.emplace_back();
-                named.name = topic;
-                named.partition_indexes.assign(indexes.begin(), indexes.end());
-            }
-        }
-        auto response = co_await deliver(broker, std::move(request));
-        for (PendingMarkers& pending : batch) {
-            if (response.ok()) take(&pending, *response);
-            if (!pending.partitions.empty()) {
-                try_later(pending.ending, std::move(pending.partitions));
-            } else {
-                pending.ending->end_if_all_have_it();
-            }
+io::Task<void> TransactionMarkers::send_batch(BrokerId broker, std::vector<PendingMarkers> batch) {
+    std::erase_if(batch, [](const PendingMarkers& each) { return !each.ending->is_wanted(); });
+    if (stopped_ || batch.empty()) co_return;
+    wire::WriteTxnMarkersRequest request;
+    for (const PendingMarkers& pending : batch) {
+        const transaction::Markers& markers = pending.ending->markers;
+        auto& marker = request.markers.emplace_back();
+        marker.producer_id = markers.producer.id;
+        marker.producer_epoch = markers.producer.epoch;
+        marker.transaction_result = markers.commit;
+        marker.coordinator_epoch = pending.ending->coordinator->epoch().value();
+        marker.transaction_version = static_cast<std::int8_t>(markers.transaction_version);
+        for (const auto& [topic, indexes] : pending.partitions) {
+            auto& named = marker.topics.emplace_back();
+            named.name = topic;
+            named.partition_indexes.assign(indexes.begin(), indexes.end());
         }
     }
-    destination->sending = false;
-    --running_;
-    if (running_ == 0) idle_.notify_all();
+    auto response = co_await deliver(broker, std::move(request));
+    for (PendingMarkers& pending : batch) {
+        if (response.ok()) take(&pending, *response);
+        if (!pending.partitions.empty()) {
+            try_later(pending.ending, std::move(pending.partitions));
+        } else {
+            pending.ending->end_if_all_have_it();
+        }
+    }
 }
 
 io::Task<Result<wire::WriteTxnMarkersResponse>> TransactionMarkers::deliver(
@@ -173,16 +136,11 @@ io::Task<Result<wire::WriteTxnMarkersResponse>> TransactionMarkers::deliver(
         auto written = co_await write(std::move(request));
         co_return written;
     }
-    const auto* known = image_->broker(broker);
-    const auto* endpoint = known ? known->endpoint(config_->inter_broker_listener()) : nullptr;
-    if (!endpoint) {
-        co_return Error{ErrorCode::broker_not_available,
-                        "broker " + std::to_string(broker.value()) + " is not registered"};
-    }
-    io::Address address{endpoint->host, endpoint->port};
+    Result<io::Address> address = address_of(broker, *image_, *config_);
+    if (!address.ok()) co_return address.error();
     const Instant deadline = ports_->clock.now() + marker_timeout;
     auto response = co_await peers_->call<wire::WriteTxnMarkersResponse>(
-        std::move(address), Purpose::markers, std::move(request), deadline);
+        std::move(*address), Purpose::markers, std::move(request), deadline);
     co_return response;
 }
 
@@ -244,7 +202,7 @@ void TransactionMarkers::stop() {
 }
 
 io::Task<void> TransactionMarkers::ended() {
-    if (running_ > 0) co_await idle_.wait(&ports_->clock);
+    return queues_.emptied();
 }
 
 // --- as the leader of partitions

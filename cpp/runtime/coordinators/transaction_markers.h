@@ -13,24 +13,18 @@
 
 #include "base/ids.h"
 #include "base/log.h"
-#include "io/condition.h"
 #include "io/ports.h"
 #include "io/task.h"
+#include "runtime/coordinators/broker_calls.h"
 #include "runtime/coordinators/coordinator_log.h"
 #include "runtime/partitions/split.h"
 #include "transaction/effects.h"
 #include "wire/write_txn_markers.h"
 
-namespace pabal::metadata {
-class BrokerConfig;
-class ClusterImage;
-}  // namespace pabal::metadata
-
 namespace pabal::runtime {
 
 class GroupCoordinator;
 class Partitions;
-class Peers;
 
 class TransactionMarkers {
 public:
@@ -38,7 +32,6 @@ public:
     TransactionMarkers(io::Ports* ports, const metadata::BrokerConfig* config,
                        Partitions* partitions, GroupCoordinator* groups, Peers* peers,
                        const Logger* log);
-    ~TransactionMarkers();
     TransactionMarkers(const TransactionMarkers&) = delete;
     TransactionMarkers& operator=(const TransactionMarkers&) = delete;
 
@@ -61,8 +54,11 @@ public:
 
 private:
     struct Ending;
-    struct PendingMarkers;
-    struct Destination;
+    // The partitions of one transaction with the same leader.
+    struct PendingMarkers {
+        std::shared_ptr<Ending> ending;
+        transaction::Partitions partitions;
+    };
     // The marker for one partition, and its place in the response.
     struct Marking {
         const wire::WriteTxnMarkersRequest::WritableTxnMarker* marker;
@@ -70,8 +66,7 @@ private:
     };
 
     void distribute(const std::shared_ptr<Ending>& ending, const transaction::Partitions& to);
-    void queue(BrokerId broker, PendingMarkers pending);
-    io::Task<void> send_queued(BrokerId broker);
+    io::Task<void> send_batch(BrokerId broker, std::vector<PendingMarkers> batch);
     io::Task<Result<wire::WriteTxnMarkersResponse>> deliver(BrokerId broker,
                                                             wire::WriteTxnMarkersRequest request);
     void take(PendingMarkers* pending, const wire::WriteTxnMarkersResponse& response);
@@ -88,11 +83,9 @@ private:
     Peers* peers_;
     const Logger* log_;
     std::shared_ptr<const metadata::ClusterImage> image_;
-    std::map<BrokerId, std::unique_ptr<Destination>> destinations_;
+    BrokerQueues<PendingMarkers> queues_;
     std::vector<PendingMarkers> later_;
     io::TimerId retry_timer_ = 0;
-    std::size_t running_ = 0;
-    io::Condition idle_;
     bool stopped_ = false;
 };
 

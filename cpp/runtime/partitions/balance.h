@@ -13,7 +13,7 @@ namespace pabal::runtime {
 struct PartitionLoad {
     TopicPartition id;
     std::uint64_t bytes = 0;
-    bool movable = true;  // A coordinator's partition stays with its coordinator.
+    bool movable = true;  // A partition stays with its coordinator or share partitions.
 };
 
 struct PartitionMove {

@@ -17,7 +17,7 @@ io::Task<void> Partition::detach_from_disk(Instant deadline) {
 // Invariant: one-shard-per-partition.
 std::unique_ptr<MovingPartition> Partition::hand_over() {
     if (!log_ || !log_->usable() || flushing_ || journaled_ || !waiters_.empty() ||
-        !writers_.is_free() || leader_->awaits_controller())
+        !writers_.is_free() || leader_->awaits_controller() || observers_.pin())
         return nullptr;
     auto moving = std::make_unique<MovingPartition>(
         MovingPartition{nullptr, *leader_, leadership_, flush_target_, durable_end_, compacted_end_,

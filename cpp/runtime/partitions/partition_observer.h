@@ -27,6 +27,8 @@ private:
     // Called in the midst of an append, so it may only take a note. `wake` is false for changes
     // that can wait until the observer's fetch ends by itself.
     virtual void partition_changed(bool wake) = 0;
+    // Whether the partition has to stay on its shard for this observer.
+    virtual bool pins() const { return false; }
 
     PartitionObservers* observers_ = nullptr;
     PartitionObserver* next_ = nullptr;
@@ -56,6 +58,13 @@ public:
                 observer->partition_changed(followers_serve_consumers);
             }
         }
+    }
+
+    bool pin() const {
+        for (auto* observer = first_; observer; observer = observer->next_) {
+            if (observer->pins()) return true;
+        }
+        return false;
     }
 
 private:

@@ -22,8 +22,10 @@ std::vector<PartitionLoad> Partitions::take_loads() {
     std::vector<PartitionLoad> loads;
     topics_.each_partition([&](Partition& partition) {
         const std::uint64_t bytes = partition.take_load();
-        if (bytes > 0)
-            loads.push_back({partition.id(), bytes, !is_internal_topic(partition.topic_name())});
+        if (bytes == 0) return;
+        const bool stays =
+            is_internal_topic(partition.topic_name()) || partition.observers()->pin();
+        loads.push_back({partition.id(), bytes, !stays});
     });
     return loads;
 }

@@ -25,6 +25,7 @@ public:
     // Called on each shard with its parts, in the order in which they were added.
     using Work = std::function<io::Task<void>(io::ShardId, std::span<Part>)>;
     using Visit = std::function<void(Partition&, Item&)>;
+    using VisitOn = std::function<void(io::ShardId, Partition&, Item&)>;
 
     explicit Split(Partitions* here) : here_(here) {}
 
@@ -45,11 +46,12 @@ public:
     std::vector<Part>& parts() { return parts_; }
 
     // A second run must follow without suspending in between.
-    io::Task<void> run(Work work) {
+    io::Task<void> run(Work work, bool in_turn = false) {
         if (parts_.empty()) co_return;
         while (!began_ && is_moving()) co_await here_->move_ended();
         began_ = true;
         for (const Part& part : parts_) here_->use(part.route.get());
+        const io::ShardId first_shard = parts_.front().route->shard;
         const auto by_shard = [](const Part& a, const Part& b) {
             return a.route->shard < b.route->shard;
         };
@@ -67,16 +69,21 @@ public:
                 jobs.push_back({shard, run_on(shards[shard], {first, last}, &work)});
                 first = last;
             }
-            co_await shards.run_all(std::move(jobs));
+            io::Task<void> all = in_turn ? one_by_one(std::move(jobs), first_shard)
+                                         : shards.run_all(std::move(jobs));
+            co_await all;
         }
         for (const Part& part : parts_) here_->end_use(part.route.get());
     }
 
     // For work that does not suspend.
     io::Task<void> each(Visit visit) {
-        return run(
-            [visit](io::ShardId, std::span<Part> parts) { return visit_all(&visit, parts); });
+        return run(visiting(
+            [visit](io::ShardId, Partition& partition, Item& item) { visit(partition, item); }));
     }
+    // The same on one shard after the other, from that of the first part on, so that the visits
+    // may share their data.
+    io::Task<void> each_in_turn(VisitOn visit) { return run(visiting(std::move(visit)), true); }
 
 private:
     bool is_moving() const {
@@ -97,8 +104,24 @@ private:
         for (Part& part : parts) part.partition = nullptr;
     }
 
-    static io::Task<void> visit_all(const Visit* visit, std::span<Part> parts) {
-        for (Part& part : parts) (*visit)(*part.partition, part.item);
+    io::Task<void> one_by_one(std::vector<io::Mailbox::Job> jobs, io::ShardId first) const {
+        std::ranges::rotate(jobs, std::ranges::find(jobs, first, &io::Mailbox::Job::shard));
+        for (io::Mailbox::Job& job : jobs) {
+            std::vector<io::Mailbox::Job> one;
+            one.push_back(std::move(job));
+            co_await here_->siblings().run_all(std::move(one));
+        }
+    }
+
+    static Work visiting(VisitOn visit) {
+        return [visit = std::move(visit)](io::ShardId shard, std::span<Part> parts) {
+            return visit_all(&visit, shard, parts);
+        };
+    }
+
+    static io::Task<void> visit_all(const VisitOn* visit, io::ShardId shard,
+                                    std::span<Part> parts) {
+        for (Part& part : parts) (*visit)(shard, *part.partition, part.item);
         co_return;
     }
 

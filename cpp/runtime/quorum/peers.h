@@ -26,6 +26,9 @@ enum class Purpose {
     forward,    // Requests that it forwards for clients.
     participation,  // Questions to transaction coordinators: does a partition take part?
     markers,        // Transaction markers, from the coordinator.
+    share_state,    // Calls to share coordinators.
+    dead_letters,
+    end_offsets,  // For the lag of share groups.
 };
 
 class Peers {

@@ -34,6 +34,8 @@ AT_LEAST_ONE_HERE = {
 QUOTAS = {"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
 # Kafka's authorizer reads these without declaring them.
 OF_THE_AUTHORIZER = {"super.users", "allow.everyone.if.no.acl.found"}
+# Kafka 4.5 has these (KIP-1395).
+OF_A_LATER_KAFKA = {f"share.release.backoff.{name}" for name in ("mode", "ms", "max.ms")}
 # Kafka supports this setting without documenting it.
 KEPT_BY_KAFKA_ONLY = {"unclean.leader.election.interval.ms"}
 
@@ -91,7 +93,7 @@ def test_types_defaults_and_bounds_equal_kafkas(
     # Internal settings, too.
     kafkas = {(row[0], row[1]): row[2:5] for row in facts}
     for row in table[0]:
-        if row.name.startswith("pabal.") or row.name in QUOTAS | OF_THE_AUTHORIZER:
+        if row.name.startswith("pabal.") or row.name in QUOTAS | OF_THE_AUTHORIZER | OF_A_LATER_KAFKA:
             continue
         kind, default, validator = kafkas[row.scope, row.name]
         assert row.type.upper() == kind, row.name

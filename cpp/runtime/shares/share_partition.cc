@@ -1,0 +1,280 @@
+// How a SharePartition serves fetches and acknowledgements.
+#include "runtime/shares/share_partition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/probe.h"
+
+namespace pabal::runtime {
+namespace {
+
+// Bounds the work of one fetch in one partition, which may have many holes or aborted batches.
+constexpr int most_listings = 256;
+
+// The bytes of the batches that a fetch gets from one partition.
+class BatchBytes {
+public:
+    // Returns the bytes that this adds: none if the batch was added last.
+    std::int64_t add(const FileRange& batch) {
+        if (!ranges_.empty() && ranges_.back().file == batch.file) {
+            const std::uint64_t end = ranges_.back().position + ranges_.back().length;
+            if (batch.position < end) return 0;
+            if (batch.position == end) {
+                ranges_.back().length += batch.length;
+                return batch.length;
+            }
+        }
+        ranges_.push_back(batch);
+        return batch.length;
+    }
+    Rope rope() const {
+        Rope all;
+        for (const FileRange& range : ranges_) all.append(range);
+        return all;
+    }
+
+private:
+    std::vector<FileRange> ranges_;
+};
+
+}  // namespace
+
+SharePartition::SharePartition(ShareContext* context, ShareStates* states, ShareTally* tally,
+                               share::Key key, std::shared_ptr<Partition> partition)
+    : context_(context),
+      states_(states),
+      tally_(tally),
+      key_(std::move(key)),
+      partition_(std::move(partition)),
+      leader_epoch_(partition_->leader_epoch()) {
+    observe(partition_->observers());
+    reconfigure();
+}
+
+void SharePartition::reconfigure() {
+    rules_ = share::Rules::of({*context_->config, context_->image()}, key_.group);
+    if (deliveries_) advance();
+}
+
+// After a change of the epoch, another broker may have led in between.
+bool SharePartition::is_current() const {
+    return !is_closed_ && partition_->check_leads(leader_epoch_) == ErrorCode::none;
+}
+
+void SharePartition::close() {
+    if (std::exchange(is_closed_, true)) return;
+    unobserve();
+    context_->clock().cancel(timer_);
+    drop_deliveries();
+    ring_all();
+    queue_.clear();
+    measuring_.clear();
+    partition_.reset();
+}
+
+bool SharePartition::review() {
+    if (!is_current() || !failure_.ok()) return false;
+    if (!std::exchange(was_read_, false)) needs_read_ = true;
+    advance();
+    return true;
+}
+
+void SharePartition::partition_changed(bool) {
+    const bool matters =
+        !queue_.empty() || !measuring_.empty() || !is_current() ||
+        (deliveries_ && partition_->log()->log_start_offset() > deliveries_->start());
+    if (!matters || std::exchange(has_noted_change_, true)) return;
+    context_->clock().post([self = shared_from_this()] {
+        self->has_noted_change_ = false;
+        if (!self->is_current()) return self->close();
+        self->catch_up();
+        self->advance();
+    });
+}
+
+// Applies what time and retention have done.
+void SharePartition::catch_up() {
+    if (!deliveries_) return;
+    const Instant now = context_->clock().policy_now();
+    if (timer_due_ <= now) deliveries_->elapsed(now);
+    const std::int64_t lost = deliveries_->log_starts_at(partition_->log()->log_start_offset());
+    if (lost == 0) return;
+    tally_->deleted += static_cast<std::uint64_t>(lost);
+    context_->log->warning("records were deleted before a share group had finished them",
+                           {{"group", key_.group},
+                            {"topic", partition_->topic_name()},
+                            {"partition", key_.partition.partition},
+                            {"offsets", lost}});
+}
+
+void SharePartition::advance() {
+    const bool has_changes = deliveries_ && deliveries_->has_changes();
+    if ((has_changes || needs_read_) && !std::exchange(is_storing_, true))
+        io::detach(keep_stored());
+    if ((!queue_.empty() || !measuring_.empty()) && next_available()) {
+        if (!queue_.empty()) ring(queue_.front());
+        for (const auto& each : std::exchange(measuring_, {})) ring(each);
+    }
+    // A timer that fires too early is set again.
+    const Instant due = deliveries_ ? deliveries_->deadline() : Instant::never();
+    if (due >= timer_due_) return;
+    context_->clock().cancel(timer_);
+    timer_due_ = due;
+    timer_ = context_->clock().at_policy(due, [this] {
+        if (!is_current()) return close();
+        catch_up();
+        timer_due_ = Instant::never();
+        advance();
+    });
+}
+
+void SharePartition::ring(const std::shared_ptr<Wakeup>& wakeup) const {
+    context_->partitions->siblings().notify(io::first_shard,
+                                            [wakeup](Partitions*) { wakeup->ring(); });
+}
+
+void SharePartition::ring_all() {
+    for (const auto& each : queue_) ring(each);
+    for (const auto& each : measuring_) ring(each);
+}
+
+// --- fetches
+
+Offset SharePartition::readable_end() const {
+    using enum replication::Isolation;
+    return partition_->readable_end(rules_.read_committed ? read_committed : read_uncommitted);
+}
+
+std::optional<share::Span> SharePartition::next_available() const {
+    if (!is_ready()) return std::nullopt;
+    return deliveries_->wanted({.room = 1}, readable_end());
+}
+
+bool SharePartition::begin_supply(Supply* supply) {
+    if (std::exchange(supply->is_first, false)) {
+        needs_read_ = true;
+        failure_ = Status();
+    }
+    catch_up();
+    supply->outcome = failure_;
+    supply->is_pending = failure_.ok() && !is_ready();
+    return is_ready();
+}
+
+void SharePartition::take(Demand* demand, Supply* supply) {
+    const bool wants_more = demand->records > 0 && (demand->bytes > 0 || !demand->has_records);
+    if (begin_supply(supply) && wants_more) {
+        if (queue_.empty() || queue_.front() == demand->wakeup) {
+            supply->outcome = acquire(demand, supply);
+        } else {
+            supply->is_pending = next_available().has_value();
+        }
+    }
+    const auto place = std::ranges::find(queue_, demand->wakeup);
+    supply->is_queued = !demand->has_records && supply->outcome.ok();
+    if (supply->is_queued && place == queue_.end()) queue_.push_back(demand->wakeup);
+    if (!supply->is_queued && place != queue_.end()) queue_.erase(place);
+    if (is_current()) advance();
+}
+
+Status SharePartition::acquire(Demand* demand, Supply* supply) {
+    const Instant now = context_->clock().policy_now();
+    const Offset bound = readable_end();
+    share::Claim claim{demand->holder, demand->records, demand->is_exact};
+    BatchBytes bytes;
+    std::vector<share::LogBatch> batches;
+    for (int i = 0; i < most_listings; ++i) {
+        const std::optional<share::Span> wanted = deliveries_->wanted(claim, bound);
+        if (!wanted) break;
+        const auto listing =
+            partition_->log()->list_batches({wanted->first, wanted->last, bound, demand->bytes,
+                                             !demand->has_records, rules_.read_committed});
+        if (!listing.ok()) {
+            // The next fetch meets the error again.
+            if (!claim.acquired.empty()) break;
+            partition_->check_disk();
+            return listing.error();
+        }
+        if (listing->end <= wanted->first) break;
+        batches.clear();
+        for (const log::ListedBatch& batch : listing->batches) {
+            batches.push_back({{batch.first, batch.last}, batch.is_aborted});
+            if (!batch.is_aborted) demand->bytes -= bytes.add(batch.bytes);
+        }
+        deliveries_->acquire(&claim, *wanted, batches, listing->end, now);
+        demand->has_records |= !claim.acquired.empty();
+    }
+    demand->records = claim.room;
+    supply->records = bytes.rope();
+    supply->acquired = std::move(claim.acquired);
+    return Status();
+}
+
+void SharePartition::measure(const Demand& demand, Supply* supply) {
+    begin_supply(supply);
+    supply->available_bytes = 0;
+    if (const auto next = next_available()) {
+        const auto found = partition_->log()->read(next->first, readable_end(), INT32_MAX, true);
+        // An error is reported by the attempt to take the records.
+        supply->available_bytes =
+            found.ok() ? static_cast<std::int64_t>(found->records.size()) : INT32_MAX;
+    }
+    std::erase(measuring_, demand.wakeup);
+    advance();
+    measuring_.push_back(demand.wakeup);
+    supply->is_queued = true;
+}
+
+void SharePartition::leave_queue(const Demand& demand) {
+    std::erase(measuring_, demand.wakeup);
+    if (std::erase(queue_, demand.wakeup) > 0) advance();
+}
+
+// --- acknowledgements
+
+Result<SharePartition::Receipt> SharePartition::acknowledge(
+    share::Holder holder, std::span<const share::Acknowledgement> acknowledgements) {
+    if (!deliveries_) {
+        return Error{ErrorCode::invalid_record_state,
+                     "This member holds no records of the partition."};
+    }
+    catch_up();
+    const Status applied =
+        deliveries_->acknowledge(holder, acknowledgements, context_->clock().policy_now());
+    // An offset below the start may have been accepted by a write that is still under way.
+    const Receipt receipt{load_count_, begun_count_ + (deliveries_->has_changes() ? 1 : 0)};
+    advance();
+    if (!applied.ok()) return applied.error();
+    return receipt;
+}
+
+io::Task<Status> SharePartition::stored(Receipt receipt, Instant deadline) {
+    const auto self = shared_from_this();
+    // Invariant: accepted-never-returns.
+    while (committed_count_ < receipt.write_count && !SABOTAGED("accept-is-confirmed-unwritten")) {
+        if (load_count_ != receipt.load_count) break;
+        const bool in_time = co_await committed_.wait(&context_->clock(), deadline);
+        if (in_time) continue;
+        co_return Error{ErrorCode::coordinator_not_available,
+                        "The share coordinator has not stored the acknowledgement yet."};
+    }
+    if (load_count_ == receipt.load_count) co_return Status();
+    co_return Error{ErrorCode::not_leader_or_follower,
+                    "The partition has another leader, or the group's offsets were changed."};
+}
+
+void SharePartition::release_all(share::Holder holder) {
+    if (!deliveries_) return;
+    deliveries_->release_all(holder);
+    advance();
+}
+
+std::optional<share::StoredState> SharePartition::describe() const {
+    if (!deliveries_) return std::nullopt;
+    share::StoredState state = deliveries_->describe();
+    state.state_epoch = known_.state_epoch;
+    return state;
+}
+
+}  // namespace pabal::runtime

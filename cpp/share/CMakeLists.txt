@@ -1,0 +1,1 @@
+pabal_folder(share NO_EXCEPTIONS LINKS metadata record wire base)
