@@ -44,7 +44,7 @@ def normal(value: Plain, topic_ids: dict[str, str]) -> Plain:
         return result
     if isinstance(value, list):
         items = [normal(item, topic_ids) for item in value]
-        if items and isinstance(items[0], dict):
+        if all(isinstance(item, dict) for item in items):
             items.sort(key=lambda item: (str(sort_key(item)), str(item)))
         return items
     if isinstance(value, str) and value in topic_ids:

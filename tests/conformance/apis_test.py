@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -24,6 +25,9 @@ from conformance.scripts import (
     remove_topics,
     security,
     settings,
+    share_groups,
+    share_records,
+    share_state,
     streams,
     topics,
 )
@@ -31,9 +35,12 @@ from conformance.wire import Plain, Wire
 
 # Importing them registers their scripts.
 FAMILIES = (metadata, topics, settings, records, groups, streams, security)
+FAMILIES += (share_groups, share_records, share_state)
 
 
-def run(function: Script, port: int) -> dict[str, Plain]:
+def run(
+    function: Script, port: int, pass_time: Callable[[float], None] = time.sleep
+) -> dict[str, Plain]:
     with Wire(port) as wire:
         remove_topics(wire)
         answers = {}
@@ -41,6 +48,9 @@ def run(function: Script, port: int) -> dict[str, Plain]:
         for label, answer in function(wire):
             if label == "topic ids":
                 topic_ids.update(answer)
+                continue
+            if label == "seconds pass":
+                pass_time(answer)
                 continue
             assert label not in answers
             answers[label] = normal(answer, topic_ids)
@@ -63,20 +73,23 @@ def kafka_port(request: pytest.FixtureRequest) -> int:
 
 
 @pytest.fixture(scope="module")
-def pabal_port() -> Iterator[int]:
+def pabal_broker() -> Iterator[tuple[int, Callable[[float], None]]]:
+    """The port, and a function that lets so many seconds pass."""
     given = ports()
     if given:
-        yield given[1]
+        yield given[1], time.sleep
         return
     import pabal
 
     with pabal.Cluster(config={"node.id": 1}) as cluster:
-        yield int(cluster.bootstrap_servers.rpartition(":")[2])
+        yield int(cluster.bootstrap_servers.rpartition(":")[2]), cluster.clock.advance
 
 
 @pytest.mark.parametrize("function", SCRIPTS, ids=lambda function: function.__name__)
-def test_pabal_responds_as_kafka_does(function: Script, pabal_port: int) -> None:
-    found = differing(kept(function), as_json(run(function, pabal_port)))
+def test_pabal_responds_as_kafka_does(
+    function: Script, pabal_broker: tuple[int, Callable[[float], None]]
+) -> None:
+    found = differing(kept(function), as_json(run(function, *pabal_broker)))
     assert not found, found
 
 

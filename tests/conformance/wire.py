@@ -31,6 +31,7 @@ class Wire:
     """A connection that sends requests and returns the responses as plain values."""
 
     def __init__(self, port: int, host: str = "127.0.0.1", timeout: float = 30) -> None:
+        self.port = port
         self._socket = socket.create_connection((host, port), timeout)
         self._correlation = 0
 
