@@ -12,6 +12,7 @@ import pytest
 
 from clients_world import eventually
 from conformance.messages import API_NAMES, layouts
+from conformance.share_member import ACCEPT, ShareGroup
 from conformance.streams_member import StreamsMember, counting
 from conformance.wire import Closed, Plain, Wire, build, encoded
 from security.guarded import OPERATIONS, Guarded, errors
@@ -294,6 +295,26 @@ def test_a_fetch_session_belongs_to_its_principal(nodes: Guarded, ann: Wire) -> 
             assert response["error_code"] == "fetch_session_id_not_found"
             bob.ask("fetch", 12, session_id=session, session_epoch=-1)
     assert ann.ask("fetch", 12, session_id=session, session_epoch=1)["error_code"] == "none"
+
+
+def test_rights_change_within_a_share_session(nodes: Guarded, ann: Wire) -> None:
+    with ShareGroup(nodes.admin, "shared") as group:
+        group.produce(2)
+        member = group.joined("sender")
+        member.wire.close()
+        member.wire = ann
+        nodes.add_acls(f"read group {group.id}", "read topic shared")
+        assert member.take()[0]["acquired"] == [[0, 1, 1]]
+        nodes.clear_acls()
+        nodes.add_acls(f"read group {group.id}")
+        group.produce(1)
+        refused = {"index": 0, "error": "topic_authorization_failed"}
+        assert member.fetch(partitions=[]) == member.acknowledge((0, 1, ACCEPT)) == [refused]
+        assert member.fetch((0, 1, ACCEPT)) == [refused | {"acknowledge_error": 29}]
+        nodes.add_acls("read topic shared")
+        assert member.take((0, 1, ACCEPT)) == [
+            {"index": 0, "acquired": [[2, 2, 1]], "batches": [[2, 2]]}
+        ]
 
 
 def test_a_regular_expression_matches_what_all_subscribers_may_see(

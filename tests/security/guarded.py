@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 from clients_world import eventually
@@ -11,7 +12,7 @@ from conformance.kafka import free_ports
 from conformance.logins import log_in_plain
 from conformance.wire import Plain, Wire
 from pabal.cluster.process import ServerProcess
-from security.rights import JOIN, NUMBERED, ORDERS_ID, STREAMS_JOIN, USUAL_FIELDS
+from security.rights import IDLE, JOIN, NUMBERED, ORDERS_ID, SHARE_JOIN, STREAMS_JOIN, USUAL_FIELDS
 
 OPERATIONS = {
     "all": 2,
@@ -53,6 +54,9 @@ SETTINGS = {
     "transaction.state.log.num.partitions": "2",
     "group.consumer.session.timeout.ms": "900000",
     "group.consumer.max.session.timeout.ms": "900000",
+    "group.share.session.timeout.ms": "900000",
+    "group.share.max.session.timeout.ms": "900000",
+    "share.coordinator.state.topic.num.partitions": "2",
     "pabal.shards": "2",
 }
 
@@ -160,6 +164,9 @@ class Guarded:
         succeed("offset_commit", 8)
         succeed("consumer_group_heartbeat", 1, **JOIN)
         succeed("streams_group_heartbeat", 1, **STREAMS_JOIN)
+        succeed("alter_share_group_offsets", 0, **IDLE)
+        share_join = partial(self.admin.ask, "share_group_heartbeat", 1, **SHARE_JOIN)
+        eventually(lambda: self.orders_id in str(share_join()))
         succeed("init_producer_id", 4, transaction_timeout=900_000)
         producer = self.ask(self.admin, "init_producer_id", 4, transaction_timeout=900_000)
         transaction = producer | {"transactional_id": "transfer", "topics": NUMBERED}

@@ -9,6 +9,7 @@ import pytest
 
 import pabal
 from clients_world import eventually, read
+from conformance.share_member import ShareGroup
 from conformance.wire import Closed, Plain, Wire
 from security.listeners import Serve, Server
 
@@ -68,6 +69,16 @@ def test_consumers_that_share_a_quota_get_all_records(server: Server) -> None:
     with pabal.Consumer("orders", **settings) as one, pabal.Consumer("orders", **settings) as other:
         offsets = [read(each, 1)[0].offset for _ in range(10) for each in (one, other)]
     assert offsets == sorted([*range(10)] * 2)
+
+
+def test_share_fetches_count_towards_the_quota_of_consumers(server: Server) -> None:
+    with Wire(server.port) as wire, ShareGroup(wire, "jobs") as group:
+        group.produce(10_000)
+        member = group.joined("first")
+        server.admin.alter_quotas(CLIENT, {"consumer_byte_rate": 100})
+        member.fetch(max_wait=10_000)
+        assert member.response["throttle_time"] > 100_000
+        assert is_held_back(member.wire)
 
 
 def test_a_long_pause_counts_as_idle_time(serve: Serve) -> None:

@@ -43,6 +43,7 @@ JOIN: Plain = {
     "subscribed_topic_names": ["orders"],
     "topic_partitions": [],
 }
+SHARE_JOIN: Plain = JOIN | {"group_id": "mailers"}
 STREAMS_JOIN: Plain = {
     "group_id": "totals",
     "member_id": "adder",
@@ -201,6 +202,38 @@ needs(
     group_ids=["totals"],
 )
 needs("streams_group_topology_description_update", "read group billing: .")
+
+# Share groups
+READS_MAILERS = "read group mailers: ."
+SEES_MAILERS = "describe group mailers: groups"
+NAMED = [ORDERS | {"topic_name": "orders"}]
+needs("share_group_heartbeat", READS_MAILERS, "describe topic orders: .", **SHARE_JOIN)
+needs("share_group_describe", SEES_MAILERS, "describe topic orders: groups", group_ids=["mailers"])
+needs("share_fetch", READS_MAILERS, "read topic orders: responses.partitions", **SHARE_JOIN)
+needs("share_acknowledge", READS_MAILERS, **SHARE_JOIN)
+needs(
+    "describe_share_group_offsets",
+    SEES_MAILERS,
+    "describe topic orders: groups.topics.partitions",
+    groups=[{"group_id": "mailers", "topics": [{"topic_name": "orders", "partitions": [0]}]}],
+)
+needs(
+    "describe_share_group_offsets",
+    SEES_MAILERS,
+    "describe topic orders: hides orders",
+    groups=[{"group_id": "mailers", "topics": None}],
+)
+IDLE: Plain = {"group_id": "idle", "topics": NAMED}
+needs(
+    "alter_share_group_offsets",
+    "read group idle: .",
+    "read topic orders: responses.partitions",
+    **IDLE,
+)
+needs("delete_share_group_offsets", "delete group idle: .", "read topic orders: responses", **IDLE)
+for verb in ("initialize", "read", "write", "delete"):
+    needs(f"{verb}_share_group_state", "cluster_action cluster: results.partitions")
+needs("read_share_group_state_summary", "cluster_action cluster: results.partitions")
 
 # Transactions
 TRANSFERS = "write transactional_id transfer"
