@@ -86,6 +86,10 @@ def test_a_link_copies_its_backlogs_and_fails_over() -> None:
     run_benchmarks("links", "--no-kafka", "--runs", "1", "--records", "200", "--seconds", "0.02")
 
 
+def test_the_jobs_of_queues_are_acknowledged_handed_over_and_shared() -> None:
+    run_benchmarks("queues", "--no-kafka", "--short", "--records", "1000", "--seconds", "0.002")
+
+
 def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
