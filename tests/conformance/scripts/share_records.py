@@ -91,9 +91,10 @@ def share_batches(wire):
 
 @script
 def share_record_locks(wire):
-    for mode, size in ((0, 30), (1, 25)):
+    # The limit falls between two batches. Otherwise Kafka exceeds it.
+    for mode in (0, 1):
         with ShareGroup(wire, f"locks{mode}", {"share.partition.max.record.locks": 100}) as group:
-            group.produce(*[size] * 9)
+            group.produce(*[25] * 9)
             member = group.joined("first")
             fields = {"share_acquire_mode": mode}
             taken = member.take(**fields)
