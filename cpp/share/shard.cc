@@ -102,7 +102,7 @@ void Shard::handle(StateCall* call, const metadata::ClusterImage& image, WallTim
         call->outcome = Error{ErrorCode::invalid_request, "The partition must not be negative."};
         return;
     }
-    if (!exists(key.partition, image)) {
+    if (call->kind != read && call->kind != write && !exists(key.partition, image)) {
         call->outcome = Error{ErrorCode::unknown_topic_or_partition,
                               "There is no such partition: " + key.text()};
         return;

@@ -97,8 +97,7 @@ void read_subject(const Item& item, NameField names, Subject* subject) {
     PABAL_FIELD(base_offset, offset, item.base_offset.value());
     PABAL_FIELD(fetch_offset, offset, item.fetch_offset.value());
     PABAL_FIELD(committed_offset, offset, item.committed_offset.value());
-    PABAL_FIELD(records.has_value(), records, item.records ? &*item.records : nullptr);
-    PABAL_FIELD(records.pieces(), records, &item.records);
+    PABAL_FIELD(records, records, item.records ? &*item.records : nullptr);
     if constexpr (requires { item.key; }) subject->*names = item.key;
     if constexpr (requires { item.resource_name; }) {
         const metadata::ResourceType type{static_cast<std::int8_t>(item.resource_type)};

@@ -175,7 +175,7 @@ std::uint64_t list_share_parts(ShareRequest* shared, bool lists_all,
             shared->add_entry(part, first.ok() ? ErrorCode::none : first.error().code, response);
         tell(supply.outcome, &entry.error_code, &entry.error_message);
         tell(part.acknowledged, &entry.acknowledge_error_code, &entry.acknowledge_error_message);
-        if (supply.acquired.empty()) continue;
+        if (supply.acquired.empty()) supply.records = Rope();
         bytes += supply.records.size();
         entry.records = std::move(supply.records);
         for (const share::StateBatch& each : supply.acquired)

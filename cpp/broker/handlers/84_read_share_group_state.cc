@@ -1,5 +1,5 @@
 // ReadShareGroupState (KIP-932): a partition's leader loads the stored state of share partitions,
-// and fences earlier leaders. With leader epoch -1, nobody is fenced.
+// and fences earlier leaders.
 //
 // Leader epoch -2 is pabal's own. It is sent to the partition's leader instead of the coordinator,
 // and returns the state in its memory, with the records that members hold.

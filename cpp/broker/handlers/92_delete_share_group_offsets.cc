@@ -38,6 +38,7 @@ io::Task<wire::DeleteShareGroupOffsetsResponse> handle_delete_share_group_offset
     if (!removed.ok()) co_return refuse<Response>(message, request->version, removed.error());
     for (auto& entry : response.responses) {
         if (entry.error_code == ErrorCode::none && !removed->contains(entry.topic_id)) {
+            entry.topic_id = TopicId();
             set_error(&entry, {ErrorCode::unknown_topic_or_partition,
                                "The group has no offsets in " + entry.topic_name + "."});
         }
