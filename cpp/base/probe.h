@@ -21,6 +21,16 @@ public:
     // A shard has taken or released the log of a replica.
     virtual void log_taken(BrokerId, const TopicPartition&, std::size_t /*shard*/) {}
     virtual void log_released(BrokerId, const TopicPartition&) {}
+    // The leader of a partition has handed records to a member of a share group.
+    struct Acquisition {
+        BrokerId broker;
+        LeaderEpoch epoch;
+        TopicPartition partition;
+        Offset first;
+        Offset last;
+        int delivery_count = 0;
+    };
+    virtual void records_acquired(const Acquisition&) {}
     // `link` identifies the sending and the receiving shard.
     virtual void message_sent(const void* /*link*/, std::uint64_t /*number*/) {}
     virtual void message_handled(const void* /*link*/, std::uint64_t /*number*/) {}

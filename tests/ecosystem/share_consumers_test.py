@@ -81,7 +81,13 @@ def test_confluent_kafka_accepts_releases_and_rejects(cluster, name):
     send(cluster, name, "ACCEPT", "RELEASE", "REJECT")
     with worker(cluster, name) as consumer:
         taken = take(consumer, 5, lambda job: AcknowledgeType[job.value().decode()])
-        assert taken == [("ACCEPT", 1), ("RELEASE", 1), ("REJECT", 1), ("RELEASE", 2), ("RELEASE", 3)]
+        assert taken == [
+            ("ACCEPT", 1),
+            ("RELEASE", 1),
+            ("REJECT", 1),
+            ("RELEASE", 2),
+            ("RELEASE", 3),
+        ]
         send(cluster, name, "next")
         assert take(consumer, 1, accept) == [("next", 1)]
 

@@ -16,7 +16,7 @@ foreach(scenario leader_change members_move cut cluster_power_loss one_power_los
     pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --twice)
     pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 2)
 endforeach()
-foreach(scenario transactions transactions_move decisions eligible reassignments)
+foreach(scenario transactions transactions_move decisions eligible reassignments queues)
     pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
     pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --twice)
     pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 2)
@@ -43,7 +43,7 @@ pabal_sim(sabotages --sabotages --seeds 60)
 
 # One seed of a scenario for each part of the core, for the sanitizers and for qemu, which are slow.
 foreach(scenario kill power_loss compaction leader_change quorum members transactions acls
-        applications streams)
+        applications streams queues)
     pabal_sim(${scenario}_short --scenario ${scenario} --seed 1)
     set_tests_properties(sim_${scenario}_short PROPERTIES LABELS short)
 endforeach()

@@ -208,6 +208,10 @@ Status SharePartition::acquire(Demand* demand, Supply* supply) {
     demand->records = claim.room;
     supply->records = bytes.rope();
     supply->acquired = std::move(claim.acquired);
+    for (const share::StateBatch& each : supply->acquired) {
+        WITNESS(records_acquired({context_->config->node_id(), leader_epoch_, key_.partition,
+                                  each.first, each.last, each.delivery_count}));
+    }
     return Status();
 }
 

@@ -19,6 +19,12 @@ std::string text(Offset offset) {
     return std::to_string(offset.value());
 }
 
+std::string text(const TopicPartition& partition, Offset offset) {
+    return "offset " + text(offset) + " of partition " +
+           std::to_string(partition.partition.value()) + " of topic " +
+           partition.topic.value().text();
+}
+
 const ReadRecord* Content::at(Offset offset) const {
     const auto found = std::ranges::lower_bound(records, offset, std::less(), &ReadRecord::offset);
     return found != records.end() && found->offset == offset ? &*found : nullptr;
@@ -74,11 +80,13 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
         checkers.push_back(make_deleted_stays_deleted());
         checkers.push_back(make_one_shard_per_partition());
     }
+    checkers.push_back(make_accepted_never_returns());
     checkers.push_back(make_acked_never_lost(policy));
     checkers.push_back(make_acl_changes_atomic());
     checkers.push_back(make_acl_changes_in_order());
     checkers.push_back(make_committed_was_handed_out());
     checkers.push_back(make_each_input_has_one_effect());
+    checkers.push_back(make_every_record_is_finished());
     checkers.push_back(make_fenced_producer_writes_nothing());
     checkers.push_back(make_high_watermark_monotonic(policy));
     checkers.push_back(make_last_stable_offset_monotonic(policy));
@@ -87,6 +95,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_no_duplicate_for_idempotent());
     checkers.push_back(make_offsets_contiguous());
     checkers.push_back(make_offsets_never_regress_on_failover());
+    checkers.push_back(make_one_holder_per_record());
     checkers.push_back(make_one_leader_per_epoch());
     checkers.push_back(make_one_owner_per_partition_per_generation());
     checkers.push_back(make_only_what_was_sent());

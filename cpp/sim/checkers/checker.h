@@ -42,6 +42,7 @@ struct Partition {
 
 std::string text(const Partition& partition);
 std::string text(Offset offset);
+std::string text(const TopicPartition& partition, Offset offset);
 
 // Records that were sent as one batch.
 struct SentBatch {
@@ -190,6 +191,18 @@ public:
     virtual void handed_out(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void resumes_at(const std::string& /*group*/, const Partition&, Offset) {}
     virtual void removed_member_committed(const std::string& /*group*/) {}
+    // A member of a share group is about to fetch; it has got records, of which it knows all but
+    // the epoch; it is about to acknowledge them; and it then learns that it has held them so far.
+    virtual void jobs_requested(std::int32_t /*client*/) {}
+    virtual void jobs_received(std::int32_t /*client*/, const Acquisition&) {}
+    virtual void jobs_decided(std::int32_t /*client*/) {}
+    virtual void jobs_were_held(std::int32_t /*client*/) {}
+    // A member is about to accept a record; the broker has confirmed that.
+    virtual void accept_sent(const TopicPartition&, Offset) {}
+    virtual void accept_confirmed(const TopicPartition&, Offset) {}
+    // The group's start offset was read, and then the dead letters.
+    virtual void dead_letter_read(const TopicPartition&, Offset) {}
+    virtual void share_start_read(const TopicPartition&, Offset /*start*/) {}
     // A stream processing application has sent the final result of a window; it has ended with an
     // error; all its results were read, those without windows and those with; and so were its
     // counts of dropped rows.
@@ -251,6 +264,7 @@ struct FlushPolicy {
 // Returns all checkers that apply. If several object to an event, the first one is reported.
 std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy);
 
+std::unique_ptr<Checker> make_accepted_never_returns();
 std::unique_ptr<Checker> make_acked_never_lost(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_acl_changes_atomic();
 std::unique_ptr<Checker> make_acl_changes_in_order();
@@ -260,6 +274,7 @@ std::unique_ptr<Checker> make_copy_is_prefix();
 std::unique_ptr<Checker> make_deleted_keys_stay_deleted();
 std::unique_ptr<Checker> make_deleted_stays_deleted();
 std::unique_ptr<Checker> make_each_input_has_one_effect();
+std::unique_ptr<Checker> make_every_record_is_finished();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();
 std::unique_ptr<Checker> make_high_watermark_monotonic(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_last_stable_offset_monotonic(const FlushPolicy& policy);
@@ -271,6 +286,7 @@ std::unique_ptr<Checker> make_no_transaction_stays_open();
 std::unique_ptr<Checker> make_no_write_taken_for_repetition();
 std::unique_ptr<Checker> make_offsets_contiguous();
 std::unique_ptr<Checker> make_offsets_never_regress_on_failover();
+std::unique_ptr<Checker> make_one_holder_per_record();
 std::unique_ptr<Checker> make_one_leader_per_epoch();
 std::unique_ptr<Checker> make_one_owner_per_partition_per_generation();
 std::unique_ptr<Checker> make_one_shard_per_partition();

@@ -9,7 +9,7 @@
 namespace pabal::sim {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, MakeWorkload>, 14> kinds{{
+constexpr std::array<std::pair<std::string_view, MakeWorkload>, 15> kinds{{
     {"produce", make_produce},
     {"consume", make_consume},
     {"commit-offsets", make_commit_offsets},
@@ -20,6 +20,7 @@ constexpr std::array<std::pair<std::string_view, MakeWorkload>, 14> kinds{{
     {"change-voters", make_change_voters},
     {"operate-links", make_operate_links},
     {"reassign", make_reassign},
+    {"share", make_share},
     {"transact", make_transact},
     {"applications", make_applications},
     {"streams", make_streams},
