@@ -169,8 +169,10 @@ void Deliveries::acquire(Claim* claim, Span wanted, std::span<const LogBatch> ba
     const auto first_batch = std::ranges::find(batches, false, &LogBatch::is_aborted);
     const Offset first_record =
         first_batch == batches.end() ? read_end : first_batch->offsets.first;
-    if (claim->is_exact || is_throttled)
-        last = std::min(last, std::max(wanted.last, first_record - 1));
+    const bool is_exact = claim->is_exact || is_throttled;
+    const Offset limit =
+        is_exact ? wanted.last : std::max(wanted.last, start_ + (rules_->window - 1));
+    last = std::min(last, std::max(limit, first_record - 1));
     extend_to(last + 1, saturated(last - wanted.first + 1));
 
     const auto archive = [this](Span offsets) {

@@ -36,7 +36,8 @@ public:
           min_bytes_(std::min<std::int64_t>(message.min_bytes, demand_.bytes)) {}
 
     io::Task<void> run() {
-        select_partitions();
+        // Without room for a byte it waits in no queue.
+        if (demand_.bytes > 0) select_partitions();
         if (const auto earlier = std::exchange(session_->wakeup, demand_.wakeup)) earlier->ring();
         if (min_bytes_ > 1) co_await await_min_bytes();
         const Instant pending_deadline = context_->clock.now() + share_state_patience;
@@ -86,7 +87,7 @@ private:
     // A partition without a leader here ends the wait, so that the client looks for it. One that
     // cannot be read at all does not, unless there is no other.
     bool has_failed() const {
-        if (asked_.empty()) return !session_->partitions.empty();
+        if (asked_.empty()) return demand_.bytes > 0 && !session_->partitions.empty();
         return std::ranges::any_of(asked_,
                                    [](const auto* part) { return !part->supply.outcome.ok(); });
     }

@@ -20,7 +20,8 @@ Status check_share_member_id(std::string_view member) {
 Status check_share_heartbeat(const wire::ShareGroupHeartbeatRequest& request) {
     const auto invalid = [](const char* why) { return Error{ErrorCode::invalid_request, why}; };
     PABAL_TRY(check_share_member_id(request.member_id));
-    if (request.group_id.empty()) return invalid("GroupId can't be empty.");
+    if (request.group_id.find_first_not_of(" \t\r\n") == std::string::npos)
+        return invalid("GroupId can't be empty.");
     if (request.rack_id && request.rack_id->empty()) return invalid("RackId can't be empty.");
     const auto& topics = request.subscribed_topic_names;
     if (request.member_epoch == join_epoch && (!topics || topics->empty()))
