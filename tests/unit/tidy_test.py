@@ -63,6 +63,7 @@ RUNTIME = {
     "controller": {"quorum"},
     "membership": {"controller", "partitions", "quorum"},
     "coordinators": {"partitions", "quorum", "storage"},
+    "shares": {"coordinators", "partitions", "quorum", "storage"},
 }
 PURE = [folder for folder, ring in RINGS.items() if ring in (1, 2)]
 SIMULATED = [folder for folder, ring in RINGS.items() if ring <= 5 and folder != "base"]

@@ -7,30 +7,14 @@
 #include "group/streams/assignor.h"
 #include "metadata/cluster_image.h"
 #include "metadata/record.h"
+#include "tests/unit/metadata/image_with.h"
 
 namespace pabal::group {
 namespace {
 
 using Beat = wire::StreamsGroupHeartbeatRequest;
 using Sizes = std::map<std::string, int>;
-
-std::shared_ptr<metadata::ClusterImage> image_with(const Sizes& topics) {
-    auto image = std::make_shared<metadata::ClusterImage>();
-    Prng random(1);
-    for (const auto& [name, size] : topics) {
-        const wire::TopicRecord topic{name, TopicId(Uuid::random(random))};
-        EXPECT_TRUE(image->replay(metadata::Record(topic), nullptr).ok());
-        for (int index = 0; index < size; ++index) {
-            wire::PartitionRecord partition;
-            partition.topic_id = topic.topic_id;
-            partition.partition_id = PartitionIndex(index);
-            partition.replicas = partition.isr = {BrokerId(0)};
-            EXPECT_TRUE(image->replay(metadata::Record(partition), nullptr).ok());
-        }
-    }
-    image->advance(Offset(10), LeaderEpoch(1), WallTime());
-    return image;
-}
+using metadata::image_with;
 
 std::size_t count_of(const Tasks& tasks, TaskRole role) {
     return std::ranges::count(tasks, role, &Tasks::value_type::second);

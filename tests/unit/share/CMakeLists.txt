@@ -1,0 +1,1 @@
+pabal_unit_tests(share LINKS share metadata record wire base)
