@@ -26,7 +26,15 @@ _GROUPS_SHOWN = 10
 _LOG_LINES_SHOWN = 15
 _REQUESTS_SHOWN = 20
 _HITS_SHOWN = 5
-_ROUTINE = ("ApiVersions", "Metadata", "Fetch", "Heartbeat", "ConsumerGroupHeartbeat")
+_ROUTINE = (
+    "ApiVersions",
+    "Metadata",
+    "Fetch",
+    "ShareFetch",
+    "Heartbeat",
+    "ConsumerGroupHeartbeat",
+    "ShareGroupHeartbeat",
+)
 _RECORDS_SHOWN = 3  # The last ones of each partition.
 _DATA_SHOWN = 100  # Characters of a key or value.
 

@@ -55,6 +55,9 @@ _TOPIC = "UnknownTopicOrPartition TopicAuthorizationFailed"
 _LEADER = f"{_TOPIC} NotLeaderOrFollower KafkaStorage"
 _READER = f"{_LEADER} ReplicaNotAvailable FencedLeaderEpoch UnknownLeaderEpoch"
 _COMMIT = f"{_TOPIC} UnknownTopicId OffsetMetadataTooLarge"
+_SHARE_SESSION = (
+    "ShareSessionNotFound InvalidShareSessionEpoch GroupAuthorizationFailed InvalidRequest"
+)
 _CLUSTER = "ClusterAuthorizationFailed"
 _CONTROLLER = "NotController RequestTimedOut InvalidRequest"
 _ADMIN = f"{_CONTROLLER} {_CLUSTER}"
@@ -184,7 +187,11 @@ _KINDS = [
     RequestKind(15, "DescribeGroups", "group", part_errors=f"{_GROUP} GroupIdNotFound"),
     *(
         RequestKind(key, name, "group", "", f"{_GROUP} GroupIdNotFound TopicAuthorizationFailed")
-        for key, name in ((69, "ConsumerGroupDescribe"), (89, "StreamsGroupDescribe"))
+        for key, name in (
+            (69, "ConsumerGroupDescribe"),
+            (77, "ShareGroupDescribe"),
+            (89, "StreamsGroupDescribe"),
+        )
     ),
     RequestKind(
         42,
@@ -193,6 +200,19 @@ _KINDS = [
         "",
         f"{_GROUP} GroupIdNotFound NonEmptyGroup GroupDeletionFailed",
     ),
+    # Share groups
+    RequestKind(76, "ShareGroupHeartbeat", "group", _HEARTBEAT),
+    RequestKind(78, "ShareFetch", "group", f"{_SHARE_SESSION} ShareSessionLimitReached"),
+    RequestKind(
+        79,
+        "ShareAcknowledge",
+        f"group {_PARTITION}",
+        _SHARE_SESSION,
+        f"{_LEADER} UnknownTopicId InvalidRecordState CoordinatorNotAvailable",
+    ),
+    RequestKind(90, "DescribeShareGroupOffsets", "group", part_errors=_GROUP),
+    RequestKind(91, "AlterShareGroupOffsets", "group", f"{_GROUP} GroupIdNotFound NonEmptyGroup"),
+    RequestKind(92, "DeleteShareGroupOffsets", "group", f"{_GROUP} GroupIdNotFound NonEmptyGroup"),
     # Transactions
     RequestKind(
         22,
@@ -301,6 +321,16 @@ _BETWEEN_NODES = [
         "WriteTxnMarkers",
         "",
         f"{_CLUSTER} NotLeaderOrFollower NotEnoughReplicas RequestTimedOut KafkaStorage",
+    ),
+    *(
+        RequestKind(key, name, "", f"{_CLUSTER} {_COORDINATOR} FencedLeaderEpoch FencedStateEpoch")
+        for key, name in (
+            (83, "InitializeShareGroupState"),
+            (84, "ReadShareGroupState"),
+            (85, "WriteShareGroupState"),
+            (86, "DeleteShareGroupState"),
+            (87, "ReadShareGroupStateSummary"),
+        )
     ),
     RequestKind(52, "Vote", "", _QUORUM),
     RequestKind(53, "BeginQuorumEpoch", "", _QUORUM),
