@@ -37,7 +37,8 @@ FEATURES = {
     "Delegation tokens": "CreateDelegationToken RenewDelegationToken ExpireDelegationToken "
     "DescribeDelegationToken",
     "Client quotas": "DescribeClientQuotas AlterClientQuotas",
-    "Share groups (KIP-932)": "ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge",
+    "Share groups (KIP-932)": "ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge "
+    "DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets",
     "Streams groups (KIP-1071)": "StreamsGroupHeartbeat StreamsGroupDescribe "
     "StreamsGroupTopologyDescriptionUpdate",
     "Moving replicas between log directories": "AlterReplicaLogDirs",
