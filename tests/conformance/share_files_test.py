@@ -33,45 +33,41 @@ def facts(group):
     return normal([found, group.stored(), group.lag(), group.state(1)], {})
 
 
-def reconnect(stack, group, member):
-    group.wire = stack.enter_context(Wire(group.wire.port))
-    member.wire, member.session_epoch = stack.enter_context(Wire(group.wire.port)), 0
+def reconnect(member):
+    member.group.wire.reconnect()
+    member.wire.reconnect()
+    member.session_epoch = 0
 
 
 @pytest.mark.reference
 def test_share_groups_survive_a_migration_from_kafka_to_pabal_and_back(kafka):
-    with kafka.broker(SETTINGS) as broker, ExitStack() as stack:
-        group = ShareGroup(stack.enter_context(Wire(broker.port)), "jobs", partitions=2)
+    with kafka.broker(SETTINGS) as broker, Wire(broker.port) as wire, ExitStack() as stack:
+        group = stack.enter_context(ShareGroup(wire, "jobs", partitions=2))
         group.reset(0, partition=1)
         group.produce(5)
         first = group.joined("first")
-        stack.enter_context(first.wire)
         first.settle(2)
         assert work(first, 0) == [[0, 4, 1]]
         group.produce(5)
         by_kafka = facts(group)
 
         with broker.replaced_by_pabal(SETTINGS):
-            reconnect(stack, group, first)
+            reconnect(first)
             assert facts(group) == by_kafka
             # Another member takes over, so that pabal writes the group's records.
             second = group.joined("second")
-            stack.enter_context(second.wire)
             assert first.leave()["error_code"] == "none"
             second.settle(2)
             assert work(second, 5) == [[1, 1, 2], [4, 4, 2], [5, 9, 1]]
             second.close_session((1, 1, ACCEPT))
-            other = ShareGroup(group.wire, "others")
+            other = stack.enter_context(ShareGroup(wire, "others"))
             other.produce(5)
             other.reset(2)
             by_pabal = facts(group)
 
         broker.start()
-        reconnect(stack, group, second)
+        reconnect(second)
         assert facts(group) == by_pabal
         assert second.beat()["error_code"] == "none"
         assert second.take()[0]["acquired"] == [[4, 4, 3], [6, 6, 2], [9, 9, 2]]
-        other.wire = group.wire
-        newcomer = other.joined("first")
-        stack.enter_context(newcomer.wire)
-        assert newcomer.take()[0]["acquired"] == [[2, 4, 1]]
+        assert other.joined("first").take()[0]["acquired"] == [[2, 4, 1]]

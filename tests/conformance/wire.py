@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import enum
+import functools
 import io
 import select
 import socket
@@ -32,12 +33,18 @@ class Wire:
 
     def __init__(self, port: int, host: str = "127.0.0.1", timeout: float = 30) -> None:
         self.port = port
-        self._socket = socket.create_connection((host, port), timeout)
+        self._connect = functools.partial(socket.create_connection, (host, port), timeout)
+        self._socket = self._connect()
         self._correlation = 0
 
     def close(self) -> None:
         """Closes the connection."""
         self._socket.close()
+
+    def reconnect(self) -> None:
+        """Replaces the connection, as after a restart of the broker."""
+        self.close()
+        self._socket = self._connect()
 
     def __enter__(self) -> Self:
         return self

@@ -1,0 +1,136 @@
+"""What share groups do that the comparison with Kafka leaves out: Kafka is slower there, loses
+records, or would need other settings."""
+
+import pytest
+
+import pabal
+from clients_world import eventually
+from conformance.share_member import ACCEPT, REJECT, RELEASE, ShareGroup
+from conformance.wire import Wire
+
+CONFIG = {
+    "offsets.topic.num.partitions": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "group.share.max.size": 10,
+    "group.share.max.share.sessions": 10,
+    "pabal.shards": 2,
+}
+FOR_EVER = {"max_wait": 3_600_000}
+
+
+@pytest.fixture
+def cluster():
+    with pabal.Cluster(config=CONFIG) as running:
+        yield running
+
+
+@pytest.fixture
+def group(cluster):
+    port = int(cluster.bootstrap_servers.rpartition(":")[2])
+    with Wire(port) as wire, ShareGroup(wire, "jobs") as created:
+        yield created
+
+
+def acquired(partitions):
+    return [each for partition in partitions for each in partition["acquired"]]
+
+
+def waiting(group, name):
+    """Returns a member whose fetch the broker holds."""
+    member = group.joined(name)
+    assert member.fetch() == []
+    member.post_fetch(**FOR_EVER)
+    assert not member.wire.has_answer(within=0.05)
+    return member
+
+
+@pytest.mark.parametrize("cause", ["release", "closed session", "closed connection", "expiry"])
+def test_a_record_that_returns_ends_the_wait_of_another_member(cluster, group, cause):
+    group.produce(1)
+    holder = group.joined("holder")
+    holder.take()
+    other = waiting(group, "other")
+    {
+        "release": lambda: holder.acknowledge((0, 0, RELEASE)),
+        "closed session": holder.close_session,
+        "closed connection": holder.wire.close,
+        "expiry": lambda: cluster.clock.advance(30),
+    }[cause]()
+    assert acquired(other.receive("share_fetch")) == [[0, 0, 2]]
+
+
+def test_a_connection_that_closes_during_a_fetch_releases_its_records(group):
+    group.produce(1)
+    holder = group.joined("holder")
+    holder.take()
+    holder.post_fetch(**FOR_EVER)
+    other = waiting(group, "other")
+    holder.wire.close()
+    assert acquired(other.receive("share_fetch")) == [[0, 0, 2]]
+
+
+def test_an_accept_that_frees_locks_ends_the_wait_of_another_member(group):
+    group.configure({"share.partition.max.record.locks": 100})
+    group.produce(100, 1)
+    holder = group.joined("holder")
+    holder.take()
+    other = waiting(group, "other")
+    holder.acknowledge((0, 99, ACCEPT))
+    assert acquired(other.receive("share_fetch")) == [[100, 100, 1]]
+
+
+def test_the_limit_of_locks_cuts_a_batch(group):
+    group.configure({"share.partition.max.record.locks": 100})
+    group.produce(150)
+    member = group.joined("first")
+    assert acquired(member.take()) == [[0, 99, 1]]
+    assert acquired(member.take((0, 99, ACCEPT))) == [[100, 149, 1]]
+
+
+def test_waiting_members_are_served_in_turn(group):
+    members = [waiting(group, name) for name in "abc"]
+    for offset, member in enumerate(members):
+        group.produce(1)
+        assert acquired(member.receive("share_fetch")) == [[offset, offset, 1]]
+
+
+@pytest.mark.parametrize("reset", ["latest", "by_duration:PT1H"])
+def test_a_group_keeps_its_first_start_offset_when_the_leader_restarts(cluster, group, reset):
+    group.configure({"share.auto.offset.reset": reset})
+    group.produce(2)
+    member = group.joined("first")
+    eventually(lambda: member.fetch() == [] and group.stored()["start_offset"] == 2)
+    group.produce(1)
+    cluster.broker(0).restart()
+    group.wire.reconnect()
+    assert acquired(group.joined("second").take()) == [[2, 2, 1]]
+
+
+def test_a_reset_takes_effect_while_a_former_member_is_still_connected(group):
+    group.produce(3)
+    former = group.joined("former")
+    former.take()
+    former.acknowledge((0, 1, ACCEPT, REJECT))
+    former.leave()
+    assert group.reset(0)["error_code"] == "none"
+    assert acquired(group.joined("next").take()) == [[0, 2, 1]]
+    assert former.acknowledge((2, 2, ACCEPT)) == [{"index": 0, "error": "invalid_record_state"}]
+
+
+def test_a_deleted_group_starts_again(group):
+    group.produce(3)
+    former = group.joined("former")
+    former.take()
+    former.acknowledge((0, 1, ACCEPT))
+    former.leave()
+    (result,) = group.wire.ask("delete_groups", 2, groups_names=[group.id])["results"]
+    assert result["error_code"] == "none"
+    assert acquired(group.joined("next").take()) == [[0, 2, 1]]
+
+
+def test_sessions_are_limited(group):
+    *admitted, last = (group.member(f"member-{number}") for number in range(11))
+    assert [member.fetch(partitions=[]) for member in admitted] == [[]] * 10
+    assert last.fetch(partitions=[]) == "share_session_limit_reached"
+    admitted[0].wire.close()
+    eventually(lambda: last.fetch(partitions=[]) == [])
