@@ -82,14 +82,16 @@ def stored_runs(state):
 class ShareGroup(contextlib.ExitStack):
     """A new group that starts at the earliest offset of a new topic. Leaving ``with`` deletes it.
 
+    The topic is created unless its id is given.
+
     ``names`` maps the random ids to fixed words, as the label "topic ids" of a script wants them.
     """
 
-    def __init__(self, wire, topic, settings=None, *, partitions=1):
+    def __init__(self, wire, topic, settings=None, *, partitions=1, topic_id=None):
         super().__init__()
         self.wire, self.topic, self.partitions = wire, topic, partitions
         self.id = f"{topic}-{uuid.uuid4()}"
-        self.names = create(wire, topic, partitions, **ONE_SEGMENT)
+        self.names = {topic_id: topic} if topic_id else create(wire, topic, partitions, **ONE_SEGMENT)
         (self.topic_id,) = self.names
         self.names[self.id] = "the group"
         settled(wire, "find_coordinator", 2, key=self.id, key_type=0)

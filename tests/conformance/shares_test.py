@@ -4,7 +4,7 @@ records, or would need other settings."""
 import pytest
 
 import pabal
-from clients_world import eventually
+from clients_world import eventually, read
 from conformance.share_member import ACCEPT, REJECT, RELEASE, ShareGroup
 from conformance.wire import Wire
 
@@ -126,6 +126,20 @@ def test_a_deleted_group_starts_again(group):
     (result,) = group.wire.ask("delete_groups", 2, groups_names=[group.id])["results"]
     assert result["error_code"] == "none"
     assert acquired(group.joined("next").take()) == [[0, 2, 1]]
+
+
+def test_the_copy_in_a_dead_letter_keeps_the_headers(cluster, group):
+    cluster.create_topic("dlq.jobs", config={"errors.deadletterqueue.group.enable": True})
+    prefix = "errors.deadletterqueue"
+    group.configure({f"{prefix}.topic.name": "dlq.jobs", f"{prefix}.copy.record.enable": "true"})
+    with cluster.producer() as producer:
+        producer.send("jobs", b"job", headers=[("origin", b"shop")])
+    member = group.joined("first")
+    member.take()
+    member.acknowledge((0, 0, REJECT))
+    with cluster.consumer("dlq.jobs", auto_offset_reset="earliest") as consumer:
+        (letter,) = read(consumer, 1)
+    assert (letter.value, dict(letter.headers)["origin"]) == (b"job", b"shop")
 
 
 def test_sessions_are_limited(group):

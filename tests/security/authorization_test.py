@@ -298,7 +298,7 @@ def test_a_fetch_session_belongs_to_its_principal(nodes: Guarded, ann: Wire) -> 
 
 
 def test_rights_change_within_a_share_session(nodes: Guarded, ann: Wire) -> None:
-    with ShareGroup(nodes.admin, "shared") as group:
+    with ShareGroup(nodes.admin, "shared", topic_id=nodes.create("shared")) as group:
         group.produce(2)
         member = group.joined("sender")
         member.wire.close()

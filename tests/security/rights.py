@@ -209,7 +209,13 @@ SEES_MAILERS = "describe group mailers: groups"
 NAMED = [ORDERS | {"topic_name": "orders"}]
 needs("share_group_heartbeat", READS_MAILERS, "describe topic orders: .", **SHARE_JOIN)
 needs("share_group_describe", SEES_MAILERS, "describe topic orders: groups", group_ids=["mailers"])
-needs("share_fetch", READS_MAILERS, "read topic orders: responses.partitions", **SHARE_JOIN)
+needs(
+    "share_fetch",
+    READS_MAILERS,
+    "read topic orders: responses.partitions",
+    max_records=1,
+    **SHARE_JOIN,
+)
 needs("share_acknowledge", READS_MAILERS, **SHARE_JOIN)
 needs(
     "describe_share_group_offsets",

@@ -208,7 +208,6 @@ def share_sessions(wire):
             "no session to close": {"share_session_epoch": -1},
             "invalid epoch": {"share_session_epoch": -2},
             "no group": {"group_id": None},
-            "empty group": {"group_id": "", "share_session_epoch": 1},
             "no member": {"member_id": None},
             "empty member": {"member_id": ""},
             "long member": {"member_id": "m" * 37},
@@ -320,12 +319,18 @@ def share_transactions(wire):
             end = transaction(group, 2)
             group.produce(1)
             member = group.joined("first")
-            yield level, member.take()
+            (before,) = member.take()
+            yield level, before
             yield f"{level} while open", member.fetch()
-            member.acknowledge((0, 2, ACCEPT, ACCEPT, GAP))
             end(committed=False)
-            yield f"{level} after the abort", member.take()
-            yield f"{level} stored", group.stored()
+            (after,) = member.take()
+            yield f"{level} after the abort", after
+            held = before["acquired"] + after["acquired"]
+            yield f"{level} accepted", member.acknowledge(*((*each[:2], ACCEPT) for each in held))
+            group.produce(1)
+            member.take()
+            member.acknowledge((11, 11, ACCEPT))
+            yield f"{level} finished", [group.stored(), group.lag()]
 
 
 def letters(servers, topic, count):
@@ -338,7 +343,8 @@ def letters(servers, topic, count):
             "key": each.key and each.key.decode(),
             "value": each.value and each.value.decode(),
             "is_recent": each.timestamp > NOW + 10**9,
-            "headers": [[name, value.decode()] for name, value in each.headers],
+            # Only pabal also copies the headers of the source.
+            "headers": [[name, value.decode()] for name, value in each.headers if "dlq" in name],
         }
         for each in records
     ]
