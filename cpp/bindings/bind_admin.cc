@@ -60,6 +60,13 @@ using Voter =
 // Name, lowest version, highest version.
 using Feature = std::tuple<std::string, int, int>;
 using Replicas = std::vector<std::vector<int>>;
+// Topic, partition, offset.
+using NewOffsets = std::vector<std::tuple<std::string, int, std::int64_t>>;
+// Topic, partition, start offset, leader epoch, lag.
+using ShareOffset = std::tuple<std::string, int, std::int64_t, int, std::int64_t>;
+// Why they are unknown, whether they are live, and runs: first and last offset, state and count.
+using Deliveries = std::tuple<std::optional<std::string>, bool,
+                              std::vector<std::tuple<std::int64_t, std::int64_t, int, int>>>;
 
 std::vector<BrokerId> broker_ids(const std::vector<int>& numbers) {
     return {numbers.begin(), numbers.end()};
@@ -122,6 +129,16 @@ std::vector<Feature> features(std::vector<client::FeatureVersions>&& versions) {
 Offsets offsets(const std::vector<client::PartitionOffset>& found) {
     Offsets out;
     for (const auto& one : found) out.emplace_back(one.partition.value(), one.offset.value());
+    return out;
+}
+
+std::vector<client::CommittedOffset> new_offsets(const NewOffsets& offsets) {
+    std::vector<client::CommittedOffset> out;
+    for (const auto& [topic, partition, offset] : offsets) {
+        if (offset < 0)
+            throw py::value_error("an offset is 0 or more, not " + std::to_string(offset));
+        out.push_back({topic, PartitionIndex(partition), Offset(offset)});
+    }
     return out;
 }
 
@@ -448,17 +465,9 @@ public:
         }
         return committed;
     }
-    void commit_offsets(std::string group,
-                        const std::vector<std::tuple<std::string, int, std::int64_t>>& offsets,
-                        double timeout) {
-        std::vector<client::CommittedOffset> requested;
-        for (const auto& [topic, partition, offset] : offsets) {
-            if (offset < 0)
-                throw py::value_error("an offset is 0 or more, not " + std::to_string(offset));
-            requested.push_back({topic, PartitionIndex(partition), Offset(offset)});
-        }
+    void commit_offsets(std::string group, const NewOffsets& offsets, double timeout) {
         auto result = live().ask(&client::Admin::commit_offsets, std::move(group),
-                                 std::move(requested), duration(timeout));
+                                 new_offsets(offsets), duration(timeout));
         check(result);
     }
     void delete_offsets(std::string group, std::string topic, const std::vector<int>& partitions,
@@ -467,6 +476,49 @@ public:
         auto result = live().ask(&client::Admin::delete_offsets, std::move(group), std::move(topic),
                                  std::move(requested), duration(timeout));
         check(result);
+    }
+    std::vector<ShareOffset> share_offsets(std::string group, double timeout) {
+        auto result =
+            live().ask(&client::Admin::share_offsets, std::move(group), duration(timeout));
+        std::vector<ShareOffset> out;
+        for (auto& [place, start, epoch, lag] : value_of(result)) {
+            out.emplace_back(std::move(place.topic), place.partition.value(), start.value(),
+                             epoch.value(), lag);
+        }
+        return out;
+    }
+    void alter_share_offsets(std::string group, const NewOffsets& offsets, double timeout) {
+        auto result = live().ask(&client::Admin::alter_share_offsets, std::move(group),
+                                 new_offsets(offsets), duration(timeout));
+        check(result);
+    }
+    void delete_share_offsets(std::string group, std::string topic, double timeout) {
+        auto result = live().ask(&client::Admin::delete_share_offsets, std::move(group),
+                                 std::move(topic), duration(timeout));
+        check(result);
+    }
+    std::vector<Deliveries> share_deliveries(std::string group,
+                                             const std::vector<ShareOffset>& partitions,
+                                             double timeout) {
+        std::vector<client::ShareOffset> requested;
+        for (const auto& [topic, index, start, epoch, lag] : partitions) {
+            requested.push_back(
+                {{topic, PartitionIndex(index)}, Offset(start), LeaderEpoch(epoch), lag});
+        }
+        auto result = live().ask(&client::Admin::share_deliveries, std::move(group),
+                                 std::move(requested), duration(timeout));
+        std::vector<Deliveries> out;
+        for (const auto& one : value_of(result)) {
+            auto& [failure, is_live, runs] = out.emplace_back();
+            if (!one.ok()) {
+                failure = one.error().message;
+                continue;
+            }
+            is_live = one->is_live;
+            for (const auto& [first, last, state, count] : one->runs)
+                runs.emplace_back(first.value(), last.value(), state, count);
+        }
+        return out;
     }
     void delete_group(std::string id, double timeout) {
         auto result = live().ask(&client::Admin::delete_group, std::move(id), duration(timeout));
@@ -585,6 +637,14 @@ void bind_admin(py::module_& module) {
              py::arg("timeout") = patience)
         .def("delete_offsets", &Admin::delete_offsets, py::arg("group"), py::arg("topic"),
              py::arg("partitions"), py::arg("timeout") = patience)
+        .def("share_offsets", &Admin::share_offsets, py::arg("group"),
+             py::arg("timeout") = patience)
+        .def("alter_share_offsets", &Admin::alter_share_offsets, py::arg("group"),
+             py::arg("offsets"), py::arg("timeout") = patience)
+        .def("delete_share_offsets", &Admin::delete_share_offsets, py::arg("group"),
+             py::arg("topic"), py::arg("timeout") = patience)
+        .def("share_deliveries", &Admin::share_deliveries, py::arg("group"), py::arg("partitions"),
+             py::arg("timeout") = patience)
         .def("delete_group", &Admin::delete_group, py::arg("id"), py::arg("timeout") = patience)
         .def("describe_topics", &Admin::describe_topics, py::arg("timeout") = patience)
         .def("quorum", &Admin::quorum, py::arg("timeout") = patience)

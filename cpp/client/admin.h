@@ -119,6 +119,18 @@ public:
     // topic.
     io::Task<Status> delete_offsets(std::string group, std::string topic,
                                     std::vector<PartitionIndex> partitions, Duration timeout);
+    // The same three calls for a share group, whose offsets are start offsets (KIP-932). The first
+    // returns nothing for other groups, the second creates the group, and the third applies to all
+    // partitions of the topic. Errors: group_id_not_found; non_empty_group while it has members.
+    io::Task<Result<std::vector<ShareOffset>>> share_offsets(std::string group, Duration timeout);
+    io::Task<Status> alter_share_offsets(std::string group, std::vector<CommittedOffset> offsets,
+                                         Duration timeout);
+    io::Task<Status> delete_share_offsets(std::string group, std::string topic, Duration timeout);
+    // Returns a result for each of `partitions`, in order: from its leader if that is a pabal
+    // broker, otherwise from its share coordinator. Needs CLUSTER_ACTION, and to recognize pabal
+    // DESCRIBE_CONFIGS on the cluster.
+    io::Task<Result<std::vector<Result<Deliveries>>>> share_deliveries(
+        std::string group, std::vector<ShareOffset> partitions, Duration timeout);
     // Errors: group_id_not_found; non_empty_group while it has members.
     io::Task<Status> delete_group(std::string id, Duration timeout);
     io::Task<Result<QuorumDescription>> describe_quorum(Duration timeout);
@@ -210,6 +222,8 @@ private:
     io::Task<Result<GroupDescription>> describe_consumer_group(std::string id, BrokerId coordinator,
                                                                Instant deadline);
     io::Task<Result<BrokerId>> find_coordinator(std::string group, Instant deadline);
+    // Returns true if the broker has a setting that Kafka lacks, and this user may read it.
+    io::Task<bool> is_pabal(BrokerId broker, Instant deadline);
     void learn(BrokerId broker, std::string host, std::int32_t port);
 
     const io::Ports* ports_;

@@ -87,6 +87,13 @@ ErrorCode first_error(const Results& results) {
 Status status_of(ErrorCode code, const std::optional<std::string>& message,
                  std::string_view operation, const std::string& name = "");
 
+// The request needed the right to `operation` on the group.
+Error group_error(ErrorCode code, const std::string& group, std::string_view operation);
+
+inline bool needs_new_coordinator(ErrorCode code) {
+    return coordinator_is_moving(code) || is_unreachable(code);
+}
+
 inline Error missing_in_response(const std::string& name) {
     return {ErrorCode::invalid_request, "the broker's response does not mention " + name};
 }
@@ -176,6 +183,23 @@ io::Task<Result<Response>> Admin::call_controller(Request request, CodeOf code_o
         if (repeated.ok() || !is_unreachable(repeated.error().code)) response = std::move(repeated);
     }
     co_return response;
+}
+
+template <class Response, class Request, class CodeOf>
+io::Task<Result<Response>> Admin::call_coordinator(std::string group, Request request,
+                                                   CodeOf code_of, Instant deadline) {
+    Retries retries(clock_, deadline);
+    for (;;) {
+        std::string group_copy = group;
+        auto coordinator = co_await find_coordinator(std::move(group_copy), deadline);
+        if (!coordinator.ok()) co_return coordinator.error();
+        const BrokerId broker = *coordinator;
+        Request next = request;
+        auto response = co_await call_at<Response>(broker, std::move(next), deadline);
+        const ErrorCode code = response.ok() ? code_of(*response) : response.error().code;
+        if (!needs_new_coordinator(code) || !retries.remain()) co_return response;
+        co_await retries.pause();
+    }
 }
 
 template <class Response, class Request>

@@ -15,13 +15,14 @@
 #include "wire/list_groups.h"
 #include "wire/offset_commit.h"
 #include "wire/offset_delete.h"
+#include "wire/share_group_describe.h"
 #include "wire/streams_group_describe.h"
 
 namespace pabal::client {
 namespace {
 
-std::vector<NamedPartition> partitions_in(
-    const wire::ConsumerGroupDescribeResponse::Assignment& assignment) {
+template <class Assignment>
+std::vector<NamedPartition> partitions_in(const Assignment& assignment) {
     std::vector<NamedPartition> partitions;
     for (const auto& topic : assignment.topic_partitions) {
         for (const PartitionIndex partition : topic.partitions) {
@@ -53,7 +54,7 @@ std::vector<NamedPartition> partitions_in(
     return partitions;
 }
 
-// Reads what the descriptions of consumer groups and streams groups have in common. `complete` adds
+// Reads what the descriptions of consumer, streams and share groups have in common. `complete` adds
 // the rest of each member.
 template <class Response, class Complete>
 Result<GroupDescription> group_in(Result<Response> response, const std::string& id,
@@ -77,7 +78,6 @@ Result<GroupDescription> group_in(Result<Response> response, const std::string& 
     for (auto& member : described.members) {
         auto& one = group.members.emplace_back();
         one.id = std::move(member.member_id);
-        one.instance_id = std::move(member.instance_id);
         one.client_id = std::move(member.client_id);
         one.host = std::move(member.client_host);
         one.epoch = member.member_epoch;
@@ -89,6 +89,7 @@ Result<GroupDescription> group_in(Result<Response> response, const std::string& 
 Result<GroupDescription> consumer_group_in(Result<wire::ConsumerGroupDescribeResponse> response,
                                            const std::string& id, BrokerId coordinator) {
     const auto complete = [](const auto&, const auto& member, auto* out) {
+        out->instance_id = member.instance_id;
         out->assignment = partitions_in(member.assignment);
         out->target_assignment = partitions_in(member.target_assignment);
         out->uses_classic_protocol = member.member_type == 0;
@@ -99,10 +100,25 @@ Result<GroupDescription> consumer_group_in(Result<wire::ConsumerGroupDescribeRes
 Result<GroupDescription> streams_group_in(Result<wire::StreamsGroupDescribeResponse> response,
                                           const std::string& id, BrokerId coordinator) {
     const auto complete = [](const auto& group, const auto& member, auto* out) {
+        out->instance_id = member.instance_id;
         out->assignment = partitions_in(member.assignment, group.topology);
         out->target_assignment = partitions_in(member.target_assignment, group.topology);
     };
     return group_in(std::move(response), id, "streams", coordinator, complete);
+}
+
+Result<GroupDescription> share_group_in(Result<wire::ShareGroupDescribeResponse> response,
+                                        const std::string& id, BrokerId coordinator) {
+    const auto complete = [](const auto&, const auto& member, auto* out) {
+        out->assignment = out->target_assignment = partitions_in(member.assignment);
+    };
+    return group_in(std::move(response), id, "share", coordinator, complete);
+}
+
+// Returns true if the group is not of the type that was asked for, or the broker lacks that type.
+bool is_of_other_type(const Result<GroupDescription>& group) {
+    return !group.ok() && (group.error().code == ErrorCode::group_id_not_found ||
+                           group.error().code == ErrorCode::unsupported_version);
 }
 
 // Returns the brokers whose partitions of this topic have no leader.
@@ -115,19 +131,14 @@ std::set<BrokerId> replicas_without_leader(const TopicDescription& topic) {
     return brokers;
 }
 
-bool needs_new_coordinator(ErrorCode code) {
-    return coordinator_is_moving(code) || is_unreachable(code);
-}
+}  // namespace
 
-// The request needed the right to `operation` on the group.
 Error group_error(ErrorCode code, const std::string& group, std::string_view operation) {
     if (auto refusal = not_authorized(code, operation, group)) return *refusal;
     if (code == ErrorCode::group_id_not_found) return {code, "there is no group " + group};
     if (code == ErrorCode::non_empty_group) return {code, "group " + group + " still has members"};
     return {code, "group " + group + ": " + std::string(error_message(code))};
 }
-
-}  // namespace
 
 io::Task<Result<Gathered<GroupListing>>> Admin::list_groups(Duration timeout) {
     const Instant deadline = clock_->now() + timeout;
@@ -181,23 +192,6 @@ io::Task<Result<BrokerId>> Admin::find_coordinator(std::string group, Instant de
     }
 }
 
-template <class Response, class Request, class CodeOf>
-io::Task<Result<Response>> Admin::call_coordinator(std::string group, Request request,
-                                                   CodeOf code_of, Instant deadline) {
-    Retries retries(clock_, deadline);
-    for (;;) {
-        std::string group_copy = group;
-        auto coordinator = co_await find_coordinator(std::move(group_copy), deadline);
-        if (!coordinator.ok()) co_return coordinator.error();
-        const BrokerId broker = *coordinator;
-        Request next = request;
-        auto response = co_await call_at<Response>(broker, std::move(next), deadline);
-        const ErrorCode code = response.ok() ? code_of(*response) : response.error().code;
-        if (!needs_new_coordinator(code) || !retries.remain()) co_return response;
-        co_await retries.pause();
-    }
-}
-
 io::Task<Result<GroupDescription>> Admin::describe_group(std::string id, Duration timeout) {
     const Instant deadline = clock_->now() + timeout;
     Retries retries(clock_, deadline);
@@ -213,12 +207,19 @@ io::Task<Result<GroupDescription>> Admin::describe_group(std::string id, Duratio
         if (code == ErrorCode::group_id_not_found) {
             group = id;
             auto consumer = co_await describe_consumer_group(std::move(group), broker, deadline);
-            if (!consumer.ok() && consumer.error().code == ErrorCode::group_id_not_found) {
+            if (is_of_other_type(consumer)) {
                 wire::StreamsGroupDescribeRequest request;
                 request.group_ids.push_back(id);
                 auto response = co_await call_at<wire::StreamsGroupDescribeResponse>(
                     broker, std::move(request), deadline);
                 consumer = streams_group_in(std::move(response), id, broker);
+            }
+            if (is_of_other_type(consumer)) {
+                wire::ShareGroupDescribeRequest request;
+                request.group_ids.push_back(id);
+                auto response = co_await call_at<wire::ShareGroupDescribeResponse>(
+                    broker, std::move(request), deadline);
+                consumer = share_group_in(std::move(response), id, broker);
             }
             if (consumer.ok()) co_return consumer;
             code = consumer.error().code;

@@ -88,7 +88,7 @@ struct PartitionOffset {
 
 struct GroupListing {
     std::string id;
-    std::string type;  // "classic" or "consumer"; empty from a broker before KIP-848.
+    std::string type;  // As in GroupDescription; empty from a broker before KIP-848.
     std::string protocol_type;
     std::string state;  // Empty from a broker before KIP-518.
 };
@@ -107,7 +107,7 @@ struct GroupMember {
 
 struct GroupDescription {
     std::string id;
-    std::string type;  // "classic" or "consumer" (KIP-848).
+    std::string type;  // "classic", "consumer" (KIP-848), "share" (KIP-932) or "streams".
     std::string state;
     std::string protocol_type;
     std::string assignor;            // Empty if there is none.
@@ -122,6 +122,29 @@ struct CommittedOffset {
     PartitionIndex partition;
     Offset offset;
     LeaderEpoch leader_epoch = no_leader_epoch;
+};
+
+// The position of a share group in a partition (KIP-932).
+struct ShareOffset {
+    NamedPartition partition;
+    Offset start_offset;  // All earlier records are finished; -1 before the group's first fetch.
+    LeaderEpoch leader_epoch = no_leader_epoch;
+    std::int64_t lag = -1;  // The records that are not finished; -1 if unknown (KIP-1226).
+};
+
+// Consecutive records of a share partition with the same state and delivery count.
+struct DeliveryRun {
+    Offset first_offset;
+    Offset last_offset;
+    std::int8_t state = 0;  // 0 available, 1 acquired, 2 acknowledged, 3 archiving, 4 archived.
+    std::int16_t delivery_count = 0;
+};
+
+// The records of a share partition that were delivered, from its start offset on.
+struct Deliveries {
+    // False if the runs are those that the share coordinator has stored. They lack acquisitions.
+    bool is_live = false;
+    std::vector<DeliveryRun> runs;
 };
 
 // A listener of a voter in the metadata quorum.

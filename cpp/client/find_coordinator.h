@@ -12,7 +12,7 @@
 
 namespace pabal::client {
 
-enum class CoordinatorKind : std::int8_t { group = 0, transaction = 1 };
+enum class CoordinatorKind : std::int8_t { group = 0, transaction = 1, share = 2 };
 
 struct FindCoordinator : wire::FindCoordinatorRequest {
     std::string coordinator_key;

@@ -58,6 +58,7 @@ from pabal.descriptions import (
 )
 from pabal.duration import Duration
 from pabal.group import Group, describe_group
+from pabal.group_offsets import delete_offsets, read_offsets, write_offsets
 from pabal.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation, property_texts
 from pabal.reset import Place
 
@@ -523,7 +524,7 @@ class Admin(SecurityAdmin):
     def list_group_offsets(
         self, group_id: str, *, timeout: Duration | None = None
     ) -> dict[TopicPartition, int]:
-        """Return the committed offsets of a group.
+        """Return the committed offsets of a group, or the start offsets of a share group.
 
         Examples
         --------
@@ -532,8 +533,8 @@ class Admin(SecurityAdmin):
         """
         return {
             TopicPartition(topic, partition): committed
-            for topic, partition, committed in self._core.committed_offsets(
-                text(group_id, "group_id"), self._limit(timeout)
+            for topic, partition, committed in read_offsets(
+                self._core, text(group_id, "group_id"), self._limit(timeout)
             )
             if committed >= 0
         }
@@ -543,9 +544,12 @@ class Admin(SecurityAdmin):
         group_id: str,
         offsets: Mapping[Partition, int],
         *,
+        share: bool = False,
         timeout: Duration | None = None,
     ) -> None:
-        """Commit offsets for a group without members.
+        """Commit offsets for a group without members, or set the start offsets of a share group.
+
+        A group that does not exist is created; with ``share``, as a share group.
 
         Raises
         ------
@@ -560,10 +564,12 @@ class Admin(SecurityAdmin):
         {TopicPartition(topic='orders', partition=0): 7}
         """
         given = mapping_of(offsets, "offsets by partition")
-        self._core.commit_offsets(
+        write_offsets(
+            self._core,
             text(group_id, "group_id"),
             [(*topic_partition(partition), offset(new)) for partition, new in given.items()],
             self._limit(timeout),
+            share=flag(share, "share"),
         )
 
     def reset_group_offsets(
@@ -573,6 +579,7 @@ class Admin(SecurityAdmin):
         to: Place,
         partitions: Iterable[int] | None = None,
         dry_run: bool = False,
+        share: bool = False,
         timeout: Duration | None = None,
     ) -> dict[TopicPartition, int]:
         """Move a group to another position, as `Group.reset` does, and return the new offsets.
@@ -588,6 +595,7 @@ class Admin(SecurityAdmin):
             to=to,
             partitions=partitions,
             dry_run=dry_run,
+            share=share,
             timeout=self._limit(timeout),
         )
         return {TopicPartition(*partition): at for partition, at in new.items()}
@@ -601,10 +609,14 @@ class Admin(SecurityAdmin):
     ) -> None:
         """Delete a group's committed offsets of these partitions.
 
+        The start offsets of a share group can only be deleted for whole topics.
+
         Raises
         ------
         pabal.errors.GroupSubscribedToTopicError
             If members of the group read the topic.
+        pabal.errors.NonEmptyGroupError
+            If a share group has members.
         pabal.errors.GroupIdNotFoundError
             If there is no such group.
 
@@ -615,8 +627,7 @@ class Admin(SecurityAdmin):
         >>> admin.delete_group_offsets("kitchen", [("orders", 0)])
         """
         limit = self._limit(timeout)
-        for topic, indexes in _by_topic(partitions).items():
-            self._core.delete_offsets(text(group_id, "group_id"), topic, indexes, limit)
+        delete_offsets(self._core, text(group_id, "group_id"), _by_topic(partitions), limit)
 
     def create_link(
         self,

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from pabal import _core, errors, real_time
+from pabal.descriptions import GroupDescription, GroupMember
 from pabal.record_codec import Cursor, Malformed, decode, encode
 from pabal.record_layouts import APIS
 
 Message = dict[str, Any]
 
 _PAUSE_SECONDS = 0.05
+_LEAVE_EPOCH = -1
+_HEARTBEATS = {"share": "ShareGroupHeartbeat", "streams": "StreamsGroupHeartbeat"}
 
 
 class _Api(NamedTuple):
@@ -36,6 +39,7 @@ _APIS = {
     "IncrementalAlterConfigs": _Api("changing single settings", "2.3"),
     "LeaveGroup": _Api("removing members", "2.4", lowest_version=3),
     "InitProducerId": _Api("fencing producers", "0.11"),
+    "ShareGroupHeartbeat": _Api("share groups", "4.1"),
     "StreamsGroupHeartbeat": _Api("streams groups", "4.1"),
     "StreamsGroupDescribe": _Api("streams groups", "4.1"),
     "ListTransactions": _Api("listing transactions by their age", "3.8", lowest_version=1),
@@ -78,6 +82,15 @@ def send(admin: _core.Admin, name: str, request: Mapping[str, Any], seconds: flo
         to_controller = True  # Brokers with ZooKeeper do not forward requests.
     assert error is not None
     raise error
+
+
+def removals(group: GroupDescription, members: Sequence[GroupMember]) -> list[tuple[str, Message]]:
+    """Return the requests to a group's coordinator that remove these members, with their APIs."""
+    if api := _HEARTBEATS.get(group.type):  # LeaveGroup does not apply to these groups.
+        leave = {"groupId": group.id, "memberEpoch": _LEAVE_EPOCH}
+        return [(api, leave | {"memberId": one.id}) for one in members]
+    ids = [{"memberId": one.id, "groupInstanceId": one.instance_id} for one in members]
+    return [("LeaveGroup", {"groupId": group.id, "members": ids})] if ids else []
 
 
 def _errors_in(message: Message) -> Iterator[errors.KafkaError]:

@@ -31,6 +31,7 @@ __all__ = [
     "Quota",
     "Reassignment",
     "ReplicaSize",
+    "SharePartition",
     "TopicDescription",
     "TopicPartition",
 ]
@@ -215,6 +216,42 @@ class GroupPartition:
 
 
 @dataclass(frozen=True)
+class SharePartition(GroupPartition):
+    """The position of a share group in one partition, and the records that it is working on.
+
+    ``committed`` is the start offset, before which all records are finished; it is None until the
+    group has fetched from the partition. ``member`` is the first of ``members``.
+
+    Attributes
+    ----------
+    members : tuple of GroupMember
+        The members that take records from the partition now.
+    unfinished : int or None
+        The records that are neither accepted nor archived, which is the ``lag``.
+    in_flight : int or None
+        The records that members hold now.
+    retrying : int or None
+        The records that were delivered and wait for another try.
+    tries : int or None
+        The highest delivery count of those two kinds of records.
+    note : str
+        Why one of the last three figures is None although there is a start offset.
+    """
+
+    members: tuple[GroupMember, ...]
+    unfinished: int | None
+    in_flight: int | None = None
+    retrying: int | None = None
+    tries: int | None = None
+    note: str = ""
+
+    @property
+    def lag(self) -> int | None:
+        """The records that are not finished; None without a start offset, or before Kafka 4.2."""
+        return self.unfinished
+
+
+@dataclass(frozen=True)
 class GroupListing:
     """An entry in the list of groups.
 
@@ -223,7 +260,8 @@ class GroupListing:
     id : str
         The ``group.id``.
     type : str
-        ``"classic"``, ``"consumer"`` (KIP-848) or ``"streams"`` (KIP-1071); empty from old brokers.
+        ``"classic"``, ``"consumer"`` (KIP-848), ``"share"`` (KIP-932) or ``"streams"`` (KIP-1071);
+        empty from old brokers.
     protocol_type : str
         The kind of the members: ``"consumer"``, ``"connect"``...
     state : str

@@ -7,21 +7,25 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from pabal.arguments import INT32, LOG_END, Connected, flag, items, text, whole
-from pabal.descriptions import GroupDescription, GroupMember, GroupPartition
+from pabal.descriptions import GroupDescription, GroupMember, GroupPartition, SharePartition
 from pabal.display import html_table
 from pabal.duration import Duration, seconds
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
+from pabal.group_offsets import read_offsets, write_offsets
 from pabal.plurals import counted
 from pabal.reset import Place, new_offsets
+from pabal.share_progress import SHARE_COLUMNS, share_partitions, share_row, share_text
 
 if TYPE_CHECKING:
     from pabal import _core
 
-__all__ = ["Group", "GroupMember", "GroupPartition"]
+__all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
 
 
 class Group(Connected):
     """A consumer group. Each property asks the group's coordinator when it is read.
+
+    It may also be a share group, whose start offsets take the place of committed offsets.
 
     Examples
     --------
@@ -44,7 +48,7 @@ class Group(Connected):
 
     @property
     def type(self) -> str:
-        """``"classic"``, ``"consumer"`` (KIP-848) or ``"streams"`` (KIP-1071)."""
+        """``"classic"``, ``"consumer"`` (KIP-848), ``"share"`` or ``"streams"`` (KIP-1071)."""
         return self._description().type
 
     @property
@@ -52,7 +56,7 @@ class Group(Connected):
         """The state as Kafka names it.
 
         A classic group is Empty, PreparingRebalance, CompletingRebalance or Stable; a consumer
-        group is Empty, Assigning, Reconciling or Stable.
+        group is Empty, Assigning, Reconciling or Stable; a share group is Empty or Stable.
 
         Raises
         ------
@@ -88,13 +92,20 @@ class Group(Connected):
         return self._description().members
 
     def partitions(self, *, timeout: Duration = 30.0) -> tuple[GroupPartition, ...]:
-        """Return every partition that a member reads or that has a committed offset."""
+        """Return every partition that a member reads or that has a committed offset.
+
+        For a share group each is a `SharePartition`, with the records in flight and their tries.
+        """
         limit = seconds(timeout, "timeout")
-        readers = {
-            partition: member
-            for member in self._description(limit).members
-            for partition in member.assignment
-        }
+        group = self._description(limit)
+        if group.type == "share":
+            return share_partitions(self._admin(), group, limit)
+        return self._committed_partitions(group, limit)
+
+    def _committed_partitions(
+        self, group: GroupDescription, limit: float
+    ) -> tuple[GroupPartition, ...]:
+        readers = {partition: member for member in group.members for partition in member.assignment}
         admin = self._admin()
         committed = {
             (topic, partition): offset
@@ -122,7 +133,10 @@ class Group(Connected):
     @property
     def lag(self) -> int:
         """The sum of the lags of all partitions with a committed offset."""
-        return sum(partition.lag or 0 for partition in self.partitions())
+        group = self._description()
+        if group.type == "share":
+            return sum(max(lag, 0) for *_, lag in self._admin().share_offsets(self._id))
+        return sum(partition.lag or 0 for partition in self._committed_partitions(group, 30.0))
 
     def reset(
         self,
@@ -130,6 +144,7 @@ class Group(Connected):
         to: Place,
         partitions: Iterable[int] | None = None,
         dry_run: bool = False,
+        share: bool = False,
         timeout: Duration = 30.0,
     ) -> dict[tuple[str, int], int]:
         """Commit another position for a group without members.
@@ -146,6 +161,9 @@ class Group(Connected):
             The partitions of each topic; by default all.
         dry_run : bool
             Only return the new offsets.
+        share : bool
+            Create a share group if the group does not exist. A share group forgets which records
+            after the new position were finished, and their delivery counts.
 
         Returns
         -------
@@ -166,7 +184,7 @@ class Group(Connected):
         limit = seconds(timeout, "timeout")
         admin = self._admin()
         committed: dict[str, dict[int, int]] = {}
-        for topic, partition, offset in admin.committed_offsets(self._id, limit):
+        for topic, partition, offset in read_offsets(admin, self._id, limit):
             committed.setdefault(topic, {})[partition] = offset
         chosen = (
             None
@@ -183,11 +201,8 @@ class Group(Connected):
             )
             places.update({(topic, partition): at for partition, at in offsets.items()})
         if not flag(dry_run, "dry_run"):
-            admin.commit_offsets(
-                self._id,
-                [(topic, partition, at) for (topic, partition), at in places.items()],
-                limit,
-            )
+            new = [(topic, partition, at) for (topic, partition), at in places.items()]
+            write_offsets(admin, self._id, new, limit, share=flag(share, "share"))
         return places
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
@@ -212,6 +227,9 @@ class Group(Connected):
             f"group {group.id}: {group.state}{chosen}, {count}, coordinator {group.coordinator}"
         ]
         for partition in self.partitions(timeout=limit):
+            if isinstance(partition, SharePartition):
+                lines.append(f"  {partition.topic}-{partition.partition}: {share_text(partition)}")
+                continue
             who = f", read by {partition.member.client_id}" if partition.member else ""
             if partition.committed is None:
                 where = f"no committed offset, log end {partition.end}"
@@ -228,13 +246,15 @@ class Group(Connected):
 
     def _repr_html_(self) -> str:
         try:
-            state = self._description(1).state
+            group = self._description(1)
             partitions = self.partitions(timeout=1)
         except (PabalError, RuntimeError) as error:
             # Notebooks show the group even if the cluster is down.
             return f"<b>{html.escape(self._id)}</b>: {html.escape(str(error))}"
+        if shared := [one for one in partitions if isinstance(one, SharePartition)]:
+            return html_table(f"{self._id} ({group.state})", SHARE_COLUMNS, map(share_row, shared))
         return html_table(
-            f"{self._id} ({state})",
+            f"{self._id} ({group.state})",
             ("topic", "partition", "committed", "end", "lag", "member"),
             [
                 (

@@ -134,7 +134,7 @@ class ClusterClients(ClusterLogins):
             self._services = [service for service in self._services if service in keep]
 
     def group(self, group_id: str) -> Group:
-        """The consumer group with this id, which need not exist yet.
+        """The consumer group or share group with this id, which need not exist yet.
 
         Examples
         --------

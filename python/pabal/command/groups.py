@@ -1,4 +1,4 @@
-"""``pabal group``: lists, describes, resets and deletes consumer groups."""
+"""``pabal group``: lists, describes, resets and deletes consumer groups and share groups."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ from pabal.command.terminal import (
     print_table,
     printable,
 )
+from pabal.descriptions import GroupPartition, SharePartition
 from pabal.errors import PabalError
 from pabal.group import Group, describe_group
 from pabal.reset import parse_place
+from pabal.share_progress import SHARE_COLUMNS
 
 __all__ = ["add_options", "topic_partitions"]
 
@@ -50,6 +52,9 @@ def add_options(parser: CommandParser) -> None:
         "2026-11-21T10:00:00Z, or a duration before now like PT1H",
     )
     reset.add_argument("--dry-run", action="store_true", help="only print the new offsets")
+    reset.add_argument(
+        "--share", action="store_true", help="create a share group if the group does not exist"
+    )
 
     delete = parser.add_request("delete", "delete groups and their committed offsets", _delete)
     delete.add_argument("names", nargs="+", metavar="GROUP")
@@ -98,17 +103,26 @@ def _description(admin: _core.Admin, name: str, timeout: float) -> dict[str, Any
             {"id": member.id, "client_id": member.client_id, "host": member.host}
             for member in described.members
         ],
-        "partitions": [
-            {
-                "topic": one.topic,
-                "partition": one.partition,
-                "committed": one.committed,
-                "log_end_offset": one.end,
-                "lag": one.lag,
-                "member": one.member.id if one.member else None,
-            }
-            for one in group.partitions(timeout=timeout)
-        ],
+        "partitions": [_partition(one) for one in group.partitions(timeout=timeout)],
+    }
+
+
+def _partition(one: GroupPartition) -> dict[str, Any]:
+    position = {
+        "topic": one.topic,
+        "partition": one.partition,
+        "committed": one.committed,
+        "log_end_offset": one.end,
+        "lag": one.lag,
+    }
+    if not isinstance(one, SharePartition):
+        return position | {"member": one.member.id if one.member else None}
+    return position | {
+        "in_flight": one.in_flight,
+        "retrying": one.retrying,
+        "tries": one.tries,
+        "members": [member.id for member in one.members],
+        "note": one.note or None,
     }
 
 
@@ -117,7 +131,9 @@ def _print_description(group: dict[str, Any]) -> None:
     title = f"{group['id']}  {group['state']}{assignor}, coordinator {group['coordinator']}"
     print(coloured(printable(title), "bold"))
     partitions = group["partitions"]
-    if partitions:
+    if partitions and group["type"] == "share":
+        _print_share_partitions(partitions)
+    elif partitions:
         print_table(
             ("TOPIC", "PARTITION", "COMMITTED", "LOG END", "LAG", "MEMBER"),
             [
@@ -126,6 +142,20 @@ def _print_description(group: dict[str, Any]) -> None:
             ],
             [("", "", "", "", "yellow" if row["lag"] else "", "") for row in partitions],
         )
+
+
+def _print_share_partitions(partitions: list[dict[str, Any]]) -> None:
+    rows = [(*figures, len(members)) for *figures, members, _ in map(dict.values, partitions)]
+    print_table(
+        [name.upper() for name in SHARE_COLUMNS],
+        [["–" if cell is None else str(cell) for cell in row] for row in rows],
+        [
+            ["yellow" if cell and name in {"lag", "retrying"} else "" for name, cell in named]
+            for named in (zip(SHARE_COLUMNS, row, strict=True) for row in rows)
+        ],
+    )
+    for note in dict.fromkeys(row["note"] for row in partitions if row["note"]):
+        print(printable(f"note: {note}"))
 
 
 def _reset(options: Namespace) -> int:
@@ -142,11 +172,14 @@ def _reset(options: Namespace) -> int:
                         to=to,
                         partitions=partitions,
                         dry_run=options.dry_run,
+                        share=options.share,
                         timeout=options.timeout,
                     )
                 offsets.update(new)
             if not topics:
-                offsets = group.reset(to=to, dry_run=options.dry_run, timeout=options.timeout)
+                offsets = group.reset(
+                    to=to, dry_run=options.dry_run, share=options.share, timeout=options.timeout
+                )
                 if not offsets:
                     with nearest_group(admin, options.name, options.timeout):
                         admin.describe_group(options.name, options.timeout)

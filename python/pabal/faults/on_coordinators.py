@@ -21,7 +21,6 @@ from pabal.real_time import attempts, monotonic, time_until
 __all__ = ["CoordinatorFaults"]
 
 _GROUPS, _TRANSACTIONS = "__consumer_offsets", "__transaction_state"
-_LEAVE_EPOCH = -1
 
 
 class CoordinatorFaults(FaultTarget):
@@ -36,7 +35,7 @@ class CoordinatorFaults(FaultTarget):
         Raises
         ------
         ValueError
-            If the group has no members, or is a streams group (KIP-1071).
+            If the group has no members, or is a share group or a streams group (KIP-1071).
 
         Examples
         --------
@@ -47,8 +46,8 @@ class CoordinatorFaults(FaultTarget):
         """
         deadline = monotonic() + seconds(timeout, "timeout")
         for found in self._groups(group, deadline):
-            if found.type == "streams":
-                raise ValueError(f"cannot rebalance the streams group {found.id}: use expel()")
+            if found.type in ("share", "streams"):
+                raise ValueError(f"cannot rebalance the {found.type} group {found.id}: use expel()")
             call, row = call_text("rebalance", found.id), {"group": found.id}
             if not self._table.carry_out("rebalance", call, row, time_until(deadline)):
                 raise ValueError(f"group {found.id} has lost its members or its coordinator")
@@ -76,19 +75,16 @@ class CoordinatorFaults(FaultTarget):
         ...     cluster.expel("kitchen")
         1
         """
+        from pabal.admin_requests import removals  # Slow to import.
+
         deadline = monotonic() + seconds(timeout, "timeout")
         wanted, groups = pattern(client_id, "client_id"), self._groups(group, deadline)
         count = 0
         for found in groups:
             members = [one for one in found.members if is_selected(one.client_id, by=wanted)]
             count += len(members)
-            if members and found.type != "streams":
-                ids = [{"memberId": one.id, "groupInstanceId": one.instance_id} for one in members]
-                request = {"groupId": found.id, "members": ids}
-                self._send(found.coordinator, "LeaveGroup", request, deadline)
-            for one in members if found.type == "streams" else ():
-                leave = {"groupId": found.id, "memberId": one.id, "memberEpoch": _LEAVE_EPOCH}
-                self._send(found.coordinator, "StreamsGroupHeartbeat", leave, deadline)
+            for api, request in removals(found, members):
+                self._send(found.coordinator, api, request, deadline)
         if not count:
             known = sorted({one.client_id for found in groups for one in found.members})
             raise ValueError(

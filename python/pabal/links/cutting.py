@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError
+from pabal.group_offsets import read_offsets
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.survey import Survey, name_of, survey
@@ -109,9 +110,9 @@ def rewinds(
     starts = {partition: cut.start for partition, cut in cuts.items() if cut.start < cut.end}
     found: dict[str, list[tuple[str, int, int]]] = {}
     running = []
-    for group, _, _, state in session.admin.list_groups(session.left) if starts else ():
+    for group, kind, _, state in session.admin.list_groups(session.left) if starts else ():
         try:
-            committed = session.admin.committed_offsets(group, session.left)
+            committed = read_offsets(session.admin, group, session.left)
             members = (
                 [] if state == "Empty" else session.admin.describe_group(group, session.left)[-1]
             )
@@ -121,8 +122,13 @@ def rewinds(
         assigned = {TopicPartition(*one) for member in members for one in member[-1]}
         if members and starts.keys() & (offsets.keys() | assigned):
             running.append(group)
-        if ahead := [one for one, at in offsets.items() if at > starts.get(one, at)]:
-            found[group] = [(one.topic, one.partition, starts[one]) for one in ahead]
+        # A share group also remembers finished records after its start offset, until it is reset.
+        if ahead := [
+            (one.topic, one.partition, min(at, starts[one]))
+            for one, at in offsets.items()
+            if one in starts and (at > starts[one] or kind == "share")
+        ]:
+            found[group] = ahead
     if running:
         raise LinkError(
             f"the logs cannot be cut while these groups read them: {listed(running, ', ')}; stop "

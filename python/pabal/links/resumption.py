@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
+from pabal.group_offsets import write_offsets
 from pabal.links.cutting import Cut, read, rewinds, save, settle
 from pabal.links.lag import why_stopped
 from pabal.links.reports import LostRecords
@@ -87,7 +88,7 @@ def _give_up(
     back = rewinds(session, cuts)
     lost = save({one: _tail(session, one, entry) for one, entry in entries.items()}, save_to)
     for group, offsets in back.items():
-        session.admin.commit_offsets(group, offsets, session.left)
+        write_offsets(session.admin, group, offsets, session.left)
     notes = [
         f"from offset {entry['stable']} on, {name_of(one)} also counts unfinished transactions"
         for one, entry in entries.items()

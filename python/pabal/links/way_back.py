@@ -13,6 +13,7 @@ from pabal.admin_cluster import address_text
 from pabal.arguments import LOG_END, LOG_START
 from pabal.descriptions import TopicPartition
 from pabal.errors import RetriableError, UnknownTopicOrPartitionError
+from pabal.group_offsets import write_offsets
 from pabal.links.creation import change_link, either, new_link
 from pabal.links.cutting import Cut, read, rewinds, save, settle
 from pabal.links.reports import LostRecords
@@ -194,7 +195,7 @@ class WayBack:
                 _refuse_loss(lost)
         # From here on the old source stays sealed or becomes a copy, whatever happens.
         for group, offsets in back.items():
-            self.old.admin.commit_offsets(group, offsets, self.old.left)
+            write_offsets(self.old.admin, group, offsets, self.old.left)
         allowed = Allowed(
             cutting=may_lose, copying_again=True, skipping=True, keeping_deleted_keys=False
         )
