@@ -6,7 +6,6 @@
 
 namespace pabal::wire {
 struct ConsumerGroupHeartbeatRequest;
-struct ConsumerGroupHeartbeatResponse;
 }  // namespace pabal::wire
 
 namespace pabal::client {
@@ -24,13 +23,10 @@ protected:
     void reset_membership() override;
 
 private:
-    io::Task<void> release_heartbeat();
+    io::Task<Result<Reply>> exchange(BrokerId coordinator, Duration timeout);
     void fill(wire::ConsumerGroupHeartbeatRequest* request);
-    void take(wire::ConsumerGroupHeartbeatResponse& response);
 
     bool owned_changed_ = false;
-    bool was_assigned_ = false;  // Has had partitions since it joined.
-    int early_heartbeats_ = 0;
 };
 
 }  // namespace pabal::client

@@ -3,12 +3,8 @@
 #include <algorithm>
 #include <map>
 
-#include <fmt/ranges.h>
 #include "client/classic_membership.h"
 #include "client/consumer_group_member.h"
-#include "client/find_coordinator.h"
-#include "client/refusal.h"
-#include "client/retry.h"
 
 namespace pabal::client {
 
@@ -25,53 +21,12 @@ std::unique_ptr<GroupMembership> GroupMembership::make(io::Clock* clock, Prng ra
 
 GroupMembership::GroupMembership(io::Clock* clock, Prng random, Options options, Brokers* brokers,
                                  FetchedRecords* records, TaskGroup* tasks)
-    : clock_(*clock),
+    : Membership(clock, options.group_id, brokers, tasks),
       options_(std::move(options)),
       random_(random),
-      brokers_(*brokers),
       records_(*records),
-      tasks_(*tasks),
-      interval_(options_.heartbeat_interval),
-      rebalance_pending_(records->is_rebalancing()) {}
-
-GroupMembership::~GroupMembership() = default;
-
-// Returns true if the coordinator is moving, loading or unreachable.
-bool GroupMembership::coordinator_is_unavailable(ErrorCode code) {
-    return coordinator_is_moving(code) || is_unreachable(code);
-}
-
-Error GroupMembership::refusal(ErrorCode code, const std::optional<std::string>& message) const {
-    const bool of_topics = code == ErrorCode::topic_authorization_failed;
-    const std::string topics = fmt::to_string(fmt::join(topics_, " or "));
-    if (auto refused = not_authorized(code, "READ", of_topics ? topics : options_.group_id))
-        return *refused;
-    const bool has_message = message && !message->empty();
-    return {code, "group " + options_.group_id + ": " +
-                      (has_message ? *message : std::string(error_message(code)))};
-}
-
-void GroupMembership::subscribe(std::vector<std::string> topics, std::string pattern) {
-    topics_ = std::move(topics);
-    pattern_ = std::move(pattern);
-    subscribed_ = true;
-    subscription_changed_ = true;
-    urgent_ = true;
-    wake();
-    if (running_ || stopping_) return;
-    running_ = true;
-    tasks_.start(run());
-}
-
-void GroupMembership::wake() {
-    woken_ = true;
-    if (gate_) gate_->open();
-}
-
-void GroupMembership::stop() {
-    stopping_ = true;
-    subscribed_ = false;
-    wake();
+      rebalance_pending_(records->is_rebalancing()) {
+    if (options_.protocol == Protocol::classic) interval_ = options_.heartbeat_interval;
 }
 
 std::optional<NamedPartition> GroupMembership::named(const Share& share) const {
@@ -87,51 +42,17 @@ std::vector<NamedPartition> GroupMembership::names_of(const Owned& owned) {
     return names;
 }
 
-io::Task<void> GroupMembership::run() {
-    while (subscribed_) {
-        woken_ = false;
-        co_await watch_poller();
-        co_await reconcile();
-        if (subscribed_ && must_join()) co_await join_group();
-        const bool due = urgent_ || next_heartbeat_ <= clock_.now();
-        if (due && !heartbeat_running_ && subscribed_ && next_heartbeat_ != Instant::never()) {
-            urgent_ = false;
-            heartbeat_running_ = true;
-            tasks_.start(heartbeat());
-        } else if (urgent_ && heartbeat_running_) {
-            hurry();
-        }
-        if (!subscribed_) break;
-        if (woken_) continue;
-        gate_ = std::make_unique<io::Gate>(clock_);
-        const Instant latest = clock_.now() + Duration::seconds(1);
-        Instant wake_time = heartbeat_running_ || next_heartbeat_ <= clock_.now()
-                                ? latest
-                                : std::min(next_heartbeat_, latest);
-        if (epoch_ > 0) wake_time = std::min(wake_time, poll_deadline_);
-        co_await gate_->opened(wake_time);
-    }
-    running_ = false;
+Instant GroupMembership::poll_deadline() {
+    return records_.polled_at(records_.lock()) + options_.max_poll_interval;
 }
 
-// Leaves the group when the poller has stopped, so that other members get the partitions. Joins
-// again when it polls.
-io::Task<void> GroupMembership::watch_poller() {
-    Instant polled_at;
-    {
-        const auto lock = records_.lock();
-        polled_at = records_.polled_at(lock);
-    }
-    poll_deadline_ = polled_at + options_.max_poll_interval;
-    const bool has_stopped = clock_.now() >= poll_deadline_;
-    if (epoch_ > 0 && has_stopped) {
-        drop_partitions();
-        co_await send_leave();
-        lost();
-        next_heartbeat_ = Instant::never();
-    } else if (epoch_ == 0 && next_heartbeat_ == Instant::never() && !has_stopped) {
-        next_heartbeat_ = clock_.now();
-    }
+io::Task<void> GroupMembership::advance() {
+    co_await reconcile();
+    if (subscribed_ && must_join()) co_await join_group();
+}
+
+void GroupMembership::report(Error error) {
+    records_.fail(std::move(error));
 }
 
 io::Task<void> GroupMembership::join_group() {
@@ -157,12 +78,6 @@ void GroupMembership::apply_rebalance() {
     arriving_.clear();
 }
 
-void GroupMembership::lost() {
-    drop_partitions();
-    epoch_ = 0;
-    reset_membership();
-}
-
 void GroupMembership::drop_partitions() {
     if (epoch_ > 0) {
         ++loss_count_;
@@ -179,12 +94,6 @@ void GroupMembership::drop_partitions() {
     target_.reset();
     if (!partitions.empty()) records_.propose({Rebalance::Kind::lost, std::move(partitions)});
     rebalance_pending_ = records_.is_rebalancing();
-}
-
-void GroupMembership::fail(Error error) {
-    records_.fail(std::move(error));
-    subscribed_ = false;
-    lost();
 }
 
 io::Task<void> GroupMembership::reconcile() {
@@ -254,35 +163,13 @@ io::Task<void> GroupMembership::reconcile() {
 }
 
 io::Task<void> GroupMembership::leave() {
-    subscribed_ = false;
-    wake();
-    co_await send_leave();
+    co_await Membership::leave();
     records_.withdraw();
     is_removed_ = false;
-    epoch_ = 0;
-    reset_membership();
     owned_.clear();
     arriving_.clear();
     leaving_.clear();
-    target_.reset();
     rebalance_pending_ = false;
-}
-
-io::Task<void> GroupMembership::send_leave() {
-    if (!is_member()) co_return;
-    auto coordinator = co_await find_coordinator();
-    if (!coordinator.ok()) co_return;
-    const BrokerId broker = *coordinator;
-    co_await send_leave_to(broker);
-}
-
-io::Task<Result<BrokerId>> GroupMembership::find_coordinator(Instant deadline) {
-    if (coordinator_) co_return *coordinator_;
-    std::string group = options_.group_id;
-    auto found = co_await client::find_coordinator(
-        &brokers_, CoordinatorKind::group, std::move(group), brokers_.request_time(deadline));
-    if (found.ok()) coordinator_ = *found;
-    co_return found;
 }
 
 }  // namespace pabal::client

@@ -1,7 +1,7 @@
 // A consumer as a member of its group, in either protocol. Applies each assignment in the required
-// order: first the poller gives up the revoked partitions, then the new ones are added. Leaves the
-// group when the poller stops polling. Also commits and fetches the group's offsets. The two
-// subclasses join the group and send heartbeats. Part of a consumer, on its shard.
+// order: first the poller gives up the revoked partitions, then the new ones are added. Also
+// commits and fetches the group's offsets. The two subclasses join the group and send heartbeats.
+// Part of a consumer, on its shard.
 #pragma once
 
 #include <cstdint>
@@ -20,15 +20,15 @@
 #include "client/brokers.h"
 #include "client/consumer_protocol.h"
 #include "client/fetched_records.h"
+#include "client/membership.h"
 #include "client/task_group.h"
 #include "io/clock.h"
 #include "io/condition.h"
-#include "io/gate.h"
 #include "io/task.h"
 
 namespace pabal::client {
 
-class GroupMembership {
+class GroupMembership : public Membership {
 public:
     enum class Protocol { consumer, classic };
     struct Options {
@@ -50,20 +50,8 @@ public:
     static std::unique_ptr<GroupMembership> make(io::Clock* clock, Prng random, Options options,
                                                  Brokers* brokers, FetchedRecords* records,
                                                  TaskGroup* tasks);
-    virtual ~GroupMembership();
-    GroupMembership(const GroupMembership&) = delete;
-    GroupMembership& operator=(const GroupMembership&) = delete;
 
-    // Subscribes to topics, either by name or by a pattern, and joins the group. The brokers
-    // evaluate the pattern, an RE2 expression; this needs KIP-848.
-    void subscribe(std::vector<std::string> topics, std::string pattern);
-    bool is_subscribed() const { return subscribed_; }
-    // Leaves the group, so that other members get its partitions at once.
-    io::Task<void> leave();
-    // Called when the poller has polled or has handled a rebalance.
-    void wake();
-    // Makes all tasks of the member end.
-    void stop();
+    io::Task<void> leave() override;
 
     // Commits offsets for the group, after all earlier commits. Offsets with the id of a deleted
     // topic are left out. Errors: those of the coordinator; unknown_member_id if the member was
@@ -80,20 +68,7 @@ public:
         epoch_ = generation;
     }
 
-    const std::string& member_id() const { return member_id_; }
-    // The generation in the classic protocol. 0 while the consumer is not a member.
-    std::int32_t member_epoch() const { return epoch_; }
-
 protected:
-    // A partition as the group identifies it: by topic id (KIP-848) or by name (classic).
-    struct Share {
-        TopicId topic_id;
-        std::string topic;
-        PartitionIndex partition;
-
-        auto operator<=>(const Share&) const = default;
-    };
-    using Target = std::set<Share>;
     // The names are kept, because the metadata forgets the id of a topic that is recreated.
     using Owned = std::map<Share, NamedPartition>;
 
@@ -102,12 +77,6 @@ protected:
 
     // The parts that depend on the protocol.
 
-    // Returns true if the group knows this member, so that it has to leave.
-    virtual bool is_member() const { return epoch_ > 0; }
-    // Sends one heartbeat, handles the response, and clears `heartbeat_running_`.
-    virtual io::Task<void> heartbeat() = 0;
-    // Called when a heartbeat is urgent while another one is in flight.
-    virtual void hurry() {}
     // Returns true if the member has to join a new generation, which `join_group` then does. For
     // the classic protocol.
     virtual bool must_join() { return false; }
@@ -115,47 +84,15 @@ protected:
     // Called when `owned_` has changed, or when it already equals a new assignment. `given_up` is
     // true if partitions were given up.
     virtual void owned_changed(bool given_up) = 0;
-    // Tells the coordinator that the member leaves.
-    virtual io::Task<void> send_leave_to(BrokerId coordinator) = 0;
-    // Resets the state for the next membership.
-    virtual void reset_membership() = 0;
 
-    // Ends the membership after the group has removed this member. Other members may already read
-    // its partitions.
-    void lost();
-    // Reports an error to the poller and ends the subscription.
-    void fail(Error error);
-    io::Task<Result<BrokerId>> find_coordinator(Instant deadline = Instant::never());
-    static bool coordinator_is_unavailable(ErrorCode code);
-    Error refusal(ErrorCode code, const std::optional<std::string>& message) const;
-    Duration backoff() { return brokers_.backoff(failures_); }
-    Duration request_timeout() const { return brokers_.options().request_timeout; }
     std::optional<NamedPartition> named(const Share& share) const;
     static std::vector<NamedPartition> names_of(const Owned& owned);
 
-    io::Clock& clock_;
     const Options options_;
     Prng random_;
-    Brokers& brokers_;
     FetchedRecords& records_;
-    TaskGroup& tasks_;
 
-    std::string member_id_;
-    std::int32_t epoch_ = 0;
-    bool subscribed_ = false;
-    bool stopping_ = false;
-    std::vector<std::string> topics_;
-    std::string pattern_;
-    bool subscription_changed_ = false;
-    bool heartbeat_running_ = false;
-    bool interrupted_ = false;  // Another request was sent after the heartbeat that is in flight.
-    bool urgent_ = false;
-    Duration interval_;
-    Instant next_heartbeat_;  // never() after the member has left because the poller stopped.
-    int failures_ = 0;
-    std::optional<BrokerId> coordinator_;
     Owned owned_;
-    std::optional<Target> target_;
     // The poller got a rebalance, and its result is not applied yet.
     bool rebalance_pending_ = false;
 
@@ -167,15 +104,15 @@ private:
         bool should_retry = false;
     };
 
-    io::Task<void> run();
-    io::Task<void> watch_poller();
-    io::Task<void> send_leave();
+    Instant poll_deadline() override;
+    io::Task<void> advance() override;
+    void report(Error error) override;
     // Applies the last rebalance if the poller has handled it.
     void finish_rebalance();
     // Updates `owned_`: removes the partitions that were given up, and adds the new ones.
     void apply_rebalance();
     // Removes all partitions and reports them to the poller as lost.
-    void drop_partitions();
+    void drop_partitions() override;
     // Takes the next step from `owned_` to `target_`.
     io::Task<void> reconcile();
     // Sends the request about `topics` that `make` returns. Repeats it while the coordinator is
@@ -193,12 +130,8 @@ private:
     std::uint64_t last_commit_ = 0;
     std::set<std::uint64_t> commits_;  // The numbers of commits that have not ended.
     io::Condition commit_ended_;
-    bool running_ = false;
-    bool woken_ = false;
-    Instant poll_deadline_;  // After this time, the poller has stopped.
-    Owned leaving_;          // Partitions that the poller has to give up.
-    Owned arriving_;         // New partitions that were reported to the poller.
-    std::unique_ptr<io::Gate> gate_;
+    Owned leaving_;   // Partitions that the poller has to give up.
+    Owned arriving_;  // New partitions that were reported to the poller.
 };
 
 }  // namespace pabal::client
