@@ -32,6 +32,7 @@ PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
     pabal::bindings::bind_batch_codecs(module);
     pabal::bindings::bind_rows(module);
     pabal::bindings::bind_consumer(module);
+    pabal::bindings::bind_share_consumer(module);
     pabal::bindings::bind_producer(module);
 #if PABAL_STREAMS
     pabal::bindings::bind_expressions(module);

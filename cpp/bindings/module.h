@@ -19,6 +19,7 @@ void bind_frame(pybind11::module_& module);
 void bind_rows(pybind11::module_& module);
 void bind_application(pybind11::module_& module);
 void bind_consumer(pybind11::module_& module);
+void bind_share_consumer(pybind11::module_& module);
 void bind_producer(pybind11::module_& module);
 void bind_plan(pybind11::module_& module);
 void bind_driver(pybind11::module_& module);

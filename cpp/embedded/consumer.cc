@@ -1,8 +1,8 @@
 #include "embedded/consumer.h"
 
 #include <chrono>
-#include <mutex>
 
+#include "embedded/waker.h"
 #include "os/node_ports.h"
 
 namespace pabal::embedded {
@@ -41,31 +41,12 @@ struct Consumer::Parts {
     client::TaskGroup calls{&ports.shard()};
 };
 
-// Wakes the shard as long as it exists. Fetched records may outlive it.
-struct Consumer::Waker {
-    std::mutex mutex;
-    Parts* parts = nullptr;
-    bool waking = false;
-
-    void wake(const std::shared_ptr<Waker>& self) {
-        const std::lock_guard lock(mutex);
-        if (parts == nullptr || waking) return;
-        waking = true;
-        parts->ports.shard().post([self, to = parts] {
-            {
-                const std::lock_guard awake(self->mutex);
-                self->waking = false;
-            }
-            if (to->consumer) to->consumer->pump();
-        });
-    }
-};
-
-Consumer::Consumer(client::Consumer::Options options)
-    : waker_(std::make_shared<Waker>()), parts_(std::make_unique<Parts>()) {
+Consumer::Consumer(client::Consumer::Options options) : parts_(std::make_unique<Parts>()) {
     Parts* parts = parts_.get();
-    waker_->parts = parts;
-    records_ = std::make_shared<client::FetchedRecords>([waker = waker_] { waker->wake(waker); });
+    waker_ = std::make_shared<Waker>(&parts->ports.shard(), [parts] {
+        if (parts->consumer) parts->consumer->pump();
+    });
+    records_ = std::make_shared<client::FetchedRecords>([waker = waker_] { waker->wake(); });
     const Prng random = parts->ports.ports().random.fork("consumer");
     parts->ports.shard().run([&] {
         parts->consumer = std::make_unique<client::Consumer>(&parts->ports.ports(), random,
@@ -164,10 +145,7 @@ void Consumer::stop(Duration patience) {
     const std::chrono::nanoseconds limit(patience.to_nanoseconds());
     if (stopped.wait_for(limit) != std::future_status::ready) parts_->ports.kill();
     stopped.wait();
-    {
-        const std::lock_guard lock(waker_->mutex);
-        waker_->parts = nullptr;
-    }
+    waker_->disconnect();
     parts_.reset();
 }
 

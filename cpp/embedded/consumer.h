@@ -15,6 +15,8 @@
 
 namespace pabal::embedded {
 
+class Waker;
+
 class PABAL_EXPORTED Consumer {
 public:
     explicit Consumer(client::Consumer::Options options);
@@ -47,7 +49,6 @@ public:
 
 private:
     struct Parts;
-    struct Waker;
     template <class T, class Make>
     std::future<T> call(Make make);
 

@@ -1,0 +1,134 @@
+#include <pybind11/stl.h>
+
+#include <algorithm>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "bindings/fork_mark.h"
+#include "bindings/module.h"
+#include "bindings/options.h"
+#include "bindings/record_object.h"
+#include "bindings/released.h"
+#include "bindings/waiting.h"
+#include "embedded/producer.h"
+#include "embedded/share_consumer.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+client::ShareConsumer::Options share_options(const std::string& bootstrap,
+                                             const py::dict& options) {
+    client::ShareConsumer::Options out;
+    out.brokers = brokers_options(bootstrap, options);
+    out.brokers.create_topics = option<bool>(options, "allow_auto_create_topics");
+    out.group_id = option<std::string>(options, "group_id");
+    out.topics = option<std::vector<std::string>>(options, "topics");
+    out.rack = option<std::string>(options, "client_rack");
+    out.max_bytes = option<std::int32_t>(options, "fetch_max_bytes");
+    out.max_wait = milliseconds_option(options, "fetch_max_wait_ms");
+    out.check_crcs = option<bool>(options, "check_crcs");
+    out.longest_hold = milliseconds_option(options, "longest_hold_ms");
+    out.max_poll_interval = milliseconds_option(options, "max_poll_interval_ms");
+    return out;
+}
+
+// Any number of threads may use it at once.
+class ShareConsumer {
+public:
+    ShareConsumer(const std::string& bootstrap, const py::dict& options)
+        : fork_count_(fork_count()) {
+        auto made = share_options(bootstrap, options);
+        outages_ = made.brokers.outages;
+        const Released released;
+        consumer_ = std::make_unique<embedded::ShareConsumer>(std::move(made));
+        records_ = consumer_->records();
+    }
+    ~ShareConsumer() {
+        if (fork_count_ != fork_count()) static_cast<void>(consumer_.release());
+        stop(5);
+    }
+
+    // Returns triples of a record, its delivery count and its receipt. While it waits, it calls
+    // `goes_on` now and then, and returns nothing if the answer is false.
+    py::list poll(double timeout, std::size_t most, const py::function& goes_on) {
+        const Instant deadline = embedded::Producer::now() + duration(timeout);
+        client::AcquiredRecords::Poll poll(&own_records(), most, deadline);
+        for (;;) {
+            const Duration left = deadline - embedded::Producer::now();
+            const auto taken = [&] {
+                const Released released;
+                return poll.take(std::min(between_signals, left));
+            }();
+            if (!taken.ok()) raise(taken.error());
+            if (!taken->empty()) return deliveries(*taken);
+            if (PyErr_CheckSignals() != 0) throw py::error_already_set();
+            warn_of(outages_.get());
+            if (left <= between_signals || !goes_on().cast<bool>()) return py::list();
+        }
+    }
+    void decide(const client::Receipt& receipt, std::int8_t type) {
+        own_records().decide({receipt, static_cast<client::Acknowledgement>(type)});
+    }
+    void renew() { own_records().request_renewal(); }
+    bool await_settled(double timeout) {
+        client::AcquiredRecords& records = own_records();
+        const Released released;
+        return records.await_settled(duration(timeout));
+    }
+    std::uint64_t refused_count() { return own_records().refused_count(); }
+    std::vector<std::string> take_warnings() { return own_records().take_warnings(); }
+    std::shared_ptr<client::Outages> outages() const { return outages_; }
+
+    // `patience` is the longest wait for brokers, in seconds.
+    void stop(double patience) {
+        if (fork_count_ != fork_count()) return;
+        const Released released;
+        const std::lock_guard lock(stopping_);
+        consumer_->stop(duration(patience));
+    }
+
+private:
+    client::AcquiredRecords& own_records() const {
+        if (fork_count_ == fork_count()) return *records_;
+        raise_unusable("this queue belongs to the parent process of a fork; create a new one");
+    }
+    static py::list deliveries(const std::vector<client::AcquiredRecord>& taken) {
+        const py::list records;
+        py::list triples;
+        for (const client::AcquiredRecord& one : taken) {
+            append_records(one.record, {}, records.ptr());
+            triples.append(
+                py::make_tuple(records[records.size() - 1], one.delivery_count, one.receipt));
+        }
+        return triples;
+    }
+
+    const unsigned fork_count_;
+    std::mutex stopping_;
+    std::unique_ptr<embedded::ShareConsumer> consumer_;
+    std::shared_ptr<client::AcquiredRecords> records_;
+    std::shared_ptr<client::Outages> outages_;
+};
+
+}  // namespace
+
+void bind_share_consumer(py::module_& module) {
+    const py::class_<client::Receipt> receipt(module, "Receipt");
+    py::class_<ShareConsumer>(module, "ShareConsumer")
+        .def(py::init<const std::string&, const py::dict&>(), py::arg("bootstrap_servers"),
+             py::arg("options"))
+        .def("poll", &ShareConsumer::poll, py::arg("timeout"), py::arg("most"), py::arg("goes_on"))
+        .def("decide", &ShareConsumer::decide, py::arg("receipt"), py::arg("type"))
+        .def("renew", &ShareConsumer::renew)
+        .def("await_settled", &ShareConsumer::await_settled, py::arg("timeout"))
+        .def("refused_count", &ShareConsumer::refused_count)
+        .def("take_warnings", &ShareConsumer::take_warnings)
+        .def_property_readonly("outages", &ShareConsumer::outages)
+        .def("stop", &ShareConsumer::stop, py::arg("patience"));
+}
+
+}  // namespace pabal::bindings

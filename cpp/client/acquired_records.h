@@ -1,0 +1,122 @@
+// What a share consumer's shard and its pollers pass to each other: how many records the pollers
+// wait for, the records that were acquired for them, and their decisions. Any thread may poll and
+// decide. Each call takes the one lock.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/exported.h"
+#include "base/ids.h"
+#include "base/result.h"
+#include "base/time.h"
+#include "client/fetched_records.h"
+
+namespace pabal::client {
+
+// The values are those of the protocol (KIP-932, KIP-1222).
+enum class Acknowledgement : std::int8_t { gap, accept, release, reject, renew };
+
+// Names one delivery of a record. A record that comes again has another serial number.
+struct Receipt {
+    BrokerId broker;
+    TopicPartition partition;
+    std::int64_t offset = 0;
+    std::uint64_t serial = 0;
+    std::shared_ptr<const std::string> topic;
+};
+
+struct AcquiredRecord {
+    Receipt receipt;
+    FetchedSlice record;
+    std::int16_t delivery_count = 0;
+};
+
+struct Decision {
+    Receipt receipt;
+    Acknowledgement type = Acknowledgement::accept;
+};
+
+class PABAL_EXPORTED AcquiredRecords {
+public:
+    // `wake` makes the shard call `ShareConsumer::pump`. It may be called on any thread.
+    explicit AcquiredRecords(std::function<void()> wake) : wake_(std::move(wake)) {}
+
+    // A poller's wish for records. The shard acquires no more than the wishes add up to.
+    class PABAL_EXPORTED Poll {
+    public:
+        Poll(AcquiredRecords* records, std::size_t most, Instant deadline);
+        ~Poll();
+        Poll(const Poll&) = delete;
+        Poll& operator=(const Poll&) = delete;
+
+        // Waits for records at most `limit`. Returning some, or an error, ends the wish.
+        Result<std::vector<AcquiredRecord>> take(Duration limit);
+
+    private:
+        AcquiredRecords& records_;
+        std::size_t most_;
+    };
+
+    // For the pollers.
+
+    void decide(Decision decision);
+    // Asks for the renewal of all locks, which `await_settled` then waits for.
+    void request_renewal();
+    // Waits at most `limit` until the brokers have answered all decisions. Returns true if so.
+    bool await_settled(Duration limit);
+    // Returns how many decisions have had no effect so far.
+    std::uint64_t refused_count();
+    std::vector<std::string> take_warnings();
+
+    // For the shard.
+
+    struct Wishes {
+        std::vector<Decision> decisions;
+        bool wants_renewal = false;
+        bool was_polled = false;
+        bool is_flushing = false;      // A caller waits in `await_settled`.
+        std::size_t record_count = 0;  // The records that pollers wait for and that are not ready.
+        Instant deadline;              // The end of the longest poll.
+    };
+    // Returns the decisions since the last call, and what the pollers wait for.
+    Wishes take_wishes();
+    // Notes that all wishes that were taken are answered.
+    void settled();
+    void deliver(std::vector<AcquiredRecord> records);
+    // Removes a record that no poller has taken. Returns false if one has.
+    bool withdraw(std::uint64_t serial);
+    // Notes that a decision has had no effect.
+    void refused(const Decision& decision, const std::string& reason);
+    void warn(std::string warning);
+    // Makes the next poll fail, or all further ones.
+    void fail(Error error, bool is_final);
+
+private:
+    std::function<void()> wake_;
+    std::mutex mutex_;
+    std::condition_variable arrived_;
+    std::condition_variable settled_;
+    std::deque<AcquiredRecord> ready_;
+    std::size_t wanted_count_ = 0;
+    Instant deadline_;
+    bool was_polled_ = false;  // A poll has begun since the shard last looked.
+    std::vector<Decision> decisions_;
+    bool wants_renewal_ = false;
+    bool is_settled_ = true;
+    int flushing_count_ = 0;
+    std::uint64_t refused_count_ = 0;
+    std::vector<std::string> warnings_;
+    std::size_t omitted_count_ = 0;  // Warnings that `warnings_` had no room for.
+    std::optional<Error> error_;
+    bool error_is_final_ = false;
+};
+
+}  // namespace pabal::client

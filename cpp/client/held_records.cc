@@ -1,0 +1,147 @@
+#include "client/held_records.h"
+
+#include <algorithm>
+
+#include "client/brokers.h"
+
+namespace pabal::client {
+namespace {
+
+// A lock is renewed this often within its duration, so that a renewal may be late or fail.
+constexpr std::int64_t renewals_per_lock = 3;
+// The pause before an acknowledgement is repeated that the broker could not store.
+constexpr Duration storing_backoff = Duration::milliseconds(100);
+
+void append_run(std::vector<HeldRecords::Run>* runs, const HeldRecords::Run& run) {
+    if (!runs->empty() && runs->back().type == run.type && runs->back().last + 1 == run.first) {
+        runs->back().last = run.last;
+    } else {
+        runs->push_back(run);
+    }
+}
+
+}  // namespace
+
+Instant HeldRecords::renewal_after(Instant locked_at) const {
+    return locked_at + Duration::microseconds(lock_duration_.to_microseconds() / renewals_per_lock);
+}
+
+void HeldRecords::add(const Receipt& receipt, Instant now) {
+    insert({receipt, receipt.offset, now, now, renewal_after(now)});
+}
+
+void HeldRecords::add(const TopicPartition& partition, const Run& run, Instant now) {
+    insert({{.partition = partition, .offset = run.first}, run.last, now, now, now, run.type});
+}
+
+void HeldRecords::insert(Held held) {
+    const Key key{held.receipt.partition, held.receipt.offset};
+    if (const auto earlier = held_.extract(key)) lose(earlier.mapped(), "its lock has expired");
+    held_.emplace(key, std::move(held));
+}
+
+void HeldRecords::decide(const Decision& decision) {
+    const auto found = held_.find({decision.receipt.partition, decision.receipt.offset});
+    if (found == held_.end() || found->second.receipt.serial != decision.receipt.serial) {
+        records_.refused(decision, "its lock has expired, or has ended with a connection");
+        return;
+    }
+    found->second.decision = decision.type;
+    found->second.due = Instant();
+}
+
+void HeldRecords::renew_all(Instant now) {
+    for (auto& [key, held] : held_) {
+        if (held.due != Instant::never()) held.due = std::min(held.due, now);
+    }
+}
+
+Instant HeldRecords::next_due() const {
+    Instant next = Instant::never();
+    for (const auto& [key, held] : held_) next = std::min(next, held.due);
+    return next;
+}
+
+bool HeldRecords::is_unsettled(Instant now) const {
+    return std::ranges::any_of(held_, [&](const auto& entry) {
+        const Held& held = entry.second;
+        return held.decision || held.sent || held.due <= now;
+    });
+}
+
+HeldRecords::Runs HeldRecords::take_due(Instant now) {
+    Runs runs;
+    std::optional<TopicPartition> closed;  // Its only run has to go alone.
+    for (auto& [key, held] : held_) {
+        if (held.due > now || key.first == closed) continue;
+        if (held.goes_alone && runs.contains(key.first)) continue;
+        // A record that no poller has taken for a part of its lock is better off with another
+        // member.
+        const bool is_stale = renewal_after(held.acquired_at) <= now;
+        if (!held.decision && is_stale && records_.withdraw(held.receipt.serial)) {
+            held.receipt.topic.reset();
+            held.decision = Acknowledgement::release;
+        }
+        held.due = Instant::never();
+        if (!held.decision && held.acquired_at + longest_hold_ <= now) continue;
+        held.sent = held.decision.value_or(Acknowledgement::renew);
+        append_run(&runs[key.first], {key.second, held.last, *held.sent});
+        if (held.goes_alone) closed = key.first;
+    }
+    return runs;
+}
+
+void HeldRecords::answered(const TopicPartition& partition, const Status& status, Instant now) {
+    const auto begin = held_.lower_bound({partition, INT64_MIN});
+    const auto end = held_.upper_bound({partition, INT64_MAX});
+    const bool was_alone =
+        std::count_if(begin, end, [](const auto& one) { return one.second.sent.has_value(); }) == 1;
+    for (auto at = begin; at != end;) {
+        const bool has_ended = at->second.sent && take_answer(&at->second, status, was_alone, now);
+        at = has_ended ? held_.erase(at) : std::next(at);
+    }
+}
+
+bool HeldRecords::take_answer(Held* held, const Status& status, bool was_alone, Instant now) {
+    const bool is_renewal = std::exchange(held->sent, std::nullopt) == Acknowledgement::renew;
+    if (status.ok()) {
+        if (!is_renewal) return true;
+        held->locked_at = now;
+        held->goes_alone = false;
+        held->due = std::min(held->due, renewal_after(now));
+        return false;
+    }
+    const ErrorCode code = status.error().code;
+    const bool may_pass = code == ErrorCode::request_timed_out ||
+                          (may_succeed_later(code) && !leader_may_have_moved(code));
+    if (may_pass && now < held->locked_at + lock_duration_) {
+        held->due = now + storing_backoff;
+        return false;
+    }
+    held->goes_alone = true;
+    if (code == ErrorCode::invalid_record_state && !was_alone) {
+        held->due = now;
+        return false;
+    }
+    // A group may forbid renewals, and then a decision still counts until the lock expires.
+    if (is_renewal && !records_.withdraw(held->receipt.serial)) return false;
+    lose(*held, status.error().message);
+    return true;
+}
+
+void HeldRecords::lose_all(const std::string& reason) {
+    for (const auto& [key, held] : held_) lose(held, reason);
+    held_.clear();
+}
+
+// The pollers hear of an undecided record when they decide on it.
+void HeldRecords::lose(const Held& held, const std::string& reason) {
+    if (!held.receipt.topic) return;
+    if (held.decision) {
+        records_.refused({held.receipt, *held.decision}, reason);
+    } else {
+        records_.withdraw(held.receipt.serial);
+    }
+}
+
+}  // namespace pabal::client

@@ -1,0 +1,82 @@
+// The records that a share consumer holds on one broker, from their acquisition until the broker
+// has confirmed a decision. Says which acknowledgements and renewals the next request carries. Part
+// of a share session, on its shard.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/result.h"
+#include "base/time.h"
+#include "client/acquired_records.h"
+
+namespace pabal::client {
+
+class HeldRecords {
+public:
+    // Consecutive offsets with the same acknowledgement.
+    struct Run {
+        std::int64_t first = 0;
+        std::int64_t last = 0;
+        Acknowledgement type = Acknowledgement::gap;
+    };
+    using Runs = std::map<TopicPartition, std::vector<Run>>;
+
+    // A lock is renewed for at most `longest_hold`.
+    HeldRecords(AcquiredRecords* records, Duration longest_hold)
+        : records_(*records), longest_hold_(longest_hold) {}
+
+    void set_lock_duration(Duration duration) { lock_duration_ = duration; }
+    // Adds a record for the pollers.
+    void add(const Receipt& receipt, Instant now);
+    // Adds offsets that no poller gets, with the acknowledgement for them.
+    void add(const TopicPartition& partition, const Run& run, Instant now);
+    void decide(const Decision& decision);
+    void renew_all(Instant now);
+
+    bool empty() const { return held_.empty(); }
+    // Returns when the next acknowledgement or renewal has to be sent.
+    Instant next_due() const;
+    // Returns true if an acknowledgement is due, or is sent and not answered.
+    bool is_unsettled(Instant now) const;
+    // Returns what is due, in ascending order. Each partition has to be `answered` before the next
+    // call.
+    Runs take_due(Instant now);
+    // `status` says whether the broker has applied the runs of this partition.
+    void answered(const TopicPartition& partition, const Status& status, Instant now);
+    // Forgets all records, because the broker has released them.
+    void lose_all(const std::string& reason);
+
+private:
+    struct Held {
+        Receipt receipt;        // Without a topic if no poller gets the record.
+        std::int64_t last = 0;  // The last offset, which only such entries have beyond the first.
+        Instant acquired_at;
+        Instant locked_at;  // When it was acquired or last renewed.
+        Instant due;
+        std::optional<Acknowledgement> decision;
+        std::optional<Acknowledgement> sent;
+        // A broker applies the acknowledgements of a partition together or not at all. Those of a
+        // refused request are therefore repeated one by one.
+        bool goes_alone = false;
+    };
+    using Key = std::pair<TopicPartition, std::int64_t>;
+
+    void insert(Held held);
+    Instant renewal_after(Instant locked_at) const;
+    // Returns true if the record is no longer held.
+    bool take_answer(Held* held, const Status& status, bool was_alone, Instant now);
+    void lose(const Held& held, const std::string& reason);
+
+    AcquiredRecords& records_;
+    const Duration longest_hold_;
+    Duration lock_duration_;
+    std::map<Key, Held> held_;
+};
+
+}  // namespace pabal::client

@@ -1,0 +1,202 @@
+#include "client/share_consumer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace pabal::client {
+namespace {
+
+// The longest wait of a fetch while the member holds records on that broker. Apache Kafka reads
+// their acknowledgements only after it.
+constexpr Duration holding_wait = Duration::milliseconds(50);
+// The wait of a fetch if the pollers want fewer records than there are brokers to ask.
+constexpr Duration turn_wait = Duration::milliseconds(20);
+
+}  // namespace
+
+ShareConsumer::ShareConsumer(const io::Ports* ports, Prng random, Options options,
+                             std::shared_ptr<AcquiredRecords> records)
+    : clock_(ports->clock),
+      options_(std::move(options)),
+      records_(std::move(records)),
+      brokers_(ports, random.fork("brokers"), options_.brokers),
+      tasks_(&clock_),
+      metadata_(
+          &clock_, &brokers_, &tasks_, [this] { return options_.topics; },
+          [this](const auto&, const Status& status) { metadata_refreshed(status); }),
+      member_(&clock_, random.fork("member"), options_.group_id, options_.rack, &brokers_, &tasks_,
+              {.poll_deadline = [this] { return poll_deadline(); },
+               .assignment_changed = [this] { pump_soon(); },
+               .failed = [this](Error error) { records_->fail(std::move(error), true); }}),
+      decoder_({.check_crcs = options_.check_crcs}),
+      context_{.clock = &clock_,
+               .brokers = &brokers_,
+               .tasks = &tasks_,
+               .records = records_.get(),
+               .decoder = &decoder_,
+               .group_id = options_.group_id,
+               .member_id = member_.member_id(),
+               .max_bytes = options_.max_bytes,
+               .longest_hold = options_.longest_hold,
+               .ended = [this] { pump_soon(); },
+               .partition_failed = std::bind_front(&ShareConsumer::partition_failed, this)},
+      timer_(&clock_, [this] { pump(); }) {}
+
+ShareConsumer::~ShareConsumer() = default;
+
+io::Task<void> ShareConsumer::stop() {
+    is_stopping_ = true;
+    pump();
+    while (!is_quiet_) co_await became_quiet_.wait(&clock_);
+    timer_.stop();
+    metadata_.stop();
+    TaskGroup closing(&clock_);
+    for (auto& [broker, session] : sessions_) closing.start(session.close());
+    if (member_.is_subscribed()) closing.start(member_.leave());
+    co_await closing.ended();
+    member_.stop();
+    brokers_.close();
+    co_await tasks_.ended();
+    co_await brokers_.stop();
+}
+
+ShareSession& ShareConsumer::session(BrokerId broker) {
+    return sessions_.try_emplace(broker, &context_, broker).first->second;
+}
+
+void ShareConsumer::pump() {
+    const Instant now = clock_.now();
+    const AcquiredRecords::Wishes wishes = records_->take_wishes();
+    for (const Decision& decision : wishes.decisions) {
+        session(decision.receipt.broker).held().decide(decision);
+    }
+    const bool is_polling = wishes.record_count > 0 && now < wishes.deadline && !is_stopping_;
+    if ((wishes.was_polled || is_polling) && !is_stopping_) {
+        if (std::exchange(polled_at_, now) == Instant::never()) {
+            metadata_.request();
+            member_.subscribe(options_.topics, "");
+        }
+        if (member_.member_epoch() == 0) member_.wake();
+    }
+    if (wishes.wants_renewal) {
+        for (auto& [broker, session] : sessions_) session.held().renew_all(now);
+    }
+    const Leaders wanted = is_polling ? leaders() : Leaders();
+    start_fetches(wanted, wishes.record_count, wishes.deadline - now);
+    bool is_settled = true;
+    bool is_busy = false;
+    for (auto& [broker, session] : sessions_) {
+        if (!session.is_busy()) session.acknowledge();
+        const Instant due = session.held().next_due();
+        const bool is_unsettled = session.held().is_unsettled(now);
+        const auto partitions = wanted.find(broker);
+        const bool is_outdated =
+            partitions == wanted.end() || partitions->second != session.partitions();
+        if (due <= now || is_outdated || (is_unsettled && wishes.is_flushing)) session.interrupt();
+        if (due > now) timer_.wake_at(due);
+        is_settled = is_settled && !is_unsettled;
+        is_busy = is_busy || session.is_busy();
+    }
+    if (is_settled) records_->settled();
+    is_quiet_ = is_settled && !is_busy;
+    if (is_quiet_) became_quiet_.notify_all();
+}
+
+ShareConsumer::Leaders ShareConsumer::leaders() {
+    const Instant now = clock_.now();
+    std::erase_if(paused_until_, [&](const auto& paused) { return paused.second <= now; });
+    Leaders leaders;
+    for (const Membership::Share& share : member_.assignment()) {
+        const TopicPartition partition{share.topic_id, share.partition};
+        const Brokers::Topic* topic = brokers_.topic(share.topic_id);
+        const auto known = topic ? brokers_.partition(topic->name, share.partition) : std::nullopt;
+        if (!known || known->leader == no_broker) {
+            if (topic != nullptr) {
+                brokers_.note("topic " + topic->name,
+                              brokers_.leaderless({topic->name, share.partition}));
+            }
+            metadata_.retry();
+            continue;
+        }
+        const auto paused = paused_until_.find(partition);
+        const Instant not_before = std::max(session(known->leader).not_before(),
+                                            paused == paused_until_.end() ? now : paused->second);
+        if (not_before > now) {
+            timer_.wake_at(not_before);
+        } else {
+            leaders[known->leader].insert(partition);
+        }
+    }
+    for (const std::string& name : options_.topics) {
+        const Brokers::Topic* topic = brokers_.topic(name);
+        if (topic == nullptr || topic->error == ErrorCode::none) continue;
+        brokers_.note("topic " + name, brokers_.leaderless({name, PartitionIndex(0)}));
+        metadata_.retry();
+    }
+    metadata_.retry_if_old();
+    return leaders;
+}
+
+// Divides the wanted records among the brokers, which take turns. A broker whose last fetch was
+// empty is asked for one record, so that those with a backlog get the rest.
+void ShareConsumer::start_fetches(const Leaders& leaders, std::size_t wanted_count,
+                                  Duration time_left) {
+    std::size_t free_count = wanted_count;
+    for (const auto& [broker, session] : sessions_) {
+        free_count -= std::min(free_count, session.asked_count());
+    }
+    std::vector<BrokerId> idle;
+    std::size_t rich_count = 0;
+    for (const auto& [broker, partitions] : leaders) {
+        if (session(broker).is_busy()) continue;
+        idle.push_back(broker);
+        if (!session(broker).is_dry()) ++rich_count;
+    }
+    std::rotate(idle.begin(), std::ranges::upper_bound(idle, last_asked_), idle.end());
+    for (const BrokerId broker : idle) {
+        if (free_count == 0) return;
+        ShareSession& next = session(broker);
+        std::size_t count = leaders.size() == 1 ? free_count : 1;
+        Duration wait = next.held().empty() ? options_.max_wait : holding_wait;
+        if (leaders.size() > 1) {
+            if (rich_count > 0) {
+                wait = Duration();
+            } else if (wanted_count < leaders.size()) {
+                wait = turn_wait;
+            }
+        }
+        if (!next.is_dry()) count = std::max(count, free_count / rich_count--);
+        // The protocol counts whole milliseconds.
+        wait = std::min({wait, options_.max_wait, time_left + Duration::microseconds(999)});
+        next.fetch(leaders.at(broker), count, wait);
+        free_count -= next.asked_count();
+        last_asked_ = broker;
+    }
+}
+
+Instant ShareConsumer::poll_deadline() {
+    const bool holds_records =
+        std::ranges::any_of(sessions_, [](auto& entry) { return !entry.second.held().empty(); });
+    return holds_records ? Instant::never() : polled_at_ + options_.max_poll_interval;
+}
+
+void ShareConsumer::partition_failed(const TopicPartition& partition, const Error& error) {
+    const bool may_pass = may_succeed_later(error.code) || leader_may_have_moved(error.code) ||
+                          error.code == ErrorCode::fenced_state_epoch ||
+                          error.code == ErrorCode::unknown_member_id;
+    const Brokers::Options& brokers = options_.brokers;
+    paused_until_[partition] =
+        clock_.now() + (may_pass ? brokers.retry_backoff : brokers.retry_backoff_max);
+    if (!may_pass) return records_->fail(error, false);
+    brokers_.note("the records of group " + options_.group_id, error);
+    metadata_.request();
+}
+
+void ShareConsumer::metadata_refreshed(const Status& status) {
+    if (!status.ok() && rpc::is_login_failure(status.error().code)) {
+        records_->fail(status.error(), false);
+    }
+    pump_soon();
+}
+
+}  // namespace pabal::client
