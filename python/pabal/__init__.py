@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         explore,
         faults,
         links,
+        queues,
         registry,
         schemas,
         serializers,
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from pabal.group import Group
     from pabal.links import Link
     from pabal.producer import Producer, RecordMetadata
+    from pabal.queues import Job, Queue
     from pabal.records import Record, TopicPartition
     from pabal.simulation import InvariantViolated, Simulation, SimulationResult
     from pabal.streams import Streams
@@ -53,9 +55,11 @@ __all__ = [
     "Fault",
     "Group",
     "InvariantViolated",
+    "Job",
     "Link",
     "PartitionState",
     "Producer",
+    "Queue",
     "Rack",
     "Record",
     "RecordMetadata",
@@ -73,6 +77,7 @@ __all__ = [
     "explore",
     "faults",
     "links",
+    "queues",
     "registry",
     "schemas",
     "serializers",
@@ -93,9 +98,11 @@ _ORIGINS = {
     "Fault": "pabal.faults",
     "Group": "pabal.group",
     "InvariantViolated": "pabal.simulation",
+    "Job": "pabal.queues",
     "Link": "pabal.links",
     "PartitionState": "pabal.cluster",
     "Producer": "pabal.producer",
+    "Queue": "pabal.queues",
     "Rack": "pabal.cluster",
     "Record": "pabal.records",
     "RecordMetadata": "pabal.producer",

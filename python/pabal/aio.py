@@ -38,24 +38,30 @@ from pabal.connect import worker as blocking_worker
 from pabal.descriptions import OffsetAndMetadata
 from pabal.duration import Duration, seconds
 from pabal.producer import Headers
+from pabal.queues import client as queue_client
+from pabal.queues import queue as blocking_queue
+from pabal.queues.job import Job
+from pabal.queues.tasks import run_in_tasks
+from pabal.queues.threads import check_run
 from pabal.real_time import monotonic, time_until
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
     from pabal.cluster import Cluster
-    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
+    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
     from pabal.streams import Streams, StreamsSettings
     from pabal.streams.live.awaited import AsyncRunning
 
-__all__ = ["Admin", "Consumer", "Producer", "Worker", "start"]
+__all__ = ["Admin", "Consumer", "Producer", "Queue", "Worker", "start"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
 Batch = TypeVar("Batch", list[Record], ArrowBatch)
 Blocking = TypeVar(
     "Blocking",
-    bound="blocking_admin.Admin | blocking_consumer.Consumer | blocking_producer.Producer",
+    bound="blocking_admin.Admin | blocking_consumer.Consumer | blocking_producer.Producer"
+    " | queue_client.QueueClient",
 )
 # How long one poll of an iteration waits. It returns earlier when records arrive.
 _POLL_SECONDS = 1.0
@@ -488,6 +494,114 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         topics, self._topics = self._topics, ()
         if topics:
             await self._call(self._blocking.subscribe, *topics)
+
+
+class Queue(_Client[queue_client.QueueClient]):
+    """`pabal.Queue` for asyncio. Its jobs are the same: their decisions never wait.
+
+    Create it in a coroutine, as it belongs to the running event loop. It sets the group up at the
+    start of ``async with``, or in the first call. Deserializers run in the thread that polls.
+
+    Examples
+    --------
+    >>> async def send(job):
+    ...     await asyncio.sleep(0)
+    ...     print(job.value)
+    >>> async def main(servers):
+    ...     async with Queue(servers, "mails", group="senders") as queue:
+    ...         await queue.run(send, concurrency=100, until_empty=True)
+    >>> _ = producer.send("mails", b"to ann").result()
+    >>> asyncio.run(main(cluster.bootstrap_servers))
+    b'to ann'
+    """
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str],
+        *topics: str,
+        group: str,
+        **config: Unpack[QueueArguments],
+    ) -> None:
+        super().__init__(
+            lambda: queue_client.QueueClient(bootstrap_servers, topics, group=group, **config)
+        )
+
+    async def __aiter__(self) -> AsyncIterator[Job]:
+        await self._begin()
+        while not self._blocking.is_stopped:
+            for job in await self._polled(_POLL_SECONDS, 1):
+                yield job
+                self._blocking.jobs.take_back(job, blocking_queue.UNDECIDED)
+
+    async def poll(self, timeout: Duration = _POLL_SECONDS, max_records: int = 10) -> list[Job]:
+        """Return the next jobs, or an empty list if none arrive in time."""
+        await self._begin()
+        return await self._polled(timeout, max_records)
+
+    async def run(
+        self, function: Callable[[Job], object], *, concurrency: int = 1, until_empty: bool = False
+    ) -> None:
+        """Await ``function(job)`` within ``with job:`` for each job, each in a task of its own.
+
+        See `pabal.Queue.run`. A job that exceeds ``job_timeout`` is cancelled. Cancelling this call
+        cancels and releases the running jobs, while `stop` lets them finish. Signals are left to
+        the program: ``loop.add_signal_handler(signal.SIGTERM, queue.stop)``.
+        """
+        check_run(function, concurrency, until_empty)
+        await self._begin()
+        await run_in_tasks(self._blocking, self._polled, function, concurrency, until_empty)
+
+    def stop(self) -> None:
+        """Take no more jobs, which ends loops and `run`."""
+        self._blocking.is_stopped = True
+
+    async def flush(self, timeout: Duration | None = None) -> bool:
+        """Wait for the answers to all decisions, and return whether they all took effect."""
+        return await asyncio.to_thread(self._blocking.flush, timeout)
+
+    async def redrive(self) -> int:
+        """Send the group's dead letters back to their topics, each once, and return how many."""
+        await self._begin()
+        return await asyncio.to_thread(self._blocking.redrive)
+
+    async def close(self, timeout: Duration = queue_client.LONGEST_END) -> None:
+        """Send the remaining decisions, release undecided jobs, and leave the group."""
+        self.stop()  # Ends a poll of another task, which occupies the thread.
+        await self._end_by(self._blocking.close, timeout)
+        self._pool.shutdown(wait=False)
+
+    async def __aenter__(self) -> Self:
+        try:
+            await self._begin()
+        except Exception:
+            await self.close()
+            raise
+        return self
+
+    def __repr__(self) -> str:
+        return self._blocking.describe(self._name())
+
+    async def _begin(self) -> None:
+        self._blocking.check_open()
+        self._check_loop()
+        if self._blocking.group_settings is None:
+            await self._call(self._blocking.start)
+
+    async def _polled(self, timeout: Duration, max_records: int) -> list[Job]:
+        cancelled = threading.Event()
+        polled = self._pool.submit(
+            self._blocking.poll, timeout, max_records, lambda: not cancelled.is_set()
+        )
+        try:
+            return await asyncio.wrap_future(polled)
+        except asyncio.CancelledError:
+            cancelled.set()
+            polled.add_done_callback(self._hand_back)
+            raise
+
+    def _hand_back(self, polled: Future[list[Job]]) -> None:
+        if not polled.cancelled() and polled.exception() is None:
+            self._blocking.hand_back(polled.result())
 
 
 class Admin(_Client[blocking_admin.Admin]):

@@ -14,6 +14,7 @@ from pabal.settings import (
     AdminSettings,
     ConsumerSettings,
     ProducerSettings,
+    QueueSettings,
     SecuritySettings,
     Setting,
     table_of,
@@ -22,6 +23,7 @@ from pabal.settings import (
 SECURITY: Mapping[str, Setting] = table_of(SecuritySettings)
 PRODUCER: Mapping[str, Setting] = table_of(ProducerSettings)
 CONSUMER: Mapping[str, Setting] = table_of(ConsumerSettings)
+QUEUE: Mapping[str, Setting] = table_of(QueueSettings)
 ADMIN: Mapping[str, Setting] = table_of(AdminSettings)
 
 # Settings of the classic group protocol, with their defaults. `pabal.settings` has None instead,

@@ -1,4 +1,4 @@
-"""The clusters that this process has started and not closed yet."""
+"""The clusters that this process has started and not closed yet, and the queues on them."""
 
 from __future__ import annotations
 
@@ -19,6 +19,16 @@ class LocalCluster(Protocol):
     def data_dir(self) -> Path: ...
 
 
+class OpenQueue(Protocol):
+    """What the clock of a cluster and the end of the interpreter need of a `pabal.Queue`."""
+
+    bootstrap: str
+
+    def settle(self, timeout: float, renews: bool = False) -> bool: ...
+    def close(self, timeout: float) -> None: ...
+
+
+open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
 # Called with each cluster that has started.
 start_watchers: list[Callable[[Any], None]] = []

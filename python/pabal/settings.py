@@ -36,6 +36,8 @@ __all__ = [
     "ConsumerSettings",
     "ProducerArguments",
     "ProducerSettings",
+    "QueueArguments",
+    "QueueSettings",
     "SecuritySettings",
 ]
 
@@ -442,6 +444,73 @@ class ConsumerArguments(ConsumerSettings, total=False):
     on_assigned: RebalanceListener | None
     on_revoked: RebalanceListener | None
     on_lost: RebalanceListener | None
+
+
+class QueueSettings(ClientSettings, total=False):
+    """Kafka's settings of `pabal.Queue`, in addition to `ClientSettings`.
+
+    Attributes
+    ----------
+    fetch_max_wait_ms : 500
+        How long a broker waits for a job before it answers a fetch request.
+    fetch_max_bytes : 52_428_800
+        The most bytes that one response may have.
+    check_crcs : True
+        Whether to verify the checksums of batches.
+    allow_auto_create_topics : True
+        Whether the brokers may create a topic that the queue names and that does not exist.
+    client_rack : ""
+        The rack of the worker, for the brokers' assignor.
+    default_api_timeout_ms : 60_000
+        The time limit of calls without a ``timeout``.
+    """
+
+    fetch_max_wait_ms: Annotated[Milliseconds, Setting("ms", 500, 1)]
+    fetch_max_wait: Milliseconds
+    fetch_max_bytes: Annotated[int, Setting("int", 52_428_800, 1)]
+    check_crcs: Annotated[bool, Setting("bool", True)]
+    allow_auto_create_topics: Annotated[bool, Setting("bool", True)]
+    client_rack: Annotated[str, Setting("str", "")]
+    default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
+    default_api_timeout: Milliseconds
+
+
+class QueueArguments(QueueSettings, total=False):
+    """All arguments of `pabal.Queue` except ``bootstrap_servers``, topics and ``group``.
+
+    The first six are settings of the group, which the brokers keep for all its workers. Leaving
+    one out accepts the group's value, and a value that differs from one that was set is an error.
+
+    Attributes
+    ----------
+    tries : int
+        How often a job is delivered at most. Brokers allow 2 to 10, and their default is 5.
+    retry_delay : timedelta or float
+        How many seconds a released job waits for its next try. Apache Kafka 4.4 has no delays.
+    max_retry_delay : timedelta or float
+        Makes the delay double with each try, up to this.
+    dead_letters : bool or str
+        Whether jobs that are rejected or have used up their tries go to the topic ``dlq.GROUP``, or
+        to the topic with this name. Without dead letters they are dropped, with an error in the log.
+    auto_offset_reset : {"earliest", "latest"}
+        Where the group starts in a partition. A new group starts at the earliest job.
+    isolation_level : {"read_uncommitted", "read_committed"}
+        Whether the group also gets the jobs of open and aborted transactions, which is the default.
+    job_timeout : timedelta or float or None
+        After how many seconds an undecided job counts as failed: 300 by default, None for never.
+    key_deserializer, value_deserializer : callable
+        Turn bytes into objects; see `pabal.serializers`. A job that they fail on is rejected.
+    """
+
+    tries: int | None
+    retry_delay: timedelta | float | None
+    max_retry_delay: timedelta | float | None
+    dead_letters: bool | str | None
+    auto_offset_reset: Literal["earliest", "latest"] | None
+    isolation_level: IsolationLevel | None
+    job_timeout: timedelta | float | None
+    key_deserializer: Deserializer | None
+    value_deserializer: Deserializer | None
 
 
 class AdminSettings(SecuritySettings, total=False):

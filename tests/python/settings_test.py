@@ -19,6 +19,7 @@ CPP = Path(__file__).parents[2] / "cpp"
     [
         ([settings.ProducerSettings, settings.ClientSettings], client_config.PRODUCER),
         ([settings.ConsumerSettings, settings.ClientSettings], client_config.CONSUMER),
+        ([settings.QueueSettings, settings.ClientSettings], client_config.QUEUE),
         ([settings.AdminSettings], client_config.ADMIN),
     ],
 )

@@ -87,10 +87,10 @@ BORDERS = {
 # ones in SHARED count as top-level modules.
 SUBPACKAGES: dict[str, set[str]] = {
     "balancing": set(),
-    "cluster": {"balancing", "connect", "faults", "files", "registry"},
+    "cluster": {"balancing", "connect", "faults", "files", "queues", "registry"},
     "command": {
         *("balancing", "cluster", "connect", "faults"),
-        *("files", "registry", "rows", "streams"),
+        *("files", "internal_topics", "queues", "registry", "rows", "streams"),
     },
     "connect": {"internal_topics", "rows"},
     "explore": set(),
@@ -100,6 +100,7 @@ SUBPACKAGES: dict[str, set[str]] = {
     "http": set(),
     "internal_topics": set(),
     "links": set(),
+    "queues": {"internal_topics"},
     "registry": {"internal_topics"},
     "rows": {"internal_topics"},
     "streams": {"internal_topics", "rows"},

@@ -18,8 +18,9 @@ if TYPE_CHECKING:
     from pabal.connect.worker import Worker
     from pabal.consumer import Consumer
     from pabal.producer import Producer
+    from pabal.queues import Queue
     from pabal.registry import Registry
-    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments
+    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
 
 
 class ClusterClients(ClusterLogins):
@@ -42,7 +43,7 @@ class ClusterClients(ClusterLogins):
 
         In a cluster with `Security` it logs in as ``user``. Without a user and without security
         settings it may do everything. The same holds for the other clients, workers and registries.
-        The three clients also take one of the cluster's `listeners`.
+        The four clients also take one of the cluster's `listeners`.
 
         Examples
         --------
@@ -73,6 +74,28 @@ class ClusterClients(ClusterLogins):
         from pabal.consumer import Consumer
 
         return Consumer(*topics, **self._arguments(user, config, listener))
+
+    def queue(
+        self,
+        *topics: str,
+        group: str,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[QueueArguments],
+    ) -> Queue:
+        """A `pabal.Queue` that is connected to this cluster. It takes the same settings.
+
+        Examples
+        --------
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders", tries=5, dead_letters=True) as queue:
+        ...     queue.run(lambda job: print(job.value), until_empty=True)
+        b'to ann'
+        """
+        from pabal.queues import Queue
+
+        arguments = self._arguments(user, config, listener)
+        return Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
 
     def admin(
         self,

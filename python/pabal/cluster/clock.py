@@ -9,6 +9,7 @@ from pabal import _core
 from pabal.arguments import Connected
 from pabal.cluster.broker import Broker
 from pabal.duration import Duration, seconds
+from pabal.local_clusters import open_queues
 from pabal.real_time import since_1970
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ __all__ = ["Clock"]
 
 _SECONDS = {"days": 86_400, "hours": 3_600, "minutes": 60}
 _CENTURY = 100 * 365.25 * 86_400
+_SETTLING_SECONDS = 5.0
 
 
 class _Advance(NamedTuple):
@@ -31,9 +33,9 @@ class _Advance(NamedTuple):
 class Clock(Connected):
     """The clock of a cluster whose brokers run in this process. It can be moved forward.
 
-    It drives timestamps, retention, and the expiry of sessions, offsets and producer ids.
-    Elections, heartbeats between brokers and request timeouts keep real time, so a jump never makes
-    a broker look dead.
+    It drives timestamps, retention, the locks and retry delays of queues, and the expiry of
+    sessions, offsets and producer ids. Elections, heartbeats between brokers and request timeouts
+    keep real time, so a jump never makes a broker look dead.
 
     Every `pabal.Producer` of this process that is connected to the cluster stamps its records with
     this clock. Other clients use the real time, so that after a jump their new records look old and
@@ -110,7 +112,14 @@ class Clock(Connected):
                 raise RuntimeError(f"broker {broker.id} is paused: resume it before advancing")
         if by > 0:
             self._before_advance()
+            self._settle_queues()
             self._move(by)
+
+    def _settle_queues(self) -> None:
+        """Delays begin, and the locks of running jobs are renewed, before the clock moves."""
+        for queue in list(open_queues):
+            if any(broker._is_among(queue.bootstrap) for broker in self._brokers()):
+                queue.settle(_SETTLING_SECONDS, renews=True)
 
     def _move(self, by: float) -> None:
         from pabal.producer import add_watch

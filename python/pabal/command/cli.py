@@ -23,6 +23,7 @@ _COMMANDS = {
     "topic": ("topics", "create, list, describe, alter and delete topics"),
     "produce": ("produce", "send lines as records"),
     "consume": ("consume", "print the records of topics"),
+    "queue": ("queues", "run a command for each job of a topic, and send dead letters back"),
     "group": ("groups", "list, describe, reset and delete consumer groups"),
     "config": ("configs", "read and change the settings of topics, brokers and groups"),
     "user": ("users", "create, list and delete users, and change their passwords"),

@@ -27,10 +27,12 @@ from pabal.settings import Setting
 
 __all__ = [
     "EndOfTopics",
+    "add_client_config",
     "add_consumer_options",
     "add_producer_options",
     "closed_in_time",
     "consumer_timeouts",
+    "given_settings",
     "open_consumer",
     "open_producer",
 ]
@@ -47,7 +49,7 @@ def add_producer_options(parser: CommandParser) -> None:
     """Add the settings of the producer."""
     parser.add_argument("--acks", choices=["0", "1", "all"], help="default: all")
     parser.add_argument("--compression", choices=["none", "gzip", "snappy", "lz4", "zstd"])
-    _add_client_config(parser)
+    add_client_config(parser)
 
 
 def add_consumer_options(parser: CommandParser) -> None:
@@ -70,10 +72,11 @@ def add_consumer_options(parser: CommandParser) -> None:
         metavar="NUMBER",
         help="read only this partition; repeatable",
     )
-    _add_client_config(parser)
+    add_client_config(parser)
 
 
-def _add_client_config(parser: CommandParser) -> None:
+def add_client_config(parser: CommandParser) -> None:
+    """Add ``-X``."""
     parser.add_argument(
         "-X",
         "--client-config",
@@ -84,7 +87,7 @@ def _add_client_config(parser: CommandParser) -> None:
     )
 
 
-def _settings_of(options: Namespace, known: Mapping[str, Setting]) -> dict[str, Any]:
+def given_settings(options: Namespace, known: Mapping[str, Setting]) -> dict[str, Any]:
     """The settings of ``-X`` and of the connection."""
     given = client_settings(name_value_pairs(options.client_config), known)
     own = {name: one for name, one in given.items() if name not in (*SECURITY, "bootstrap_servers")}
@@ -117,7 +120,7 @@ def _timeout_ms(options: Namespace) -> float:
 @contextmanager
 def open_producer(options: Namespace, client_id: str) -> Iterator[Producer]:
     """A producer for a topic that exists, or that the brokers create on request."""
-    settings = _settings_of(options, PRODUCER)
+    settings = given_settings(options, PRODUCER)
     if options.acks is not None:
         settings["acks"] = options.acks
     if options.compression is not None:
@@ -164,7 +167,7 @@ class EndOfTopics:
 @contextmanager
 def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
     """A consumer at the position that the options name."""
-    settings = _settings_of(options, CONSUMER)
+    settings = given_settings(options, CONSUMER)
     settings.setdefault("client_id", "pabal-consume")
     if options.group is not None:
         if options.partition or options.start not in (None, "earliest", "latest"):

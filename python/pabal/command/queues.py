@@ -1,0 +1,142 @@
+"""``pabal queue``: runs a command for each job of a topic, and sends dead letters back."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import sys
+from argparse import Namespace
+from contextlib import closing
+
+from pabal.client_config import QUEUE
+from pabal.command.clients import add_client_config, consumer_timeouts, given_settings
+from pabal.command.connection import (
+    connected,
+    connection_settings,
+    nearest_group,
+    nearest_topic,
+    servers_of,
+    user_errors,
+)
+from pabal.command.job_commands import JobCommands
+from pabal.command.parser import CommandParser, seconds, whole
+from pabal.command.terminal import print_json
+from pabal.errors import InvalidConfigError, PabalError
+from pabal.internal_topics.clients import Clients
+from pabal.plurals import counted
+from pabal.queues import Queue
+from pabal.queues.redriving import redrive
+
+__all__ = ["add_options"]
+
+_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the subcommands of ``pabal queue``."""
+    work = parser.add_request("work", "run a command for each job, until SIGTERM", _work)
+    work.epilog = (
+        "The command reads the job's value from its standard input. Exit status 0 accepts the job, "
+        f"{os.EX_DATAERR} rejects it, and any other releases it for another try."
+    )
+    work.add_argument("topic", metavar="TOPIC")
+    work.add_argument("command", nargs="+", metavar="COMMAND", help="after --, with its arguments")
+    work.add_argument("-g", "--group", required=True, help="the share group")
+    work.add_argument(
+        "-j",
+        "--concurrency",
+        type=whole(1, 10_000),
+        default=1,
+        metavar="COUNT",
+        help="how many commands run at a time; default: 1",
+    )
+    work.add_argument(
+        "--tries", type=whole(1, 2**15 - 1), metavar="COUNT", help="default: the group's, or 5"
+    )
+    for name, text in (
+        ("--retry-delay", "how long a failed job waits for its next try"),
+        ("--max-retry-delay", "double the delay with each try, up to this"),
+    ):
+        work.add_argument(name, type=seconds, metavar="SECONDS", help=text)
+    work.add_argument(
+        "--job-timeout",
+        type=seconds,
+        default=300.0,
+        metavar="SECONDS",
+        help="kill a command after this time; default: 300",
+    )
+    work.add_argument(
+        "--dead-letters",
+        action="store_true",
+        default=None,
+        help="keep the jobs that fail for good in the topic dlq.GROUP",
+    )
+    work.add_argument(
+        "--until-empty", action="store_true", help="stop when the group has finished every job"
+    )
+    add_client_config(work)
+
+    back = parser.add_request(
+        "redrive", "send a group's dead letters back to their topics", _redrive
+    )
+    back.add_argument("group", metavar="GROUP")
+
+
+def _work(options: Namespace) -> int:
+    if shutil.which(options.command[0]) is None:  # Every job would use up its tries.
+        raise PabalError(f"cannot run {options.command[0]}: it is not found, or not executable")
+    with _open_queue(options) as queue, closing(JobCommands(options.command)) as commands:
+        _stop_on_signals(queue)
+        queue.run(commands, concurrency=options.concurrency, until_empty=options.until_empty)
+    if options.json:
+        return print_json({"accepted": commands.accepted_count, "failed": commands.failed_count})
+    failures = counted(commands.failed_count, "failure")
+    print(f"Finished {counted(commands.accepted_count, 'job')}, with {failures}.", file=sys.stderr)
+    return 0
+
+
+def _open_queue(options: Namespace) -> Queue:
+    settings = consumer_timeouts(options.timeout * 1000) | {"client_id": "pabal-queue"}
+    with connected(options) as admin, nearest_topic(admin, options.topic, options.timeout):
+        admin.describe_topic(options.topic, options.timeout)
+    with user_errors():
+        return Queue(
+            servers_of(options),
+            options.topic,
+            group=options.group,
+            tries=options.tries,
+            retry_delay=options.retry_delay,
+            max_retry_delay=options.max_retry_delay,
+            dead_letters=options.dead_letters,
+            job_timeout=options.job_timeout,
+            **settings | given_settings(options, QUEUE),
+        )
+
+
+def _stop_on_signals(queue: Queue) -> None:
+    """The first signal lets the running commands finish, and the second one kills them."""
+
+    def stop(_number: int, _frame: object) -> None:
+        queue.stop()
+        for number in _SIGNALS:
+            signal.signal(number, signal.default_int_handler)
+
+    for number in _SIGNALS:
+        signal.signal(number, stop)
+
+
+def _redrive(options: Namespace) -> int:
+    with user_errors():
+        clients = Clients(servers_of(options), connection_settings(options), options.timeout)
+    with closing(clients):
+        try:
+            count = redrive(clients, options.group)
+        except InvalidConfigError:
+            with connected(options) as admin, nearest_group(admin, options.group, options.timeout):
+                admin.describe_group(options.group, options.timeout)
+            raise
+    if options.json:
+        return print_json({"sent": count})
+    print(f"Sent {counted(count, 'dead letter')} back.")
+    return 0

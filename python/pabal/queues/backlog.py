@@ -1,0 +1,69 @@
+"""Whether a share group has work left, which a worker cannot see in its own fetches."""
+
+from __future__ import annotations
+
+import logging
+
+from pabal import errors
+from pabal.internal_topics.clients import Clients
+from pabal.queues.client import QueueClient
+from pabal.queues.group_settings import START
+from pabal.real_time import backoff
+
+_FIRST_WAIT = 0.005
+_LONGEST_WAIT = 0.5
+
+_log = logging.getLogger("pabal")
+
+
+class Backlog:
+    """The unfinished jobs of a group: those that wait, that run elsewhere, or that are delayed."""
+
+    def __init__(self, queue: QueueClient) -> None:
+        self._queue = queue
+        self._clients: Clients | None = None
+        self._checks = 0
+
+    def wait(self) -> float:
+        """Return how many seconds to poll before the next check."""
+        return backoff(self._checks + 1, _FIRST_WAIT, _LONGEST_WAIT)
+
+    def is_empty(self) -> bool:
+        """Return whether every job in the queue's topics is finished."""
+        self._checks += 1
+        if not self._queue.settle(_LONGEST_WAIT):
+            return False
+        clients = self._clients = self._clients or self._queue.connect()
+        # The ends come first, so that a job that arrives in between has a lag.
+        ranges = {
+            partition: ends
+            for topic in self._queue.topics
+            for partition, ends in _ranges(clients, topic).items()
+        }
+        try:
+            offsets = clients.admin._core.share_offsets(self._queue.group, clients.timeout)
+        except errors.GroupIdNotFoundError:
+            offsets = []
+        lags = {(topic, partition): lag for topic, partition, _, _, lag in offsets}
+        # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka
+        # until it has decided on a job there. A group that starts at the end has no jobs until then.
+        starts_at_end = (self._queue.group_settings or {}).get(START) != "earliest"
+        finished = (0, -1) if starts_at_end else (0,)
+        return all(
+            start == end or lags.get(partition, -1) in finished
+            for partition, (start, end) in ranges.items()
+        )
+
+    def close(self) -> None:
+        """Close the connection."""
+        if self._clients is not None:
+            self._clients.close()
+
+
+def _ranges(clients: Clients, topic: str) -> dict[tuple[str, int], tuple[int | None, int | None]]:
+    if not clients.has_topic(topic):
+        _log.warning("topic %s does not exist, so it counts as empty", topic)
+        return {}
+    starts = clients.admin.list_offsets(topic, "earliest")
+    ends = clients.admin.list_offsets(list(starts))
+    return {partition: (start, ends[partition]) for partition, start in starts.items()}

@@ -1,0 +1,243 @@
+"""What `pabal.Queue` and `pabal.aio.Queue` share: the member of the group, and its jobs."""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import math
+import threading
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing, suppress
+from functools import partial
+from typing import Any
+
+from pabal import _core, ending
+from pabal.arguments import INT32, text, topic_names, whole
+from pabal.client_config import QUEUE, bootstrap_text, check_callable, resolve
+from pabal.client_security import ClientSecurity
+from pabal.duration import Duration, seconds
+from pabal.internal_topics.clients import Clients
+from pabal.local_clusters import open_queues
+from pabal.queues import group_settings, redriving
+from pabal.queues.dead_letters import DeadLetters
+from pabal.queues.held_jobs import HeldJobs
+from pabal.queues.job import Job
+from pabal.real_time import monotonic, time_until
+from pabal.serializers import Deserializer, SerializationError, record_deserializer
+from pabal.settings import QueueArguments, QueueSettings, Setting
+
+# How long closing may take; briefly after Ctrl-C.
+LONGEST_END = 5.0
+BRIEF_END = 1.0
+
+_SHORTEST_POLL = 0.005  # Seconds. Nothing is fetched ahead, so a poll needs time for a request.
+_SLICE_SECONDS = 0.05  # Between two checks for Ctrl-C.
+_LONGEST_ABSENCE = 300.0  # Seconds without a poll, after which an idle member leaves its group.
+# The settings, and the other arguments, so that a misspelt one gets a hint too.
+_ARGUMENTS = QueueArguments.__annotations__.keys() - QueueSettings.__annotations__.keys()
+_NAMES = dict.fromkeys(_ARGUMENTS, Setting("str", None)) | dict(QUEUE)
+
+_log = logging.getLogger("pabal")
+
+
+class QueueClient:
+    """A member of a share group. It checks the arguments at once, and connects in `start`."""
+
+    def __init__(
+        self,
+        servers: str | Sequence[str],
+        topics: tuple[object, ...],
+        *,
+        group: str,
+        tries: int | None = None,
+        retry_delay: Duration | None = None,
+        max_retry_delay: Duration | None = None,
+        dead_letters: bool | str | None = None,
+        job_timeout: Duration | None = 300.0,
+        auto_offset_reset: str | None = None,
+        isolation_level: str | None = None,
+        key_deserializer: Deserializer | None = None,
+        value_deserializer: Deserializer | None = None,
+        **config: Any,
+    ) -> None:
+        self.bootstrap = bootstrap_text(servers)
+        self.topics = list(dict.fromkeys(topic_names(topics)))
+        if not self.topics:
+            raise TypeError('a queue needs a topic, as in Queue("host:9092", "mails", group="g")')
+        self.group = text(group, "group")
+        if not group.strip():
+            raise ValueError("group must not be empty")
+        self._wishes = group_settings.wishes_of(
+            *(group, tries, retry_delay, max_retry_delay, dead_letters),
+            *(auto_offset_reset, isolation_level),
+        )
+        if dead_letters and self._wishes[group_settings.DEAD_LETTER_TOPIC].value in self.topics:
+            raise ValueError("dead_letters must not be one of the queue's own topics")
+        limit = math.inf if job_timeout is None else seconds(job_timeout, "job_timeout")
+        if limit == 0:
+            raise ValueError("job_timeout must be more than 0, or None for no limit")
+        check_callable("key_deserializer", key_deserializer)
+        check_callable("value_deserializer", value_deserializer)
+        self._read_key = record_deserializer(key_deserializer, "key")
+        self._read_value = record_deserializer(value_deserializer, "value")
+        options = resolve("Queue", _NAMES, config)
+        self._call_seconds: float = options["default_api_timeout_ms"] / 1000
+        shared = {name: one for name, one in config.items() if name != "allow_auto_create_topics"}
+        self.connect = partial(Clients, servers, shared, self._call_seconds)
+        self._security = ClientSecurity(servers, config)
+        options |= {
+            "credentials": self._security.credentials,
+            "group_id": group,
+            "topics": self.topics,
+            "longest_hold_ms": limit * 1000,
+            "max_poll_interval_ms": min(limit, _LONGEST_ABSENCE) * 1000,
+        }
+        self._core = _core.ShareConsumer(self.bootstrap, options)
+        self.jobs = HeldJobs(self._core, limit)
+        self.group_settings: Mapping[str, str] | None = None  # None before `start`.
+        self.is_stopped = False
+        self._closed = False
+        self._ahead: deque[Job] = deque()  # Jobs of a poll that could not return them.
+        self._refused_count = 0
+        self._starting = threading.Lock()
+        open_queues.add(self)
+
+    def start(self) -> None:
+        """Set the group up, unless that is done."""
+        with self._starting:
+            if self.group_settings is not None:
+                return
+            self.check_open()
+            with closing(self.connect()) as clients:
+                values = group_settings.agree(clients, self.group, self._wishes)
+            if tries := values.get(group_settings.TRIES):
+                self.jobs.tries = int(tries)
+            if topic := values.get(group_settings.DEAD_LETTER_TOPIC):
+                copies = values[group_settings.COPIES].lower() == "true"
+                self.jobs.dead_letters = DeadLetters(self.connect, self.group, topic, copies)
+            self.group_settings = values
+
+    def check_open(self) -> None:
+        """Raise an error if the queue is closed."""
+        if self._closed:
+            raise RuntimeError("the queue is closed")
+
+    def poll(
+        self, timeout: Duration, max_records: int, goes_on: Callable[[], bool] = lambda: True
+    ) -> list[Job]:
+        """Return the next jobs. The wait ends early if the queue stops, or ``goes_on`` says so."""
+        deadline = monotonic() + max(seconds(timeout, "timeout"), _SHORTEST_POLL)
+        most = whole(max_records, "max_records", 1, INT32)
+
+        def is_wanted() -> bool:
+            return not self.is_stopped and goes_on()
+
+        while is_wanted():
+            jobs = self._take_ahead(most) or self.jobs.add(
+                self._core.poll(time_until(deadline), most, is_wanted)
+            )
+            self._log_warnings()
+            try:
+                readable = [job for job in jobs if self._deserialize(job)]
+            except BaseException:  # Such as a registry that is down, which is no fault of the job.
+                self.hand_back(jobs)
+                raise
+            if readable:
+                return readable
+            if not time_until(deadline):
+                self._core.outages.check_addresses(self._call_seconds)
+                break
+        return []
+
+    def hand_back(self, jobs: Sequence[Job]) -> None:
+        """Keep jobs that no caller has seen for the next poll."""
+        self._ahead.extendleft(reversed(jobs))
+
+    def _take_ahead(self, most: int) -> list[Job]:
+        jobs: list[Job] = []
+        with suppress(IndexError):  # Another thread may take the last one.
+            while self._ahead and len(jobs) < most:
+                if self.jobs.is_open(job := self._ahead.popleft()):
+                    jobs.append(job)
+        return jobs
+
+    def _deserialize(self, job: Job) -> bool:
+        key, value, _ = job._as_sent
+        place = (job.topic, job.partition, job.offset)
+        try:
+            if self._read_key is not None:
+                job.key = self._read_key(key, *place)
+            if self._read_value is not None:
+                job.value = self._read_value(value, *place)
+        except SerializationError as error:
+            job.reject(str(error))
+            return False
+        return True
+
+    def _log_warnings(self) -> None:
+        for warning in self._core.take_warnings():
+            _log.warning("%s", warning)
+
+    def settle(self, timeout: float, renews: bool = False) -> bool:
+        """Wait until the brokers have answered all decisions; False if that takes too long."""
+        deadline = monotonic() + timeout
+        if renews:
+            self._core.renew()
+        try:
+            while not (
+                self.jobs.await_letters(min(_SLICE_SECONDS, time_until(deadline)))
+                and self._core.await_settled(min(_SLICE_SECONDS, time_until(deadline)))
+            ):
+                if not time_until(deadline):
+                    return False
+            return True
+        finally:
+            self._log_warnings()
+
+    def flush(self, timeout: Duration | None = None) -> bool:
+        """See `pabal.Queue.flush`."""
+        limit = self._call_seconds if timeout is None else seconds(timeout, "timeout")
+        self.check_open()
+        if not self.settle(limit):
+            late = f"the brokers did not confirm all decisions within {limit:g} s"
+            raise TimeoutError(self._core.outages.explain(late))
+        before, self._refused_count = self._refused_count, self._core.refused_count()
+        return before == self._refused_count
+
+    def redrive(self) -> int:
+        """See `pabal.Queue.redrive`."""
+        self.check_open()
+        self.settle(self._call_seconds)
+        with closing(self.connect()) as clients:
+            return redriving.redrive(clients, self.group)
+
+    def close(self, timeout: Duration = LONGEST_END) -> None:
+        """See `pabal.Queue.close`."""
+        limit = seconds(timeout, "timeout")
+        if self._closed:
+            return
+        self._closed = self.is_stopped = True
+        open_queues.discard(self)
+        deadline = monotonic() + limit
+        try:
+            self._log_warnings()  # Raises in the child of a fork, before any lock is taken.
+            self.jobs.close(limit)
+        finally:
+            self._core.stop(max(BRIEF_END, time_until(deadline)))
+            self._security.close()
+        self._log_warnings()
+
+    def describe(self, name: str) -> str:
+        """Return the ``repr`` of a queue of this class."""
+        state = " closed" if self._closed else ""
+        return f"<{name} {self.bootstrap} {', '.join(self.topics)} group={self.group!r}{state}>"
+
+
+@atexit.register
+def _close_open_queues() -> None:
+    ending.begin()
+    limit = BRIEF_END if ending.was_interrupted() else LONGEST_END
+    for queue in list(open_queues):
+        with suppress(Exception, SystemExit):  # The interpreter is ending.
+            queue.close(limit)

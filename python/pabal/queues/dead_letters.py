@@ -1,0 +1,100 @@
+"""Dead letters in the form of KIP-1191: their topic, and the ones that a queue writes itself."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, closing
+
+from pabal._core import DeliveryFuture
+from pabal.internal_topics import creation
+from pabal.internal_topics.clients import MAX_RECORD_BYTES, Clients
+from pabal.producer import Producer
+from pabal.queues.job import Job
+
+HEADER_PREFIX = "__dlq.errors."
+
+_ENABLED = "errors.deadletterqueue.group.enable"
+_LONGEST_REASON = 4_000  # Characters.
+_BLOCK_MS = 5_000  # Well within a lock, so that the job can still be rejected afterwards.
+
+
+def prepare_topic(clients: Clients, name: str) -> None:
+    """Create a topic for dead letters, or let the brokers write them to an existing one."""
+    if not clients.has_topic(name):
+        creation.create(clients, name, 1, {_ENABLED: True, "max.message.bytes": MAX_RECORD_BYTES})
+    if name in clients.created_topics:
+        return
+    creation.describe(clients, name)
+    if clients.admin.describe_configs("topic", name)[_ENABLED].value != "true":
+        clients.admin.alter_configs("topic", name, {_ENABLED: True})
+
+
+class DeadLetters:
+    """Writes the dead letters of a group. It connects when the first one is due.
+
+    With ``copies``, a letter has the key, the value and the headers of its job.
+    """
+
+    def __init__(
+        self, connect: Callable[[], Clients], group: str, topic: str, copies: bool
+    ) -> None:
+        self.topic = topic
+        self._connect = connect
+        self._group = group
+        self._copies = copies
+        self._lock = threading.Lock()
+        self._stack: ExitStack | None = ExitStack()  # None once it is closed.
+        self._producer: Producer | None = None
+
+    def write(self, letters: Sequence[tuple[Job, str]]) -> list[BaseException | None]:
+        """Write a letter for each job and reason, and return the error of each that failed."""
+        try:
+            producer = self._connected()
+            partitions = producer.partitions_for(self.topic)
+        except Exception as error:
+            return [error] * len(letters)
+        sent: list[DeliveryFuture | Exception] = []
+        for job, reason in letters:
+            try:
+                sent.append(self._send(producer, job, reason, job.partition % partitions))
+            except Exception as error:
+                sent.append(error)
+        return [one if isinstance(one, Exception) else one.exception() for one in sent]
+
+    def close(self) -> None:
+        """Close the connections. Letters that are still on their way fail."""
+        with self._lock:
+            stack, self._stack = self._stack, None
+        if stack is not None:
+            stack.close()
+
+    def _connected(self) -> Producer:
+        with self._lock:
+            if self._stack is None:
+                raise RuntimeError("the queue is closed")
+            if self._producer is None:
+                with closing(self._connect()) as clients:
+                    producer = clients.producer(linger_ms=0, max_block_ms=_BLOCK_MS)
+                    self._producer = self._stack.enter_context(producer)
+            return self._producer
+
+    def _send(self, producer: Producer, job: Job, reason: str, partition: int) -> DeliveryFuture:
+        if len(reason) > _LONGEST_REASON:
+            reason = f"{reason[:_LONGEST_REASON]}... ({len(reason):,} characters)"
+        facts = {
+            "topic": job.topic,
+            "partition": job.partition,
+            "offset": job.offset,
+            "group": self._group,
+            "delivery.count": job.delivery_count,
+            "message": reason,
+        }
+        key, value, headers = job._as_sent if self._copies else (None, None, ())
+        added = [
+            (HEADER_PREFIX + name, str(fact).encode(errors="backslashreplace"))
+            for name, fact in facts.items()
+        ]
+        return producer.send(
+            self.topic, value, key=key, partition=partition, headers=[*headers, *added]
+        )

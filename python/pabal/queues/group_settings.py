@@ -1,0 +1,257 @@
+"""The settings that all workers of a share group have in common, which the brokers keep.
+
+A queue adds the ones that the group lacks. It never changes one that was set, because two versions
+of a program would then overrule each other at each start.
+"""
+
+from __future__ import annotations
+
+import logging
+import shlex
+from collections.abc import Mapping
+from contextlib import closing
+from typing import NamedTuple
+
+from pabal import errors
+from pabal.admin_cluster import address_text
+from pabal.arguments import INT32, text, topic_name, whole
+from pabal.client_config import CONSUMER, bootstrap_protocol, checked_value
+from pabal.descriptions import ConfigEntry
+from pabal.duration import Duration, seconds
+from pabal.internal_topics.clients import Clients
+from pabal.queues import dead_letters
+from pabal.real_time import retry
+
+TRIES = "share.delivery.count.limit"
+START = "share.auto.offset.reset"
+DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
+COPIES = "errors.deadletterqueue.copy.record.enable"
+_BACKOFF = "share.release.backoff."
+_RENEWALS = "share.renew.acknowledge.enable"
+
+_OFF = ("", "none")  # Values that ask for nothing, and that brokers without the setting fulfil.
+_DEAD_LETTER_VERSION = 2
+_BROKER_SECONDS = 5.0  # For one broker, which may have died since it was listed.
+
+_log = logging.getLogger("pabal")
+
+
+class Wish(NamedTuple):
+    """The value for a setting of the group, and the argument that asks for it."""
+
+    value: str
+    argument: str
+
+
+def wishes_of(
+    group: str,
+    tries: int | None,
+    retry_delay: Duration | None,
+    max_retry_delay: Duration | None,
+    dead_letters: bool | str | None,
+    auto_offset_reset: str | None,
+    isolation_level: str | None,
+) -> dict[str, Wish]:
+    """Check the arguments of a queue, and return the settings that they stand for."""
+    wishes = _delay_wishes(retry_delay, max_retry_delay) | _letter_wishes(group, dead_letters)
+    if tries is not None:
+        wishes[TRIES] = Wish(str(whole(tries, "tries", 1, INT32)), f"tries={tries}")
+    if auto_offset_reset is not None:
+        if text(auto_offset_reset, "auto_offset_reset") not in ("earliest", "latest"):
+            raise ValueError(
+                f"auto_offset_reset must be one of earliest, latest, not {auto_offset_reset!r}"
+            )
+        wishes[START] = Wish(auto_offset_reset, f"auto_offset_reset={auto_offset_reset!r}")
+    if isolation_level is not None:
+        level = checked_value("isolation_level", CONSUMER["isolation_level"], isolation_level)
+        wishes["share.isolation.level"] = Wish(str(level), f"isolation_level={level!r}")
+    return wishes
+
+
+def _delay_wishes(first: Duration | None, longest: Duration | None) -> dict[str, Wish]:
+    first_ms = None if first is None else _milliseconds(first, "retry_delay")
+    if not first_ms:
+        if longest is not None:
+            raise ValueError("max_retry_delay needs a retry_delay of more than 0")
+        return {} if first_ms is None else {f"{_BACKOFF}mode": Wish("none", "retry_delay=0")}
+    argument = f"retry_delay={first_ms / 1000:g}"
+    values: dict[str, object] = {"mode": "fixed", "ms": first_ms}
+    if longest is not None:
+        longest_ms = _milliseconds(longest, "max_retry_delay")
+        if longest_ms < first_ms:
+            raise ValueError(f"max_retry_delay must be at least retry_delay, {first_ms / 1000:g} s")
+        argument += f" with max_retry_delay={longest_ms / 1000:g}"
+        values |= {"mode": "exponential", "max.ms": longest_ms}
+    return {_BACKOFF + name: Wish(str(value), argument) for name, value in values.items()}
+
+
+def _milliseconds(duration: Duration, name: str) -> int:
+    exact = seconds(duration, name) * 1000
+    if exact > INT32 or 0 < exact < 1:
+        raise ValueError(f"{name} must be 0, or between 1 ms and 24 days, not {exact / 1000:g} s")
+    return round(exact)
+
+
+def _letter_wishes(group: str, given: bool | str | None) -> dict[str, Wish]:
+    argument = f"dead_letters={given!r}"
+    if given is None or given is False:
+        return {} if given is None else {DEAD_LETTER_TOPIC: Wish("", argument)}
+    if given is True:
+        try:
+            given = topic_name(f"dlq.{group}")
+        except errors.InvalidTopicError as error:
+            raise ValueError(f'{error}; name a topic, as in dead_letters="dlq.jobs"') from None
+    if not isinstance(given, str):
+        raise TypeError(f"dead_letters must be True, False or a topic, not {type(given).__name__}")
+    return {DEAD_LETTER_TOPIC: Wish(topic_name(given), argument), COPIES: Wish("true", argument)}
+
+
+def agree(clients: Clients, group: str, wishes: Mapping[str, Wish]) -> dict[str, str]:
+    """Give the group the wanted settings, and return all its settings, if the user may see them.
+
+    Raises
+    ------
+    pabal.errors.InvalidConfigError
+        If the group has another value, or the brokers refuse one.
+    pabal.errors.UnsupportedVersionError
+        If the brokers lack share groups, or a feature that was asked for.
+    """
+    _check_version(clients, wishes)
+    try:
+        is_new = _is_new(clients, group)
+        entries = clients.admin.describe_configs("group", group)
+    except errors.GroupAuthorizationFailedError as error:
+        if wishes:
+            raise
+        _log.warning(
+            "%s: a new group skips the jobs before its first worker, and dead letters lack their "
+            "reasons",
+            error,
+        )
+        return {}
+    values = {name: entry.value or "" for name, entry in entries.items()}
+    missing = _missing(group, wishes, entries)
+    if is_new and START not in wishes and not _is_set(entries[START]):
+        missing[START] = Wish("earliest", "a new queue")
+    if topic := wishes.get(DEAD_LETTER_TOPIC, Wish("", "")).value:
+        _prepare_dead_letters(clients, topic, is_in_use=DEAD_LETTER_TOPIC not in missing)
+    changes = {name: wish for name, wish in missing.items() if wish.value != values[name]}
+    if missing and _alter(clients, group, missing, is_needed=bool(changes.keys() & wishes.keys())):
+        values |= {name: wish.value for name, wish in missing.items()}
+        for name, wish in () if is_new else changes.items():
+            _log.warning(
+                "%s sets %s=%s for all workers of %s", wish.argument, name, wish.value, group
+            )
+    if is_new or changes:
+        _await_brokers(clients, group, {name: values[name] for name in (START, *changes)})
+    if values.get(_RENEWALS) == "false":
+        _log.warning("group %s has %s=false, so a long job runs again elsewhere", group, _RENEWALS)
+    return values
+
+
+def _check_version(clients: Clients, wishes: Mapping[str, Wish]) -> None:
+    version = clients.admin.describe_features().finalized.get("share.version", 0)
+    letters = wishes.get(DEAD_LETTER_TOPIC)
+    needs_letters = letters is not None and letters.value != ""
+    needed = _DEAD_LETTER_VERSION if needs_letters else 1
+    if version < needed:
+        what, release = ("dead letters", "4.4") if needs_letters else ("queues", "4.2")
+        raise errors.UnsupportedVersionError(
+            f"{what} need share.version {needed} (Apache Kafka {release}), but the cluster has "
+            f"{version}: upgrade the brokers, then run pabal feature upgrade share.version={needed}"
+        )
+
+
+def _is_new(clients: Clients, group: str) -> bool:
+    try:
+        kind = clients.admin.describe_group(group).type
+    except errors.GroupIdNotFoundError:
+        return True
+    if kind != "share":
+        raise errors.InvalidGroupIdError(
+            f"group {group} is a {kind} group, but a queue needs a share group: use another name"
+        )
+    return False
+
+
+def _is_set(entry: ConfigEntry) -> bool:
+    return entry.source == "group"
+
+
+def _missing(
+    group: str, wishes: Mapping[str, Wish], entries: Mapping[str, ConfigEntry]
+) -> dict[str, Wish]:
+    """The wishes for settings that the group does not have yet."""
+    missing = {}
+    for name, wish in wishes.items():
+        entry = entries.get(name)
+        if entry is not None and _is_set(entry):
+            if (entry.value or "").lower() != wish.value.lower():
+                raise _conflict(group, name, entry.value, wish)
+        elif wish.value not in _OFF:
+            if entry is None:
+                raise errors.UnsupportedVersionError(
+                    f"{wish.argument} needs the group setting {name}, which these brokers lack: "
+                    "leave the argument out, or use brokers of pabal"
+                )
+            missing[name] = wish
+    return missing
+
+
+def _conflict(group: str, name: str, value: str | None, wish: Wish) -> errors.InvalidConfigError:
+    command = shlex.join(["pabal", "config", "set", "group", group, f"{name}={wish.value}"])
+    return errors.InvalidConfigError(
+        f"{wish.argument} conflicts with {name}={value} of group {group}: leave the argument out, "
+        f"or change the setting for all workers with {command}"
+    )
+
+
+def _prepare_dead_letters(clients: Clients, topic: str, is_in_use: bool) -> None:
+    try:
+        dead_letters.prepare_topic(clients, topic)
+    except errors.TopicAuthorizationFailedError:
+        if not is_in_use:  # Otherwise a user with more rights has set the group up.
+            raise
+
+
+def _alter(clients: Clients, group: str, wishes: Mapping[str, Wish], is_needed: bool) -> bool:
+    """Returns False if the user may not set them, and no argument depends on it."""
+    try:
+        clients.admin.alter_configs("group", group, {name: wishes[name].value for name in wishes})
+    except errors.GroupAuthorizationFailedError as error:
+        if is_needed:
+            raise
+        if START in wishes and wishes[START].value == "earliest":
+            _log.warning("%s: the group skips the jobs before its first worker", error)
+        return False
+    except (errors.InvalidConfigError, errors.InvalidRequestError) as error:
+        given = ", ".join(dict.fromkeys(wishes[name].argument for name in wishes if name != START))
+        raise errors.InvalidConfigError(f"the brokers refuse {given}: {error}") from None
+    return True
+
+
+def _await_brokers(clients: Clients, group: str, values: Mapping[str, str]) -> None:
+    """A leader that does not have the settings yet would start at the end of the log."""
+    protocol = bootstrap_protocol(clients.servers)
+
+    def check(left: float) -> None:
+        for broker in clients.admin.describe_cluster(timeout=left).brokers:
+            if broker.is_fenced:
+                continue
+            address = (f"{protocol}://" if protocol else "") + address_text(
+                broker.host, broker.port
+            )
+            with closing(Clients(address, clients.client_settings, clients.timeout)) as direct:
+                limit = min(left, _BROKER_SECONDS)
+                entries = direct.admin.describe_configs("group", group, timeout=limit)
+            for name, value in values.items():
+                if entries[name].value == value:
+                    continue
+                if _is_set(entries[name]):
+                    raise _conflict(
+                        group, name, entries[name].value, Wish(value, f"{name}={value}")
+                    )
+                raise TimeoutError(f"broker {broker.id} lacks {name}={value}")
+
+    passing = (TimeoutError, errors.BrokerNotAvailableError, errors.RequestTimedOutError)
+    retry(check, passing, f"the settings of group {group} did not arrive", clients.timeout)

@@ -1,0 +1,169 @@
+"""The jobs that a queue has handed out, and what becomes of each.
+
+A thread takes back the jobs that exceed their time and writes the dead letters, because the
+worker's own thread may hang in a job, or run an event loop. It ends when there are no jobs.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+from itertools import takewhile
+
+from pabal import _core
+from pabal.plurals import counted
+from pabal.queues.dead_letters import DeadLetters
+from pabal.queues.job import Job, Outcome
+from pabal.real_time import monotonic
+
+_ACKNOWLEDGEMENTS = {"accepted": 1, "released": 2, "rejected": 3}  # As in the protocol.
+_LONGEST_PAUSE = 1.0
+
+_log = logging.getLogger("pabal")
+
+
+class HeldJobs:
+    """The undecided jobs of one queue. Any thread may call it.
+
+    Attributes
+    ----------
+    tries : int or None
+        The group's limit; None if the user may not read it.
+    dead_letters : DeadLetters or None
+        None if the group has none.
+    """
+
+    def __init__(self, core: _core.ShareConsumer, job_timeout: float) -> None:
+        self.tries: int | None = None
+        self.dead_letters: DeadLetters | None = None
+        self._core = core
+        self._job_timeout = job_timeout
+        self._changed = threading.Condition()
+        self._open: dict[Job, None] = {}  # In the order of their deadlines.
+        self._letters: list[tuple[Job, str]] = []  # Jobs and reasons that are not written yet.
+        self._is_watched = False
+
+    def add(self, deliveries: list[tuple[_core.Record, int, _core.Receipt]]) -> list[Job]:
+        """Return jobs for what the core has polled. Their time begins now."""
+        with self._changed:
+            deadline = monotonic() + self._job_timeout
+            jobs = [Job(*delivery, self, deadline) for delivery in deliveries]
+            self._open.update(dict.fromkeys(jobs))
+            if jobs and not self._is_watched:
+                threading.Thread(target=self._watch, name="pabal-jobs", daemon=True).start()
+                self._is_watched = True
+            return jobs
+
+    def is_open(self, job: Job) -> bool:
+        """Return whether the job is neither decided nor taken back."""
+        return job in self._open
+
+    def decide(self, job: Job, outcome: Outcome, reason: str) -> None:
+        """Carry out the caller's decision."""
+        with self._changed:
+            if job._outcome is not None:
+                raise RuntimeError(f"{job._name()} is {job._outcome} already")
+            job._outcome = outcome
+            if job._lapse is None:
+                self._end(job, outcome, reason)
+            else:
+                _log.warning("%s could not be %s: %s", job._name(), outcome, job._lapse)
+
+    def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None:
+        """Log that the work on a job has failed, and release it unless it is decided."""
+        with self._changed:
+            if job in self._open:
+                job._outcome = "released"
+                self._end_try(job, reason, error)
+            elif error is not None:
+                ended = job._lapse or f"it was {job._outcome}"
+                _log.warning("%s failed after %s: %s", job._name(), ended, reason, exc_info=error)
+
+    def take_back(self, job: Job, reason: str) -> None:
+        """Release a job if it is still undecided. A later decision only gets a warning."""
+        with self._changed:
+            if job in self._open:
+                job._lapse = reason
+                self._end_try(job, reason)
+
+    def time_out(self, job: Job) -> None:
+        """Take back a job whose time is over."""
+        self.take_back(job, f"it ran longer than job_timeout, {self._job_timeout:g} s")
+
+    def await_letters(self, timeout: float) -> bool:
+        """Wait until all dead letters are written, and return whether that was in time."""
+        with self._changed:
+            return self._changed.wait_for(lambda: not self._letters, timeout)
+
+    def close(self, timeout: float) -> None:
+        """Forget the undecided jobs, which the brokers release, and finish the dead letters."""
+        with self._changed:
+            if self._open:
+                jobs = counted(len(self._open), "undecided job")
+                _log.warning("closing the queue releases %s", jobs)
+            for job in self._open:
+                job._lapse = "its queue was closed"
+            self._open.clear()
+            self._changed.notify_all()
+            if not self.await_letters(timeout):
+                letters = counted(len(self._letters), "dead letter")
+                _log.warning("the queue was closed before it could write %s", letters)
+        if self.dead_letters is not None:
+            self.dead_letters.close()
+
+    def _end_try(self, job: Job, reason: str, error: BaseException | None = None) -> None:
+        limit = "" if self.tries is None else f" of {self.tries}"
+        _log.warning(
+            "%s failed on try %d%s: %s",
+            *(job._name(), job.delivery_count, limit, reason),
+            exc_info=error,
+        )
+        self._end(job, "released", reason)
+
+    def _end(self, job: Job, outcome: Outcome, reason: str) -> None:
+        del self._open[job]
+        is_last_try = self.tries is not None and job.delivery_count >= self.tries
+        if outcome == "rejected" or (outcome == "released" and is_last_try):
+            if self.dead_letters is not None:
+                self._letters.append((job, reason))
+                self._changed.notify_all()
+                return
+            if self.tries is not None:
+                _log.error(
+                    "%s is dropped, as its group has no dead letters: %s", job._name(), reason
+                )
+        self._core.decide(job._receipt, _ACKNOWLEDGEMENTS[outcome])
+
+    def _watch(self) -> None:
+        while True:
+            with self._changed:
+                if not self._letters:
+                    first = next(iter(self._open), None)
+                    left = self._job_timeout if first is None else first._time_left()
+                    self._changed.wait(min(left, _LONGEST_PAUSE))
+                for job in list(takewhile(lambda job: not job._time_left(), self._open)):
+                    self.time_out(job)
+                letters = list(self._letters)
+                if not letters and not self._open:
+                    self._is_watched = False
+                    return
+            if letters:
+                self._write(letters)
+
+    def _write(self, letters: list[tuple[Job, str]]) -> None:
+        """The protocol carries no reason, so the queue writes the letters and accepts the jobs."""
+        assert self.dead_letters is not None
+        topic = self.dead_letters.topic
+        for (job, reason), error in zip(letters, self.dead_letters.write(letters), strict=True):
+            if error is None:
+                _log.error("%s is now a dead letter in %s: %s", job._name(), topic, reason)
+            else:
+                _log.error(
+                    "cannot write %s to %s (%s), so the brokers will, without its reason: %s",
+                    *(job._name(), topic, error, reason),
+                )
+            outcome = "accepted" if error is None else "rejected"
+            self._core.decide(job._receipt, _ACKNOWLEDGEMENTS[outcome])
+        with self._changed:
+            del self._letters[: len(letters)]
+            self._changed.notify_all()

@@ -1,0 +1,118 @@
+"""A job: a record that one worker holds until it accepts, releases or rejects it."""
+
+from __future__ import annotations
+
+import traceback
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal, Protocol
+
+from pabal.arguments import Connected, text
+from pabal.real_time import time_until
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+    from pabal._core import Receipt, Record
+
+Outcome = Literal["accepted", "released", "rejected"]
+
+
+class Holder(Protocol):
+    """What a job needs of its queue."""
+
+    def decide(self, job: Job, outcome: Outcome, reason: str) -> None: ...
+    def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None: ...
+    def time_out(self, job: Job) -> None: ...
+
+
+class Job(Connected):
+    """A record of a `pabal.Queue`, which no other worker gets while this one holds it.
+
+    ``with job:`` accepts the job at the end of the block. An exception releases it instead; it is
+    logged and goes no further, unless it is one that ends a program, such as `KeyboardInterrupt`.
+
+    Decisions do not wait for the brokers; `pabal.Queue.flush` does. Any thread may make them.
+
+    Attributes
+    ----------
+    topic, partition, offset, timestamp, timestamp_type, leader_epoch, key, value, headers
+        As in `pabal.Record`.
+    delivery_count : int
+        1 on the first try.
+
+    Examples
+    --------
+    >>> _ = producer.send("mails", b"to ann").result()
+    >>> with cluster.queue("mails", group="senders") as queue:
+    ...     for job in queue.poll(timeout=10):
+    ...         with job:
+    ...             print(job.value, job.delivery_count)
+    b'to ann' 1
+    """
+
+    def __init__(
+        self, record: Record, delivery_count: int, receipt: Receipt, holder: Holder, deadline: float
+    ) -> None:
+        # Copies, because a record keeps its whole batch in memory.
+        self.topic: str = record.topic
+        self.partition: int = record.partition
+        self.offset: int = record.offset
+        self.timestamp: int = record.timestamp
+        self.timestamp_type: str = record.timestamp_type
+        self.leader_epoch: int = record.leader_epoch
+        self.key: Any = record.key
+        self.value: Any = record.value
+        self.headers: list[tuple[str, bytes | None]] = record.headers
+        self.delivery_count = delivery_count
+        self._as_sent = (self.key, self.value, tuple(self.headers))
+        self._receipt = receipt
+        self._holder = holder
+        self._deadline = deadline  # When `job_timeout` ends, by `monotonic`.
+        self._outcome: Outcome | None = None  # The caller's decision.
+        self._lapse: str | None = None  # Why the queue has taken the job back.
+
+    def accept(self) -> None:
+        """Finish the job, so that it does not come again.
+
+        Raises
+        ------
+        RuntimeError
+            If it is decided already. The same holds for `release` and `reject`.
+        """
+        self._holder.decide(self, "accepted", "")
+
+    def release(self, reason: str = "released by the worker") -> None:
+        """Give the job back for another try. After its last try it becomes a dead letter."""
+        self._holder.decide(self, "released", text(reason, "reason"))
+
+    def reject(self, reason: str = "rejected by the worker") -> None:
+        """Give the job up without another try. It becomes a dead letter with this reason."""
+        self._holder.decide(self, "rejected", text(reason, "reason"))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> bool:
+        if error is not None:
+            reason = "".join(traceback.format_exception_only(error)).strip()
+            self._holder.fail(self, reason, error if isinstance(error, Exception) else None)
+        elif self._outcome is None:
+            self.accept()
+        return isinstance(error, Exception)
+
+    def _time_left(self) -> float:
+        return time_until(self._deadline)
+
+    def _name(self) -> str:
+        return f"job {self.topic}-{self.partition} at offset {self.offset}"
+
+    def __repr__(self) -> str:
+        return (
+            f"<pabal.Job {self.topic}-{self.partition} offset={self.offset} "
+            f"delivery_count={self.delivery_count} key={self.key!r} value={self.value!r}>"
+        )

@@ -1,0 +1,218 @@
+"""The queue: workers take jobs from the same partitions, one by one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from types import TracebackType
+from typing import TYPE_CHECKING
+
+from pabal import ending
+from pabal.arguments import Connected
+from pabal.duration import Duration
+from pabal.queues.client import BRIEF_END, LONGEST_END, QueueClient
+from pabal.queues.job import Job
+from pabal.queues.threads import POLL_SECONDS, run_in_threads
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+    from pabal.settings import QueueArguments
+
+UNDECIDED = "the loop went on without a decision: use `with job:`, or call job.accept()"
+
+
+class Queue(Connected):
+    """A worker in a share group (KIP-932), on pabal or on Apache Kafka 4.2 and later.
+
+    Each record of the topics is a `Job`, which goes to one worker of the group at a time, until one
+    accepts it or it has used up its tries. There may be more workers than partitions. Several
+    threads may use one queue.
+
+    Parameters
+    ----------
+    bootstrap_servers : str or list of str
+        ``host:port`` of some brokers of the cluster.
+    *topics : str
+        The topics with the jobs.
+    group : str
+        The share group. Each group gets every job.
+    **config
+        ``tries``, ``retry_delay``, ``dead_letters``, ``job_timeout``, deserializers and Kafka's
+        settings; `pabal.settings.QueueArguments` lists them all.
+
+    Raises
+    ------
+    TypeError, ValueError
+        If a setting is unknown or its value is invalid.
+    pabal.errors.InvalidConfigError
+        If an argument conflicts with a setting of the group, or the brokers refuse it.
+    pabal.errors.UnsupportedVersionError
+        If the brokers lack a feature, as Apache Kafka 4.4 lacks ``retry_delay``.
+
+    Examples
+    --------
+    >>> import pabal
+    >>> producer.send_many("mails", [b"to ann", b"to bob"]).result()
+    2
+    >>> with pabal.Queue(cluster.bootstrap_servers, "mails", group="senders", tries=3) as queue:
+    ...     queue.run(lambda job: print(job.value), until_empty=True)
+    b'to ann'
+    b'to bob'
+    """
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str],
+        *topics: str,
+        group: str,
+        **config: Unpack[QueueArguments],
+    ) -> None:
+        self._client = QueueClient(bootstrap_servers, topics, group=group, **config)
+        try:
+            self._client.start()
+        except BaseException:
+            self._client.close(BRIEF_END)
+            raise
+
+    def __iter__(self) -> Iterator[Job]:
+        """Yield jobs one by one, until the queue is stopped or closed.
+
+        A job that is undecided when the loop asks for the next one is released.
+
+        Examples
+        --------
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders") as queue:
+        ...     for job in queue:
+        ...         with job:
+        ...             print(job.value)
+        ...         queue.stop()
+        b'to ann'
+        """
+        self._client.check_open()
+        while not self._client.is_stopped:
+            for job in self._client.poll(POLL_SECONDS, 1):
+                yield job
+                self._client.jobs.take_back(job, UNDECIDED)
+
+    def poll(self, timeout: Duration = POLL_SECONDS, max_records: int = 10) -> list[Job]:
+        """Return the next jobs, or an empty list if none arrive within ``timeout``.
+
+        The queue holds each job until it is decided or ``job_timeout`` has passed, also across
+        further polls. Ask for no more than you can finish in that time.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            If the group cannot be joined or a topic cannot be read. Outages are retried, with a
+            warning of the logger ``pabal``.
+
+        Examples
+        --------
+        >>> producer.send_many("mails", [b"to ann", b"to bob"]).result()
+        2
+        >>> with cluster.queue("mails", group="senders") as queue:
+        ...     first, second = queue.poll(timeout=10)
+        ...     first.accept()
+        ...     second.release()
+        ...     [(job.value, job.delivery_count) for job in queue.poll(timeout=10)]
+        [(b'to bob', 2)]
+        """
+        self._client.check_open()
+        return self._client.poll(timeout, max_records)
+
+    def run(
+        self, function: Callable[[Job], object], *, concurrency: int = 1, until_empty: bool = False
+    ) -> None:
+        """Call ``function(job)`` within ``with job:`` for each job, on threads.
+
+        It returns after `stop` or SIGTERM, and raises `KeyboardInterrupt` after Ctrl-C, in each case
+        when the running jobs have ended. A second signal does not wait for them.
+
+        Parameters
+        ----------
+        function : callable
+            Returning accepts the job, and an exception releases it, unless it has decided itself.
+            A thread that exceeds ``job_timeout`` cannot be ended, but no longer counts.
+        concurrency : int
+            How many jobs run at a time. The queue takes no more than that.
+        until_empty : bool
+            Whether to return when the group has finished every job, including those that other
+            workers hold and those that wait for their ``retry_delay``.
+
+        Examples
+        --------
+        >>> producer.send_many("numbers", [b"1", b"2", b"3"]).result()
+        3
+        >>> seen = []
+        >>> with cluster.queue("numbers", group="adders", value_deserializer=int) as queue:
+        ...     queue.run(lambda job: seen.append(job.value), concurrency=16, until_empty=True)
+        >>> sum(seen)
+        6
+        """
+        run_in_threads(self._client, function, concurrency, until_empty)
+
+    def stop(self) -> None:
+        """Take no more jobs, which ends loops and `run`. Threads and signal handlers may call it."""
+        self._client.is_stopped = True
+
+    def flush(self, timeout: Duration | None = None) -> bool:
+        """Wait for the brokers' answers to all decisions, and return whether they all took effect.
+
+        The result covers the decisions since the last flush. One fails if the job's lock has ended,
+        as after a change of leader. That is also logged, and the job may run again.
+
+        Raises
+        ------
+        TimeoutError
+            If the answers take longer than ``timeout``, by default ``default_api_timeout_ms``.
+
+        Examples
+        --------
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders") as queue:
+        ...     queue.poll(timeout=10)[0].accept()
+        ...     queue.flush()
+        True
+        """
+        return self._client.flush(timeout)
+
+    def redrive(self) -> int:
+        """Send the group's dead letters back to their topics, each once, and return how many.
+
+        They are new records there, which other groups of these topics get too.
+
+        Examples
+        --------
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders", dead_letters=True) as queue:
+        ...     queue.poll(timeout=10)[0].reject("no such address")
+        ...     queue.redrive(), queue.redrive()
+        (1, 0)
+        """
+        return self._client.redrive()
+
+    def close(self, timeout: Duration = LONGEST_END) -> None:
+        """Send the remaining decisions, release undecided jobs, and leave the group.
+
+        It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
+        """
+        self._client.close(timeout)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        if kind is None:
+            self.close()
+            return
+        with ending.noted_in(error, "closing the queue"):
+            self.close(LONGEST_END if issubclass(kind, Exception) else BRIEF_END)
+
+    def __repr__(self) -> str:
+        return self._client.describe("pabal.Queue")

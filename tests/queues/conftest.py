@@ -1,0 +1,34 @@
+"""A queue's surroundings, on pabal and on Apache Kafka."""
+
+import pytest
+
+import pabal
+from queues.office import Office
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with pabal.Cluster() as running:
+        yield running
+
+
+@pytest.fixture(params=["pabal", pytest.param("kafka", marks=pytest.mark.reference)])
+def servers(request, cluster):
+    """The address of pabal's broker, then that of Apache Kafka's."""
+    if request.param == "pabal":
+        return cluster.bootstrap_servers
+    return request.getfixturevalue("kafka_broker").bootstrap_servers
+
+
+@pytest.fixture
+def office(servers):
+    """A new topic and group, on each of the two."""
+    with Office(servers) as made:
+        yield made
+
+
+@pytest.fixture
+def own_office(cluster):
+    """The same on pabal alone."""
+    with Office(cluster.bootstrap_servers) as made:
+        yield made
