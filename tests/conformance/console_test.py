@@ -24,6 +24,8 @@ CLUSTERS = {
     "consumer_groups": clusters.shop_with_members,
     "streams_groups": clusters.shop_with_applications,
     "streams_application_reset": clusters.shop_with_applications,
+    "share_groups": clusters.shop_with_share_groups,
+    "console_share_consumer": clusters.shop_with_share_groups,
     "broker_down": clusters.broker_down,
     "brokers": clusters.broker_down,
     "leader_election": clusters.broker_back,

@@ -117,7 +117,7 @@ def _parser(command: str | None) -> CommandParser:
         "kafka-consumer-perf-test, kafka-acls, kafka-delegation-tokens, kafka-streams-groups, "
         "kafka-streams-application-reset, kafka-cluster, kafka-features, kafka-leader-election, "
         "kafka-log-dirs, kafka-metadata-quorum, kafka-reassign-partitions, kafka-server-start, "
-        "kafka-storage.",
+        "kafka-storage, kafka-share-groups, kafka-console-share-consumer.",
     )
     parser.add_argument("--version", action="store_true", help="print the version and exit")
     for name, (module, text) in _COMMANDS.items():

@@ -5,10 +5,11 @@ from __future__ import annotations
 import math
 import struct
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 
 import pabal
 from clients_world import eventually
+from conformance.console.share_worker import ACCEPT, ShareWorker
 from conformance.streams_member import StreamsMember, counting
 from conformance.wire import Wire
 from pabal.records import OffsetAndMetadata
@@ -116,6 +117,34 @@ def shop_with_applications() -> Iterator[pabal.Cluster]:
         join_group = {"session_timeout": 900_000, "rebalance_timeout": 900_000}
         protocol = {"protocol_type": "consumer", "protocols": [{"name": "stream"}]}
         wire.ask("join_group", 3, group_id="older", **join_group, **protocol)
+        yield cluster
+
+
+@contextmanager
+def shop_with_share_groups() -> Iterator[pabal.Cluster]:
+    """The shop with share groups, of which `live` has two members and `waiting` never fetched."""
+    config = {
+        "share.coordinator.state.topic.num.partitions": 1,
+        "group.share.session.timeout.ms": 900_000,
+        "group.share.max.session.timeout.ms": 900_000,
+    }
+    with shop(config) as cluster, cluster.admin() as admin, ExitStack() as stack:
+
+        def joined(group: str, name: str, *topics: str) -> ShareWorker:
+            worker = ShareWorker(cluster.bootstrap_servers, group, name)
+            stack.enter_context(closing(worker)).join(*topics)
+            return worker
+
+        for group in ("idle", "retired"):
+            offsets = {("orders", 0): 5, ("orders", 1): 1, ("mixed", 0): 0}
+            admin.alter_group_offsets(group, offsets, share=True)
+        offsets = {("a-topic-with-a-long-name", index): 0 for index in (2, 10)}
+        admin.alter_group_offsets("a share group, with a long name", offsets, share=True)
+        admin.alter_group_offsets("live", {("mixed", 0): 0}, share=True)
+        first = joined("live", "first", "mixed")
+        first.decide(ACCEPT, *first.take(3)[::2])
+        joined("live", "a-member-with-a-long-id", "orders", "typed")
+        joined("waiting", "first", "orders").leave()
         yield cluster
 
 

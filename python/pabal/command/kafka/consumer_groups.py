@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from pabal import _core
 from pabal.command.groups import topic_partitions
@@ -25,7 +25,7 @@ from pabal.errors import (
     UnsupportedVersionError,
 )
 
-__all__ = ["chosen_names", "delete_offsets", "main"]
+__all__ = ["chosen_names", "delete_offsets", "main", "print_deletions"]
 
 _STATES = (
     "Stable",
@@ -178,22 +178,32 @@ def chosen_names(
 
 
 def _delete_groups(admin: _core.Admin, groups: Sequence[str], limit: float) -> None:
-    deleted, failed = [], []
-    for name in java.hash_order(groups):
+    failures: dict[str, str | None] = dict.fromkeys(groups)
+    for name in groups:
         try:
             admin.delete_group(name, limit)
-            deleted.append(f"'{name}'")
         except UNREACHABLE:
             raise
         except KafkaError as error:
-            reason = java.exception_text(error)
-            failed.append(f"* Group '{name}' could not be deleted due to: {reason}")
+            failures[name] = java.exception_text(error)
+    print_deletions("consumer", failures)
+
+
+def print_deletions(kind: str, failures: Mapping[str, str | None]) -> None:
+    """Print the outcome of ``--delete``, from the reason of each group; None if it was deleted."""
+    names = java.hash_order(failures)
+    deleted = [f"'{name}'" for name in names if failures[name] is None]
+    failed = [
+        f"* Group '{name}' could not be deleted due to: {failures[name]}"
+        for name in names
+        if failures[name] is not None
+    ]
     if not failed:
-        print(f"Deletion of requested consumer groups ({', '.join(deleted)}) was successful.")
+        print(f"Deletion of requested {kind} groups ({', '.join(deleted)}) was successful.")
         return
-    print_failure("\n".join(["Deletion of some consumer groups failed:", *failed]))
+    print_failure("\n".join([f"Deletion of some {kind} groups failed:", *failed]))
     if deleted:
-        print(f"\nThese consumer groups were deleted successfully: {', '.join(deleted)}")
+        print(f"\nThese {kind} groups were deleted successfully: {', '.join(deleted)}")
 
 
 def delete_offsets(admin: _core.Admin, group: str, topics: Sequence[str], limit: float) -> None:

@@ -31,6 +31,7 @@ __all__ = [
     "Planner",
     "add_positions",
     "commit_plan",
+    "failed_altering",
     "print_csv",
     "read_plans",
     "reset_groups",
@@ -51,16 +52,21 @@ _Offsets = dict[Partition, int]
 _LONGEST_UNQUOTED = 24  # Kafka's CSV library quotes longer texts without looking at them.
 
 
-def add_positions(parser: ToolParser, *, current: bool = True) -> None:
-    """Add the options that name the new offsets; without ``current``, all but ``--to-current``."""
+def add_positions(parser: ToolParser, *, current: bool = True, relative: bool = True) -> None:
+    """Add the options that name the new offsets.
+
+    ``current`` stands for ``--to-current``, ``relative`` for ``--shift-by`` and ``--by-duration``.
+    """
     place = parser.add_mutually_exclusive_group()
     for name in ("to-earliest", "to-latest", *["to-current"] * current):
         place.add_argument(f"--{name}", action="store_true")
     place.add_argument("--to-offset", type=whole(-INT64, INT64))
-    place.add_argument("--shift-by", type=whole(-INT64, INT64))
     place.add_argument("--to-datetime", metavar="2026-11-21T10:00:00.000")
-    place.add_argument("--by-duration", metavar="PT1H")
     place.add_argument("--from-file", metavar="FILE")
+    parser.set_defaults(shift_by=None)
+    if relative:
+        place.add_argument("--shift-by", type=whole(-INT64, INT64))
+        place.add_argument("--by-duration", metavar="PT1H")
 
 
 def reset_groups(
@@ -90,7 +96,10 @@ def reset_groups(
             print_failure(f"No reset plan for group {name} found.")
     if options.execute:
         for name, plan in plans.items():
-            commit_plan(admin, name, plan, limit)
+            try:
+                commit_plan(admin, name, plan, limit)
+            except GroupIdNotFoundError as error:  # It is a share group.
+                raise CommandFailed(failed_altering(plan)) from error
     rows = [
         (name, *one, plan[one]) for name, plan in plans.items() for one in java.hash_order(plan)
     ]
@@ -105,6 +114,12 @@ def commit_plan(admin: _core.Admin, group: str, plan: _Offsets, limit: float) ->
     admin.commit_offsets(group, [(*one, offset) for one, offset in plan.items()], limit)
 
 
+def failed_altering(plan: _Offsets) -> str:
+    """The message of Kafka's tools when a coordinator refuses new offsets."""
+    partitions = ", ".join(f"{topic}-{index}" for topic, index in java.hash_order(plan))
+    return f"Failed altering group offsets for the following partitions: [{partitions}]"
+
+
 def print_csv(rows: Sequence[Sequence[object]], options: argparse.Namespace) -> None:
     """Print group, topic, partition and offset for ``--export``; for one group, not its name."""
     for row in rows:
@@ -114,9 +129,10 @@ def print_csv(rows: Sequence[Sequence[object]], options: argparse.Namespace) -> 
 
 def _state_of(admin: _core.Admin, name: str, limit: float) -> str:
     try:
-        return describe_group(admin, name, limit).state
+        group = describe_group(admin, name, limit)
     except GroupIdNotFoundError:
         return "Dead"
+    return "Dead" if group.type == "share" else group.state
 
 
 class Planner:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from pabal import _core
 from pabal.arguments import LOG_END
@@ -16,8 +16,12 @@ from pabal.group import describe_group
 
 __all__ = [
     "CommandFailed",
+    "assignment_text",
     "committed_offsets",
+    "coordinator_text",
     "describe_groups",
+    "host_text",
+    "known",
     "print_columns",
     "print_failure",
 ]
@@ -43,8 +47,10 @@ def print_failure(message: str) -> None:
     print(f"\nError: {message}")
 
 
-def print_columns(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print an empty line and a table, with a dash for None.
+def print_columns(
+    head: Sequence[str], rows: Iterable[Sequence[object]], fixed: Mapping[str, int] | None = None
+) -> None:
+    """Print an empty line and a table, with a dash for None. ``fixed`` has widths of columns.
 
     Examples
     --------
@@ -55,8 +61,9 @@ def print_columns(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None
     bills           -
     """
     lines = [["-" if cell is None else str(cell) for cell in row] for row in (head, *rows)]
+    fixed = {**_FIXED_WIDTHS, **(fixed or {})}
     widths = [
-        _FIXED_WIDTHS.get(column[0]) or max(_LEAST_WIDTHS.get(column[0], 15), *map(len, column))
+        fixed.get(column[0]) or max(_LEAST_WIDTHS.get(column[0], 15), *map(len, column))
         for column in zip(*lines, strict=True)
     ]
     if head[-1] not in _PADDED_AT_THE_END:
@@ -85,6 +92,9 @@ def describe_groups(
             groups.append(describe_group(admin, name, limit))
         except GroupIdNotFoundError as error:
             raise CommandFailed(java.exception_text(error, f"Group {name} not found.")) from error
+        if groups[-1].type == "share":
+            reason = f"Group {name} is not a consumer group."
+            raise CommandFailed(java.exception_text(GroupIdNotFoundError(), reason))
     for group in groups:
         if group.state == "Empty":
             print(f"\nConsumer group '{group.id}' has no active members.", file=sys.stderr)
@@ -98,18 +108,23 @@ def describe_groups(
             _print_offsets(admin, group, options.verbose, limit)
 
 
-def _print_state(admin: _core.Admin, group: GroupDescription, verbose: bool, limit: float) -> None:
+def coordinator_text(admin: _core.Admin, group: GroupDescription, limit: float) -> str:
+    """The address and the id of a group's coordinator."""
     _, _, brokers = admin.describe_cluster(timeout=limit)
     addresses = {broker: f"{host}:{port}" for broker, host, port, *_ in brokers}
+    return f"{addresses.get(group.coordinator, '')}  ({group.coordinator})"
+
+
+def _print_state(admin: _core.Admin, group: GroupDescription, verbose: bool, limit: float) -> None:
     cells: dict[str, object] = {
         "GROUP": group.id,
-        "COORDINATOR (ID)": f"{addresses.get(group.coordinator, '')}  ({group.coordinator})",
+        "COORDINATOR (ID)": coordinator_text(admin, group, limit),
         "ASSIGNMENT-STRATEGY": group.assignor or None,
         "STATE": group.state,
     }
     if verbose:
-        cells["GROUP-EPOCH"] = _known(group.epoch)
-        cells["TARGET-ASSIGNMENT-EPOCH"] = _known(admin.target_assignment(group.id, limit)[0])
+        cells["GROUP-EPOCH"] = known(group.epoch)
+        cells["TARGET-ASSIGNMENT-EPOCH"] = known(admin.target_assignment(group.id, limit)[0])
     cells["#MEMBERS"] = len(group.members)
     print_columns(list(cells), [list(cells.values())])
 
@@ -122,7 +137,7 @@ def _print_members(
         "GROUP": [group.id] * len(members),
         "CONSUMER-ID": [one.id for one in members],
         "GROUP-INSTANCE-ID": [one.instance_id or "" for one in members],
-        "HOST": [_host(one) for one in members],
+        "HOST": [host_text(one) for one in members],
         "CLIENT-ID": [one.client_id for one in members],
         "#PARTITIONS": [len(one.assignment) for one in members],
     }
@@ -131,10 +146,10 @@ def _print_members(
     if verbose:
         target_epoch, by_id = admin.target_assignment(group.id, limit)
         targets = [by_id.get(one.id, (-1, [], False)) for one in members]
-        columns["CURRENT-EPOCH"] = [_known(epoch) for epoch, _, _ in targets]
-        columns["CURRENT-ASSIGNMENT"] = [_assignment(one.assignment) for one in members]
-        columns["TARGET-EPOCH"] = [_known(target_epoch)] * len(members)
-        columns["TARGET-ASSIGNMENT"] = [_assignment(target) for _, target, _ in targets]
+        columns["CURRENT-EPOCH"] = [known(epoch) for epoch, _, _ in targets]
+        columns["CURRENT-ASSIGNMENT"] = [assignment_text(one.assignment) for one in members]
+        columns["TARGET-EPOCH"] = [known(target_epoch)] * len(members)
+        columns["TARGET-ASSIGNMENT"] = [assignment_text(target) for _, target, _ in targets]
         upgraded = ["false" if is_classic else "true" for _, _, is_classic in targets]
         if len(set(upgraded)) > 1:
             columns["UPGRADED"] = upgraded
@@ -167,25 +182,28 @@ def _print_offsets(
     }
     if verbose:
         epochs = admin.committed_leader_epochs(group.id, limit)
-        columns["LEADER-EPOCH"] = [_known(epochs.get(one, -1)) for one in readers]
+        columns["LEADER-EPOCH"] = [known(epochs.get(one, -1)) for one in readers]
     columns["CURRENT-OFFSET"] = [committed.get(one) for one in readers]
     columns["LOG-END-OFFSET"] = [ends.get(one) for one in readers]
     columns["LAG"] = [lags.get(one) for one in readers]
     columns["CONSUMER-ID"] = [member and member.id for member in readers.values()]
-    columns["HOST"] = [member and _host(member) for member in readers.values()]
+    columns["HOST"] = [member and host_text(member) for member in readers.values()]
     columns["CLIENT-ID"] = [member and member.client_id for member in readers.values()]
     _print_named_columns(columns)
 
 
-def _known(epoch: int) -> int | None:
-    return None if epoch < 0 else epoch
+def known(number: int) -> int | None:
+    """An epoch or an offset; None for the -1 that stands for an unknown one."""
+    return None if number < 0 else number
 
 
-def _host(member: GroupMember) -> str:
+def host_text(member: GroupMember) -> str:
+    """A member's address as Java prints it."""
     return member.host if "/" in member.host else f"/{member.host}"
 
 
-def _assignment(partitions: Sequence[Partition]) -> str | None:
+def assignment_text(partitions: Sequence[Partition]) -> str | None:
+    """Partitions as ``bills:0;orders:0,1``; None if there are none."""
     topics: dict[str, list[str]] = {}
     for topic, index in sorted(partitions):
         topics.setdefault(topic, []).append(str(index))

@@ -92,7 +92,7 @@ def _remove_members(admin: _core.Admin, options: argparse.Namespace, limit: floa
         return
     if not group.members:
         return
-    can_force = group.type != "streams"  # LeaveGroup does not apply to streams groups.
+    can_force = group.type not in ("share", "streams")  # LeaveGroup does not apply to these.
     if not (options.force and can_force):
         way_out = "use --force" if can_force else "wait until their sessions have ended"
         raise PabalError(
