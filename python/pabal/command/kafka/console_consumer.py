@@ -21,7 +21,7 @@ from pabal.errors import PabalError
 from pabal.real_time import monotonic
 from pabal.records import Record
 
-__all__ = ["main"]
+__all__ = ["add_formatting", "formatter_of", "main"]
 
 _WAIT = 0.1  # Seconds of one poll.
 _MOST = 500  # Records of one poll.
@@ -36,7 +36,7 @@ def main(arguments: Sequence[str]) -> int:
     if options.offset is not None and options.partition is None:
         parser.error("The partition is required when offset is specified.")
     settings = _settings(options)
-    formatter = _formatter(options)
+    formatter = formatter_of(options)
     consumer = Consumer(bootstrap_servers=servers_of(options, settings), **settings)
     printer = _Printer(consumer, formatter, options)
     with closed_in_time(consumer, options.timeout / 1000):
@@ -69,11 +69,7 @@ def _parser() -> ToolParser:
     )
     parser.add_properties("--command-property", "--consumer-property")
     parser.add_argument("--command-config", "--consumer.config", metavar="FILE")
-    parser.add_argument("--formatter", metavar="CLASS", default="DefaultMessageFormatter")
-    parser.add_properties("--formatter-property", "--property")
-    parser.add_argument("--formatter-config", metavar="FILE")
-    parser.add_argument("--key-deserializer", metavar="CLASS")
-    parser.add_argument("--value-deserializer", metavar="CLASS")
+    add_formatting(parser)
     parser.add_argument("--skip-message-on-error", action="store_true")
     parser.add_argument("--enable-systest-events", action="store_true")
     return parser
@@ -102,7 +98,17 @@ def _settings(options: argparse.Namespace) -> dict[str, Any]:
     return consumer_timeouts(options.timeout) | settings
 
 
-def _formatter(options: argparse.Namespace) -> Formatter:
+def add_formatting(parser: ToolParser) -> None:
+    """Add the options that say how records are printed."""
+    parser.add_argument("--formatter", metavar="CLASS", default="DefaultMessageFormatter")
+    parser.add_properties("--formatter-property", "--property")
+    parser.add_argument("--formatter-config", metavar="FILE")
+    parser.add_argument("--key-deserializer", metavar="CLASS")
+    parser.add_argument("--value-deserializer", metavar="CLASS")
+
+
+def formatter_of(options: argparse.Namespace) -> Formatter:
+    """The formatter that these options ask for."""
     properties = properties_of(options.formatter_config)
     for field in ("key", "value"):
         if given := getattr(options, f"{field}_deserializer"):

@@ -6,7 +6,7 @@ import json
 import re
 import struct
 from collections.abc import Callable, Container, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pabal import serializers
 from pabal.command.kafka import java
@@ -16,10 +16,13 @@ from pabal.record_codec import Cursor, decode
 from pabal.record_layouts import OFFSETS, SHARE_STATE, TRANSACTIONS, Layout
 from pabal.records import Record
 
+if TYPE_CHECKING:
+    from pabal.queues.job import Job
+
 __all__ = ["formatter_named"]
 
 # Raises ValueError for a record that it cannot read.
-Formatter = Callable[[Record], bytes]
+Formatter = Callable[["Record | Job"], bytes]
 
 _TIMESTAMP_TYPES = {"create": b"CreateTime", "append": b"LogAppendTime"}
 _TRANSACTION_STATES = dict(
@@ -60,7 +63,7 @@ def _default_formatter(properties: dict[str, str]) -> Formatter:
     line_end = properties.get("line.separator", "\n").encode()
     header_separator = properties.get("headers.separator", ",").encode()
 
-    def headers(record: Record) -> bytes:
+    def headers(record: Record | Job) -> bytes:
         pairs = (name.encode() + b":" + header(data) for name, data in record.headers)
         return header_separator.join(pairs) or b"NO_HEADERS"
 
@@ -68,8 +71,8 @@ def _default_formatter(properties: dict[str, str]) -> Formatter:
         "timestamp": _timestamp,
         "partition": lambda record: b"Partition:%d" % record.partition,
         "offset": lambda record: b"Offset:%d" % record.offset,
-        # Kafka's console consumer passes neither of these to its formatter.
-        "delivery": lambda _: b"Delivery:NOT_PRESENT",
+        "delivery": _delivery,
+        # Kafka's console consumers do not pass this to their formatters.
         "epoch": lambda _: b"Epoch:NOT_PRESENT",
         "headers": headers,
         "key": lambda record: key(record.key),
@@ -82,10 +85,16 @@ def _default_formatter(properties: dict[str, str]) -> Formatter:
     return lambda record: separator.join([column(record) for column in shown]) + line_end
 
 
-def _timestamp(record: Record) -> bytes:
+def _timestamp(record: Record | Job) -> bytes:
     if record.timestamp < 0:
         return b"NO_TIMESTAMP"
     return b"%s:%d" % (_TIMESTAMP_TYPES[record.timestamp_type], record.timestamp)
+
+
+def _delivery(record: Record | Job) -> bytes:
+    if isinstance(record, Record):
+        return b"Delivery:NOT_PRESENT"
+    return b"Delivery:%d" % record.delivery_count
 
 
 def _printer(properties: dict[str, str], field: str) -> Callable[[bytes | None], bytes]:
@@ -134,7 +143,7 @@ def _json_formatter(
 ) -> Formatter:
     """Prints the records of these types in a coordinator's topic, with nothing between them."""
 
-    def formatted(record: Record) -> bytes:
+    def formatted(record: Record | Job) -> bytes:
         if record.key is None:
             return b""
         cursor = Cursor(record.key)
