@@ -61,10 +61,12 @@ def test_a_source_that_lost_records_stops_every_replica_from_losing_them(tmp_pat
         with pytest.raises(LinkError, match="ends at offset 3, but the source has other records"):
             link.wait_until_in_sync()
         assert values(tokyo) == ["a", "b", "c"]
+        tokyo.group("senders").reset("orders", to="latest", share=True)
 
         lost = link.resume(truncate=True, save_to=tmp_path)
         link.wait_until_in_sync()
-        assert (saved(lost), lost.rewound) == (["b", "c"], ("billing",))
+        assert (saved(lost), lost.rewound) == (["b", "c"], ("billing", "senders"))
+        assert tokyo.group("senders").partitions()[0].committed == 1
         assert committed(tokyo, "billing") == 2
         for replica in tokyo.topic("orders").partition(0).replicas:
             assert stored(tokyo.broker(replica)) == stored(seoul.broker(1))

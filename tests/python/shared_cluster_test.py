@@ -51,6 +51,25 @@ def run(pytester: pytest.Pytester, tests: str, *arguments: str) -> pytest.RunRes
     return pytester.runpytest_inprocess("-p", "no:asyncio", *arguments)
 
 
+def test_share_groups_are_restored_and_removed(pytester: pytest.Pytester) -> None:
+    tests = """
+    import pytest
+    left_open = []
+    @pytest.fixture(scope="module")
+    def waiters(pabal_cluster, menu):
+        pabal_cluster.group("waiters").reset("menu", to=2, share=True)
+    @pytest.mark.parametrize("number", [1, 2])
+    def test_takes(pabal_cluster, waiters, number):
+        assert sorted(pabal_cluster.groups()) == ["guests", "waiters"]
+        with pabal_cluster.queue("menu", group="waiters") as queue:
+            (job,) = queue.poll(30)
+            job.accept()
+        left_open.append(pabal_cluster.queue("menu", group="others"))
+        assert left_open[-1].poll(30)
+    """
+    run(pytester, tests, "--pabal-fresh").assert_outcomes(passed=2)
+
+
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_a_moved_clock_is_set_back(pytester: pytest.Pytester, brokers: int) -> None:
     tests = """

@@ -145,3 +145,52 @@ async def test_asyncio_has_the_same_calls(servers, topic):
         await admin.alter_group_offsets(group, {(topic, 0): 3}, share=True)
         assert (await admin.describe_group(group)).type == "share"
         assert await admin.list_group_offsets(group) == {(topic, 0): 3}
+
+
+def test_each_right_shows_more_figures():
+    with pabal.Cluster(security=pabal.Security(users=["ann"])) as cluster:
+        cluster.create_topic("mails")
+        with cluster.producer() as producer:
+            producer.send_many("mails", [b"to ann", b"to bob"]).result()
+        with cluster.queue("mails", group="senders") as queue, cluster.admin(user="ann") as admin:
+            queue.poll(timeout=20)[0].release()
+            queue.flush()
+            group = admin.group("senders")
+            with pytest.raises(errors.GroupAuthorizationFailedError, match="DESCRIBE on group"):
+                group.partitions()
+            cluster.allow("ann", "describe", group="senders", topic="mails")
+            (found,) = group.partitions()
+            assert (found.lag, found.in_flight, found.retrying, found.tries) == (2, *[None] * 3)
+            assert "not authorized for CLUSTER_ACTION on the cluster" in found.note
+            cluster.allow("ann", "cluster_action", cluster=True)
+            (found,) = group.partitions()
+            assert (found.in_flight, found.retrying, found.tries) == (None, 1, 1)
+            cluster.allow("ann", "describe_configs", cluster=True)
+            (found,) = group.partitions()
+            assert (found.in_flight, found.retrying, found.tries, found.note) == (1, 1, 1, "")
+
+
+def test_the_figures_come_from_all_leaders_and_outlast_one():
+    with pabal.Cluster(brokers=3) as cluster:
+        cluster.create_topic("mails", partitions=6)
+        with cluster.producer() as producer:
+            for partition in range(6):
+                producer.send("mails", b"job", partition=partition)
+        group = cluster.group("senders")
+        with cluster.queue("mails", group="senders") as queue:
+            jobs = []
+            eventually(lambda: jobs.extend(queue.poll()) or len(jobs) == 6)
+            assert [one.in_flight for one in group.partitions()] == [1] * 6
+            for job in jobs[:2]:
+                job.accept()
+            assert queue.flush()
+        cluster.broker(group.coordinator).kill()
+        assert group.lag == 4
+
+
+def test_members_can_be_expelled(cluster):
+    with busy_group(cluster.bootstrap_servers) as (name, _):
+        with pytest.raises(ValueError, match=f"cannot rebalance the share group {name}"):
+            cluster.rebalance(name)
+        assert cluster.expel(name) == 1
+        assert cluster.group(name).state == "Empty"
