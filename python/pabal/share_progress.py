@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pabal.arguments import LOG_END
 from pabal.descriptions import GroupDescription, GroupMember, SharePartition
-from pabal.errors import KafkaError
+from pabal.errors import KafkaError, UnknownTopicOrPartitionError
 
 if TYPE_CHECKING:
     from pabal import _core
@@ -20,9 +21,10 @@ SHARE_COLUMNS = (
 )
 
 _AVAILABLE, _ACQUIRED = 0, 1
+_UNKNOWN = "\N{EN DASH}"
 _NOT_LIVE = (
     "records in flight are reported only by pabal's brokers, to users with DESCRIBE_CONFIGS on "
-    "the cluster; they count as retrying if they have failed before"
+    "the cluster; those in a later try count as retrying"
 )
 
 
@@ -36,25 +38,25 @@ def share_partitions(
             readers.setdefault(place, []).append(member)
     offsets = admin.share_offsets(group.id, timeout)
     positions = {(topic, index): (start, lag) for topic, index, start, _, lag in offsets}
-    places = sorted(readers.keys() | positions.keys())
-    ends = {
-        topic: dict(admin.list_offsets(topic, LOG_END, timeout))
-        for topic in {topic for topic, _ in places}
-    }
+    places = readers.keys() | positions.keys()
+    ends: dict[tuple[str, int], int] = {}
+    for topic in {topic for topic, _ in places}:
+        with suppress(UnknownTopicOrPartitionError):  # Assignments outlast a topic for a while.
+            ends |= {(topic, one): end for one, end in admin.list_offsets(topic, LOG_END, timeout)}
     partitions = {}
-    for topic, index in places:
+    for topic, index in sorted(places & ends.keys()):
         start, lag = positions.get((topic, index), (-1, -1))
         members = tuple(readers.get((topic, index), ()))
         partitions[topic, index] = SharePartition(
             topic,
             index,
             committed=None if start < 0 else start,
-            end=ends[topic].get(index, 0),
+            end=ends[topic, index],
             member=members[0] if members else None,
             members=members,
             unfinished=None if lag < 0 else lag,
         )
-    started = [one for one in offsets if one[2] >= 0]
+    started = [one for one in offsets if one[2] >= 0 and one[:2] in partitions]
     try:
         deliveries = admin.share_deliveries(group.id, started, timeout) if started else []
     except KafkaError as error:
@@ -68,13 +70,13 @@ def share_row(one: SharePartition) -> list[str]:
     """Return the cells of a partition under `SHARE_COLUMNS`."""
     position = (one.topic, one.partition, one.committed, one.end, one.lag)
     work = (one.in_flight, one.retrying, one.tries, len(one.members))
-    return ["–" if cell is None else str(cell) for cell in (*position, *work)]
+    return [_UNKNOWN if cell is None else str(cell) for cell in (*position, *work)]
 
 
 def share_text(partition: SharePartition) -> str:
     """Return the figures of a partition that are known, each with its name."""
     figures = list(zip(SHARE_COLUMNS, share_row(partition), strict=True))[2:]
-    return ", ".join(f"{name} {cell}" for name, cell in figures if cell != "–")
+    return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
 
 
 def _with_deliveries(

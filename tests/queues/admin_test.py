@@ -37,7 +37,11 @@ def test_a_share_group_is_listed_and_described(servers, admin, topic):
         worker.join(topic)
         assert (group, "share", "Stable") in [(g.id, g.type, g.state) for g in admin.list_groups()]
         described = admin.describe_group(group)
-        assert (described.type, described.state, described.assignor) == ("share", "Stable", "simple")
+        assert (described.type, described.state, described.assignor) == (
+            "share",
+            "Stable",
+            "simple",
+        )
         (member,) = described.members
         assert (member.id, member.instance_id, member.host) == ("first", None, "127.0.0.1")
         assert member.assignment == ((topic, 0), (topic, 1))
@@ -131,12 +135,12 @@ def test_offsets_are_deleted_for_whole_topics(admin, topic):
         admin.delete_group_offsets(group, [(other, 0)])
 
 
-def test_a_deleted_topic_leaves_the_group(admin, topic):
-    group = admin.group(fresh("group"))
-    group.reset(topic, to="earliest", share=True)
-    admin.delete_topic(topic)
-    eventually(lambda: group.partitions() == ())
-    assert group.lag == 0
+def test_a_deleted_topic_leaves_a_group_whose_member_still_has_it(servers, admin):
+    with busy_group(servers) as (name, _):
+        group = admin.group(name)
+        admin.delete_topic(name)
+        eventually(lambda: group.partitions() == ())
+        assert group.lag == 0
 
 
 async def test_asyncio_has_the_same_calls(servers, topic):

@@ -10,6 +10,7 @@ import pytest
 import pabal
 from clients_world import fresh
 from conformance.console.share_worker import busy_group
+from conformance.kafka import free_ports
 from pabal.command.cli import main
 
 
@@ -41,7 +42,7 @@ def test_describe_shows_lag_records_in_flight_and_tries(servers, run, request):
     figures = described["partitions"][0]
     assert (figures["committed"], figures["lag"], figures["members"]) == (1, 8, ["first"])
     if "kafka" in request.node.callspec.id:
-        assert busy == [name, "0", "1", "10", "8", "–", "2", "1", "1"]
+        assert busy == [name, "0", "1", "10", "8", "\N{EN DASH}", "2", "1", "1"]
         assert rest[-1] == [f"note: {figures['note']}"]
         assert figures["in_flight"] is None
     else:
@@ -66,3 +67,10 @@ def test_reset_creates_a_share_group_on_request(servers, run):
         admin.create_topic(name)
     run(f"reset {name} {name} --to earliest --share")
     assert [name, "share", "Empty"] in rows(run("list"))
+
+
+def test_the_console_share_consumer_fails_without_a_cluster(capsys):
+    (port,) = free_ports(1)
+    words = f"--bootstrap-server 127.0.0.1:{port} --topic mails --timeout-ms 1 --timeout 200"
+    assert main(["kafka-console-share-consumer", *words.split()]) == 1
+    assert "connection refused" in capsys.readouterr().err

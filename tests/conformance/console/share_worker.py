@@ -74,7 +74,9 @@ class ShareWorker:
         partitions = [{"partition_index": partition, "acknowledgement_batches": batches}]
         topics = [{"topic_id": self._assigned[0]["topic_id"], "partitions": partitions}]
         session = self._ids | {"share_session_epoch": self._session_epoch}
-        answer = self._wire.ask(api, 2, **session, topics=topics, max_wait=100, min_bytes=1, **fields)
+        answer = self._wire.ask(
+            api, 2, **session, topics=topics, max_wait=100, min_bytes=1, **fields
+        )
         assert answer["error_code"] == "none", answer
         self._session_epoch += 1
         return answer

@@ -6,6 +6,7 @@ import argparse
 import math
 import sys
 from collections.abc import Sequence
+from contextlib import closing
 
 from pabal.arguments import INT64
 from pabal.client_config import QUEUE
@@ -34,6 +35,8 @@ def main(arguments: Sequence[str]) -> int:
     printer = _Printer(formatter_of(options), options)
     member = _member(options)
     try:
+        with closing(member.connect()) as clients:
+            clients.admin.describe_cluster()  # A cluster that cannot be reached is not an idle one.
         printer.run(member)
     except BrokenPipeError:
         discard_output()
