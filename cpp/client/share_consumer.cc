@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/refusal.h"
+
 namespace pabal::client {
 namespace {
 
@@ -195,6 +197,11 @@ void ShareConsumer::partition_failed(const TopicPartition& partition, const Erro
 void ShareConsumer::metadata_refreshed(const Status& status) {
     if (!status.ok() && rpc::is_login_failure(status.error().code)) {
         records_->fail(status.error(), false);
+    }
+    for (const std::string& name : options_.topics) {
+        const Brokers::Topic* topic = brokers_.topic(name);
+        if (topic == nullptr || !status.ok()) continue;
+        if (auto refused = not_authorized(topic->error, "READ", name)) records_->fail(*refused, false);
     }
     pump_soon();
 }

@@ -8,6 +8,8 @@ from contextlib import ExitStack
 import pabal
 from clients_world import PATIENCE, fresh, read
 
+QUICK_ASSIGNMENT = "share.assignment.interval.ms"  # Kafka would let each worker wait for a second.
+
 
 class Office(ExitStack):
     """Closes its clients at the end of the test."""
@@ -20,6 +22,7 @@ class Office(ExitStack):
         self.admin = self.enter_context(pabal.Admin(servers))
         self.producer = self.enter_context(pabal.Producer(servers, linger_ms=0))
         self.admin.create_topic(self.topic, 1)
+        self.admin.alter_configs("group", self.group, {QUICK_ASSIGNMENT: 0})
 
     def send(self, *values):
         self.producer.send_many(self.topic, [value.encode() for value in values]).result()
@@ -32,6 +35,7 @@ class Office(ExitStack):
     def settings(self):
         """Those that were set for the group."""
         entries = self.admin.describe_configs("group", self.group)
+        del entries[QUICK_ASSIGNMENT]
         return {name: entry.value for name, entry in entries.items() if entry.source == "group"}
 
     def letters(self, count):

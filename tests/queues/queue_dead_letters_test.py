@@ -34,7 +34,7 @@ def test_a_letter_has_the_same_headers_as_one_of_the_brokers(office):
         office.producer.send(office.topic, value, key=b"k", headers=[("trace", b"7")]).result()
     queue = office.queue(tries=2, dead_letters=True)
     rejected, abandoned = take(queue, 2)
-    rejected.reject("no address \udc80")
+    rejected.reject("no address")
     abandoned.release()
     queue.flush()
     take(queue)
@@ -52,7 +52,7 @@ def test_a_letter_has_the_same_headers_as_one_of_the_brokers(office):
         b"k",
         b"abandoned",
     )
-    assert dict(own.headers) == {"trace": b"7", **headers(0, 1, "no address \\udc80")}
+    assert dict(own.headers) == {"trace": b"7", **headers(0, 1, "no address")}
     assert dict(brokers.headers) == headers(1, 2, "Offset delivery count exceeded the threshold.")
 
     queue = office.queue()

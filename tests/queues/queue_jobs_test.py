@@ -183,7 +183,7 @@ def test_a_function_that_would_not_run_accepts_nothing(own_office):
 
     own_office.send("tea")
     queue = own_office.queue()
-    for function in (coroutine, generator, lambda job: coroutine(job), "send"):
+    for function in (coroutine, generator, lambda job: coroutine(job.value), "send"):
         with pytest.raises(TypeError, match="function"):
             queue.run(function, until_empty=True)
     assert drain(queue) == [("tea", 2)]

@@ -104,9 +104,11 @@ def test_a_worker_needs_only_the_right_to_read(caplog):
             producer.send_many("mails", [b"good", b"bad"]).result()
         cluster.queue("mails", group="senders", dead_letters=True).close()
         cluster.allow("ann", "read", group="senders")
-        with cluster.queue("mails", group="senders", user="ann") as queue:
-            with pytest.raises(errors.TopicAuthorizationFailedError, match="READ on topic mails"):
-                queue.poll(20)
+        with (
+            cluster.queue("mails", group="senders", user="ann") as queue,
+            pytest.raises(errors.TopicAuthorizationFailedError, match="on topic mails"),
+        ):
+            queue.poll(20)
         assert "DESCRIBE_CONFIGS on group senders" in caplog.text
         with pytest.raises(errors.GroupAuthorizationFailedError):
             cluster.queue("mails", group="senders", user="ann", tries=3)

@@ -46,7 +46,7 @@ class Backlog:
             offsets = []
         lags = {(topic, partition): lag for topic, partition, _, _, lag in offsets}
         # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka
-        # until it has decided on a job there. A group that starts at the end has no jobs until then.
+        # until it has decided on a job there. A group that starts at the end has none before.
         starts_at_end = (self._queue.group_settings or {}).get(START) != "earliest"
         finished = (0, -1) if starts_at_end else (0,)
         return all(

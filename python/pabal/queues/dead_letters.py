@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
 
+from pabal import errors
 from pabal._core import DeliveryFuture
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import MAX_RECORD_BYTES, Clients
@@ -15,12 +16,14 @@ from pabal.queues.job import Job
 HEADER_PREFIX = "__dlq.errors."
 
 _ENABLED = "errors.deadletterqueue.group.enable"
+_PREFIX = "errors.deadletterqueue.topic.name.prefix"
 _LONGEST_REASON = 4_000  # Characters.
 _BLOCK_MS = 5_000  # Well within a lock, so that the job can still be rejected afterwards.
 
 
 def prepare_topic(clients: Clients, name: str) -> None:
     """Create a topic for dead letters, or let the brokers write them to an existing one."""
+    _check_prefix(clients, name)
     if not clients.has_topic(name):
         creation.create(clients, name, 1, {_ENABLED: True, "max.message.bytes": MAX_RECORD_BYTES})
     if name in clients.created_topics:
@@ -28,6 +31,20 @@ def prepare_topic(clients: Clients, name: str) -> None:
     creation.describe(clients, name)
     if clients.admin.describe_configs("topic", name)[_ENABLED].value != "true":
         clients.admin.alter_configs("topic", name, {_ENABLED: True})
+
+
+def _check_prefix(clients: Clients, name: str) -> None:
+    """Brokers take any name as a setting, but drop the letters for a topic without their prefix."""
+    broker = clients.admin.describe_cluster().brokers[0].id
+    try:
+        prefix = clients.admin.describe_configs("broker", broker)[_PREFIX].value or ""
+    except errors.ClusterAuthorizationFailedError:
+        return
+    if not name.startswith(prefix):
+        raise errors.InvalidConfigError(
+            f"the topic for dead letters must begin with {prefix!r}, the brokers' {_PREFIX}: "
+            f'use a name such as dead_letters="{prefix}{name}"'
+        )
 
 
 class DeadLetters:

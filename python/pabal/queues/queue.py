@@ -126,8 +126,8 @@ class Queue(Connected):
     ) -> None:
         """Call ``function(job)`` within ``with job:`` for each job, on threads.
 
-        It returns after `stop` or SIGTERM, and raises `KeyboardInterrupt` after Ctrl-C, in each case
-        when the running jobs have ended. A second signal does not wait for them.
+        It returns after `stop` or SIGTERM, and raises `KeyboardInterrupt` after Ctrl-C, in each
+        case when the running jobs have ended. A second signal does not wait for them.
 
         Parameters
         ----------
@@ -153,7 +153,7 @@ class Queue(Connected):
         run_in_threads(self._client, function, concurrency, until_empty)
 
     def stop(self) -> None:
-        """Take no more jobs, which ends loops and `run`. Threads and signal handlers may call it."""
+        """Take no more jobs, which ends loops and `run`. A signal handler may call it too."""
         self._client.is_stopped = True
 
     def flush(self, timeout: Duration | None = None) -> bool:
