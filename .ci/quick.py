@@ -31,6 +31,7 @@ USED_BY = {
     "files": ("dump",),
     "fixtures": ("pytest_plugin", "plugin_options", "shared_cluster"),
     "group": ("groups", "classic_groups"),
+    "queues": ("queues",),
     "registry": ("registry",),
     "schema": ("unit/schema",),
     "security": ("security",),

@@ -57,6 +57,7 @@ FIRST = (
     "testing",
     "simulation",
     "clients",
+    "queues",
     "formats",
     "cli",
     "streams",

@@ -61,7 +61,7 @@ def test_every_public_name_is_documented(name: str) -> None:
 
 PAGES = "".join(
     (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
-    for name in ("clients", "clusters", "data-centres", "formats")
+    for name in ("clients", "clusters", "data-centres", "formats", "queues")
 )
 EXAMPLES = re.findall(r"```python\n(.*?)```", README + PAGES, re.DOTALL)
 
@@ -118,6 +118,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.(LogMark|Outages|PolicyTime)(.__init__)?\n"
         "pabal._core.FaultFile\n"
+        "pabal._core.(Receipt|Receipt.__init__|ShareConsumer)\n"
         "pabal._core.RecordMetadata\\..*\n"
     )
     done = subprocess.run(

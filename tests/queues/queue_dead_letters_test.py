@@ -53,7 +53,8 @@ def test_a_letter_has_the_same_headers_as_one_of_the_brokers(office):
         b"abandoned",
     )
     assert dict(own.headers) == {"trace": b"7", **headers(0, 1, "no address")}
-    assert dict(brokers.headers) == headers(1, 2, "Offset delivery count exceeded the threshold.")
+    exceeded = headers(1, 2, "Offset delivery count exceeded the threshold.")
+    assert dict(brokers.headers).items() >= exceeded.items()
 
     queue = office.queue()
     assert (queue.redrive(), queue.redrive()) == (2, 0)

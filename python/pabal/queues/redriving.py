@@ -20,7 +20,7 @@ from pabal.queues.group_settings import DEAD_LETTER_TOPIC
 from pabal.real_time import monotonic
 from pabal.records import Record
 
-# The reasons in the letters that brokers write. These lack the headers of their jobs.
+# The reasons in the letters that brokers write. Those of Apache Kafka lack the jobs' headers.
 _BROKER_REASONS = (b"Offset rejected by client.", b"Offset delivery count exceeded the threshold.")
 _POLL_SECONDS = 0.1
 
@@ -90,7 +90,8 @@ def _origin_of(letter: Record, group: str) -> _Origin | None:
 def _job_of(letter: Record, origin: _Origin, jobs: Consumer, clients: Clients) -> Record | None:
     """The letter, or the job itself if the letter lacks a part of it."""
     is_empty = letter.key is None and letter.value is None
-    if not is_empty and dict(letter.headers).get(f"{HEADER_PREFIX}message") not in _BROKER_REASONS:
+    is_by_broker = dict(letter.headers).get(f"{HEADER_PREFIX}message") in _BROKER_REASONS
+    if _job_headers(letter) or not (is_empty or is_by_broker):
         return letter
     job = _read(jobs, origin, clients)
     if job is not None and (is_empty or (job.key, job.value) == (letter.key, letter.value)):
@@ -98,7 +99,7 @@ def _job_of(letter: Record, origin: _Origin, jobs: Consumer, clients: Clients) -
     if is_empty:
         _warn(letter, f"is skipped: it has no copy of its job, and {origin.topic} has deleted it")
         return None
-    _warn(letter, f"is sent without the headers of its job, which {origin.topic} has deleted")
+    _warn(letter, f"may lack the headers of its job, which {origin.topic} has deleted")
     return letter
 
 
@@ -123,8 +124,11 @@ def _read(consumer: Consumer, origin: _Origin, clients: Clients) -> Record | Non
     return None
 
 
+def _job_headers(record: Record) -> list[tuple[str, bytes | None]]:
+    return [header for header in record.headers if not header[0].startswith(HEADER_PREFIX)]
+
+
 def _send(producer: Producer, job: Record, origin: _Origin) -> DeliveryFuture:
-    headers = [header for header in job.headers if not header[0].startswith(HEADER_PREFIX)]
     return producer.send(
-        origin.topic, job.value, key=job.key, partition=origin.partition, headers=headers
+        origin.topic, job.value, key=job.key, partition=origin.partition, headers=_job_headers(job)
     )
