@@ -74,10 +74,11 @@ public:
         own_records().decide({receipt, static_cast<client::Acknowledgement>(type)});
     }
     void renew() { own_records().request_renewal(); }
-    bool await_settled(double timeout) {
+    std::uint64_t last_wish() { return own_records().last_wish(); }
+    bool await_settled(std::uint64_t wish, double timeout) {
         client::AcquiredRecords& records = own_records();
         const Released released;
-        return records.await_settled(duration(timeout));
+        return records.await_settled(wish, duration(timeout));
     }
     std::uint64_t refused_count() { return own_records().refused_count(); }
     std::vector<std::string> take_warnings() { return own_records().take_warnings(); }
@@ -124,7 +125,8 @@ void bind_share_consumer(py::module_& module) {
         .def("poll", &ShareConsumer::poll, py::arg("timeout"), py::arg("most"), py::arg("goes_on"))
         .def("decide", &ShareConsumer::decide, py::arg("receipt"), py::arg("type"))
         .def("renew", &ShareConsumer::renew)
-        .def("await_settled", &ShareConsumer::await_settled, py::arg("timeout"))
+        .def("last_wish", &ShareConsumer::last_wish)
+        .def("await_settled", &ShareConsumer::await_settled, py::arg("wish"), py::arg("timeout"))
         .def("refused_count", &ShareConsumer::refused_count)
         .def("take_warnings", &ShareConsumer::take_warnings)
         .def_property_readonly("outages", &ShareConsumer::outages)

@@ -57,26 +57,31 @@ Result<std::vector<AcquiredRecord>> AcquiredRecords::Poll::take(Duration limit) 
 void AcquiredRecords::decide(Decision decision) {
     const std::lock_guard lock(mutex_);
     decisions_.push_back(std::move(decision));
-    is_settled_ = false;
+    ++last_wish_;
     wake_();
 }
 
 void AcquiredRecords::request_renewal() {
     const std::lock_guard lock(mutex_);
     wants_renewal_ = true;
-    is_settled_ = false;
+    ++last_wish_;
     wake_();
 }
 
-bool AcquiredRecords::await_settled(Duration limit) {
+std::uint64_t AcquiredRecords::last_wish() {
+    const std::lock_guard lock(mutex_);
+    return last_wish_;
+}
+
+bool AcquiredRecords::await_settled(std::uint64_t wish, Duration limit) {
     std::unique_lock lock(mutex_);
-    if (is_settled_) return true;
+    if (last_settled_ >= wish) return true;
     ++flushing_count_;
     wake_();
     settled_.wait_for(lock, std::chrono::nanoseconds(limit.to_nanoseconds()),
-                      [&] { return is_settled_; });
+                      [&] { return last_settled_ >= wish; });
     --flushing_count_;
-    return is_settled_;
+    return last_settled_ >= wish;
 }
 
 std::uint64_t AcquiredRecords::refused_count() {
@@ -94,7 +99,8 @@ std::vector<std::string> AcquiredRecords::take_warnings() {
 
 AcquiredRecords::Wishes AcquiredRecords::take_wishes() {
     const std::lock_guard lock(mutex_);
-    return {.decisions = std::exchange(decisions_, {}),
+    return {.first = std::exchange(last_taken_, last_wish_) + 1,
+            .decisions = std::exchange(decisions_, {}),
             .wants_renewal = std::exchange(wants_renewal_, false),
             .was_polled = std::exchange(was_polled_, false),
             .is_flushing = flushing_count_ > 0,
@@ -102,11 +108,10 @@ AcquiredRecords::Wishes AcquiredRecords::take_wishes() {
             .deadline = deadline_};
 }
 
-void AcquiredRecords::settled() {
+void AcquiredRecords::settled_before(std::uint64_t wish) {
     const std::lock_guard lock(mutex_);
-    if (!decisions_.empty() || wants_renewal_) return;
-    is_settled_ = true;
-    settled_.notify_all();
+    last_settled_ = std::min(wish - 1, last_taken_);
+    if (flushing_count_ > 0) settled_.notify_all();
 }
 
 void AcquiredRecords::deliver(std::vector<AcquiredRecord> records) {

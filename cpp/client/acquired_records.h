@@ -68,10 +68,12 @@ public:
     // For the pollers.
 
     void decide(Decision decision);
-    // Asks for the renewal of all locks, which `await_settled` then waits for.
+    // Asks for the renewal of all locks.
     void request_renewal();
-    // Waits at most `limit` until the brokers have answered all decisions. Returns true if so.
-    bool await_settled(Duration limit);
+    // Returns the number of the last decision or request for a renewal. They are counted together.
+    std::uint64_t last_wish();
+    // Waits at most `limit` until the brokers have answered all up to that one. Returns true if so.
+    bool await_settled(std::uint64_t wish, Duration limit);
     // Returns how many decisions have had no effect so far.
     std::uint64_t refused_count();
     std::vector<std::string> take_warnings();
@@ -79,6 +81,7 @@ public:
     // For the shard.
 
     struct Wishes {
+        std::uint64_t first = 0;  // The number of the first one.
         std::vector<Decision> decisions;
         bool wants_renewal = false;
         bool was_polled = false;
@@ -88,8 +91,8 @@ public:
     };
     // Returns the decisions since the last call, and what the pollers wait for.
     Wishes take_wishes();
-    // Notes that all wishes that were taken are answered.
-    void settled();
+    // Notes that the wishes that were taken are answered, up to but without this one.
+    void settled_before(std::uint64_t wish);
     void deliver(std::vector<AcquiredRecord> records);
     // Removes a record that no poller has taken. Returns false if one has.
     bool withdraw(std::uint64_t serial);
@@ -110,7 +113,9 @@ private:
     bool was_polled_ = false;  // A poll has begun since the shard last looked.
     std::vector<Decision> decisions_;
     bool wants_renewal_ = false;
-    bool is_settled_ = true;
+    std::uint64_t last_wish_ = 0;
+    std::uint64_t last_taken_ = 0;
+    std::uint64_t last_settled_ = 0;
     int flushing_count_ = 0;
     std::uint64_t refused_count_ = 0;
     std::vector<std::string> warnings_;

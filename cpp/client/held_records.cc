@@ -40,7 +40,7 @@ void HeldRecords::insert(Held held) {
     held_.emplace(key, std::move(held));
 }
 
-void HeldRecords::decide(const Decision& decision) {
+void HeldRecords::decide(const Decision& decision, std::uint64_t wish) {
     const auto found = held_.find({decision.receipt.partition, decision.receipt.offset});
     if (found == held_.end() || found->second.receipt.serial != decision.receipt.serial) {
         records_.refused(decision, "its lock has expired, or has ended with a connection");
@@ -48,11 +48,14 @@ void HeldRecords::decide(const Decision& decision) {
     }
     found->second.decision = decision.type;
     found->second.due = Instant();
+    found->second.wish = std::min(found->second.wish, wish);
 }
 
-void HeldRecords::renew_all(Instant now) {
+void HeldRecords::renew_all(Instant now, std::uint64_t wish) {
     for (auto& [key, held] : held_) {
-        if (held.due != Instant::never()) held.due = std::min(held.due, now);
+        if (held.due == Instant::never() && !held.sent) continue;  // Its renewals have ended.
+        if (!held.sent) held.due = std::min(held.due, now);
+        held.wish = std::min(held.wish, wish);
     }
 }
 
@@ -62,11 +65,15 @@ Instant HeldRecords::next_due() const {
     return next;
 }
 
-bool HeldRecords::is_unsettled(Instant now) const {
-    return std::ranges::any_of(held_, [&](const auto& entry) {
-        const Held& held = entry.second;
-        return held.decision || held.sent || held.due <= now;
-    });
+bool HeldRecords::has_decisions() const {
+    return std::ranges::any_of(held_,
+                               [](const auto& one) { return one.second.decision.has_value(); });
+}
+
+std::uint64_t HeldRecords::first_wish() const {
+    std::uint64_t first = no_wish;
+    for (const auto& [key, held] : held_) first = std::min(first, held.wish);
+    return first;
 }
 
 HeldRecords::Runs HeldRecords::take_due(Instant now) {
@@ -83,7 +90,10 @@ HeldRecords::Runs HeldRecords::take_due(Instant now) {
             held.decision = Acknowledgement::release;
         }
         held.due = Instant::never();
-        if (!held.decision && held.acquired_at + longest_hold_ <= now) continue;
+        if (!held.decision && held.acquired_at + longest_hold_ <= now) {
+            held.wish = no_wish;
+            continue;
+        }
         held.sent = held.decision.value_or(Acknowledgement::renew);
         append_run(&runs[key.first], {key.second, held.last, *held.sent});
         if (held.goes_alone) closed = key.first;
@@ -104,6 +114,7 @@ void HeldRecords::answered(const TopicPartition& partition, const Status& status
 
 bool HeldRecords::take_answer(Held* held, const Status& status, bool was_alone, Instant now) {
     const bool is_renewal = std::exchange(held->sent, std::nullopt) == Acknowledgement::renew;
+    if (!held->decision) held->wish = no_wish;
     if (status.ok()) {
         if (!is_renewal) return true;
         held->locked_at = now;

@@ -27,6 +27,8 @@ public:
     };
     using Runs = std::map<TopicPartition, std::vector<Run>>;
 
+    static constexpr std::uint64_t no_wish = UINT64_MAX;
+
     // A lock is renewed for at most `longest_hold`.
     HeldRecords(AcquiredRecords* records, Duration longest_hold)
         : records_(*records), longest_hold_(longest_hold) {}
@@ -36,14 +38,17 @@ public:
     void add(const Receipt& receipt, Instant now);
     // Adds offsets that no poller gets, with the acknowledgement for them.
     void add(const TopicPartition& partition, const Run& run, Instant now);
-    void decide(const Decision& decision);
-    void renew_all(Instant now);
+    // `wish` is the number under which a caller can wait for the broker's answer.
+    void decide(const Decision& decision, std::uint64_t wish);
+    void renew_all(Instant now, std::uint64_t wish);
 
     bool empty() const { return held_.empty(); }
     // Returns when the next acknowledgement or renewal has to be sent.
     Instant next_due() const;
-    // Returns true if an acknowledgement is due, or is sent and not answered.
-    bool is_unsettled(Instant now) const;
+    // Returns true if the broker has yet to confirm a decision.
+    bool has_decisions() const;
+    // Returns the first wish without an answer, or `no_wish`.
+    std::uint64_t first_wish() const;
     // Returns what is due, in ascending order. Each partition has to be `answered` before the next
     // call.
     Runs take_due(Instant now);
@@ -61,6 +66,7 @@ private:
         Instant due;
         std::optional<Acknowledgement> decision;
         std::optional<Acknowledgement> sent;
+        std::uint64_t wish = no_wish;
         // A broker applies the acknowledgements of a partition together or not at all. Those of a
         // refused request are therefore repeated one by one.
         bool goes_alone = false;

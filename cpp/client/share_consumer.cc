@@ -13,6 +13,8 @@ namespace {
 constexpr Duration holding_wait = Duration::milliseconds(50);
 // The wait of a fetch if the pollers want fewer records than there are brokers to ask.
 constexpr Duration turn_wait = Duration::milliseconds(20);
+// How late a response may be before its records are asked of another broker.
+constexpr Duration fetch_patience = Duration::seconds(2);
 
 }  // namespace
 
@@ -70,7 +72,7 @@ void ShareConsumer::pump() {
     const Instant now = clock_.now();
     const AcquiredRecords::Wishes wishes = records_->take_wishes();
     for (const Decision& decision : wishes.decisions) {
-        session(decision.receipt.broker).held().decide(decision);
+        session(decision.receipt.broker).held().decide(decision, wishes.first);
     }
     const bool is_polling = wishes.record_count > 0 && now < wishes.deadline && !is_stopping_;
     if ((wishes.was_polled || is_polling) && !is_stopping_) {
@@ -81,26 +83,29 @@ void ShareConsumer::pump() {
         if (member_.member_epoch() == 0) member_.wake();
     }
     if (wishes.wants_renewal) {
-        for (auto& [broker, session] : sessions_) session.held().renew_all(now);
+        for (auto& [broker, session] : sessions_) session.held().renew_all(now, wishes.first);
     }
     const Leaders wanted = is_polling ? leaders() : Leaders();
     start_fetches(wanted, wishes.record_count, wishes.deadline - now);
-    bool is_settled = true;
-    bool is_busy = false;
+    std::uint64_t first_wish = HeldRecords::no_wish;
+    is_quiet_ = true;
     for (auto& [broker, session] : sessions_) {
         if (!session.is_busy()) session.acknowledge();
-        const Instant due = session.held().next_due();
-        const bool is_unsettled = session.held().is_unsettled(now);
+        const HeldRecords& held = session.held();
+        const Instant due = held.next_due();
+        const std::uint64_t wish = held.first_wish();
         const auto partitions = wanted.find(broker);
         const bool is_outdated =
             partitions == wanted.end() || partitions->second != session.partitions();
-        if (due <= now || is_outdated || (is_unsettled && wishes.is_flushing)) session.interrupt();
+        const bool is_awaited = wishes.is_flushing && wish != HeldRecords::no_wish;
+        if (due <= now || is_outdated || is_awaited) session.interrupt();
         if (due > now) timer_.wake_at(due);
-        is_settled = is_settled && !is_unsettled;
-        is_busy = is_busy || session.is_busy();
+        const Instant overdue = session.expected_at() + fetch_patience;
+        if (session.asked_count() > 0 && overdue > now) timer_.wake_at(overdue);
+        first_wish = std::min(first_wish, wish);
+        is_quiet_ = is_quiet_ && !session.is_busy() && !held.has_decisions();
     }
-    if (is_settled) records_->settled();
-    is_quiet_ = is_settled && !is_busy;
+    records_->settled_before(first_wish);
     if (is_quiet_) became_quiet_.notify_all();
 }
 
@@ -145,7 +150,13 @@ void ShareConsumer::start_fetches(const Leaders& leaders, std::size_t wanted_cou
                                   Duration time_left) {
     std::size_t free_count = wanted_count;
     for (const auto& [broker, session] : sessions_) {
-        free_count -= std::min(free_count, session.asked_count());
+        if (session.asked_count() == 0) continue;
+        // A broker that hangs must not keep the pollers from the others.
+        if (session.expected_at() + fetch_patience <= clock_.now()) {
+            metadata_.retry();
+        } else {
+            free_count -= std::min(free_count, session.asked_count());
+        }
     }
     std::vector<BrokerId> idle;
     std::size_t rich_count = 0;
@@ -201,7 +212,8 @@ void ShareConsumer::metadata_refreshed(const Status& status) {
     for (const std::string& name : options_.topics) {
         const Brokers::Topic* topic = brokers_.topic(name);
         if (topic == nullptr || !status.ok()) continue;
-        if (auto refused = not_authorized(topic->error, "READ", name)) records_->fail(*refused, false);
+        if (auto refused = not_authorized(topic->error, "READ", name))
+            records_->fail(*refused, false);
     }
     pump_soon();
 }

@@ -84,6 +84,7 @@ void ShareSession::fetch(Partitions partitions, std::size_t count, Duration wait
         return partitions.contains(one.first);
     });
     asked_count_ = fits ? count : 0;
+    expected_at_ = context_.clock->now() + wait;
     context_.tasks->start(run(fits ? send_fetch(std::move(partitions), wait, std::move(runs))
                                    : send_acknowledgements(std::move(runs), epoch_)));
 }

@@ -47,6 +47,8 @@ public:
     bool is_busy() const { return is_busy_; }
     // Returns the number of records that the request in flight may acquire.
     std::size_t asked_count() const { return asked_count_; }
+    // Returns when the wait of that request ends.
+    Instant expected_at() const { return expected_at_; }
     // Returns the partitions that the broker reads for this session.
     const Partitions& partitions() const { return partitions_; }
     // Returns true if the last fetch brought nothing.
@@ -90,6 +92,7 @@ private:
     bool may_interrupt_ = false;
     bool is_dry_ = false;
     std::size_t asked_count_ = 0;
+    Instant expected_at_;
     int failures_ = 0;
     Instant not_before_;
 };

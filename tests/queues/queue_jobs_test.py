@@ -198,3 +198,17 @@ def test_system_exit_in_a_job_ends_the_run(own_office):
     with pytest.raises(SystemExit):
         queue.run(leave)
     assert [value for value, _ in drain(queue)] == ["tea"]
+
+
+def test_a_flush_does_not_wait_for_later_decisions(own_office):
+    own_office.send("again")
+    queue = own_office.queue()
+
+    def work(job):
+        own_office.producer.send(own_office.topic, b"again")
+        own_office.producer.send(own_office.topic, b"again")
+
+    running = in_thread(queue.run, work, concurrency=8)
+    assert all(queue.flush(PATIENCE) for _ in range(200))
+    queue.stop()
+    running.result(PATIENCE)

@@ -152,3 +152,15 @@ def test_no_job_is_lost_when_the_leader_dies(three):
     leader.start()
     assert set(seen) == set(range(300))
     assert len(seen) <= 302
+
+
+def test_a_broker_that_hangs_does_not_hold_up_the_others(three):
+    topic = three.create_topic("parcels", partitions=3)
+    with three.producer() as producer, three.queue("parcels", group="drivers") as queue:
+        for partition in range(3):
+            producer.send("parcels", b"first", partition=partition).result()
+        assert len(drain(queue)) == 3
+        with three.delay_response("ShareFetch", 60, broker=topic.leader(0).id, times=None):
+            assert queue.poll(0.2, 1) == []
+            producer.send("parcels", b"second", partition=1)
+            assert len(queue.poll(10, 1)) == 1

@@ -185,10 +185,10 @@ class QueueClient:
         if renews:
             self._core.renew()
         try:
-            while not (
-                self.jobs.await_letters(min(_SLICE_SECONDS, time_until(deadline)))
-                and self._core.await_settled(min(_SLICE_SECONDS, time_until(deadline)))
-            ):
+            if not self.jobs.await_letters(timeout):
+                return False
+            wish = self._core.last_wish()
+            while not self._core.await_settled(wish, min(_SLICE_SECONDS, time_until(deadline))):
                 if not time_until(deadline):
                     return False
             return True

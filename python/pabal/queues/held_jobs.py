@@ -41,6 +41,7 @@ class HeldJobs:
         self._changed = threading.Condition()
         self._open: dict[Job, None] = {}  # In the order of their deadlines.
         self._letters: list[tuple[Job, str]] = []  # Jobs and reasons that are not written yet.
+        self._written_count = 0
         self._is_watched = False
 
     def add(self, deliveries: list[tuple[_core.Record, int, _core.Receipt]]) -> list[Job]:
@@ -91,9 +92,11 @@ class HeldJobs:
         self.take_back(job, f"it ran longer than job_timeout, {self._job_timeout:g} s")
 
     def await_letters(self, timeout: float) -> bool:
-        """Wait until all dead letters are written, and return whether that was in time."""
+        """Wait until the present dead letters are written, and return whether that was in time."""
         with self._changed:
-            return self._changed.wait_for(lambda: not self._letters, timeout)
+            count = self._written_count + len(self._letters)
+            limit = min(timeout, threading.TIMEOUT_MAX)
+            return self._changed.wait_for(lambda: self._written_count >= count, limit)
 
     def close(self, timeout: float) -> None:
         """Forget the undecided jobs, which the brokers release, and finish the dead letters."""
@@ -166,4 +169,5 @@ class HeldJobs:
             self._core.decide(job._receipt, _ACKNOWLEDGEMENTS[outcome])
         with self._changed:
             del self._letters[: len(letters)]
+            self._written_count += len(letters)
             self._changed.notify_all()
