@@ -491,7 +491,7 @@ class QueueArguments(QueueSettings, total=False):
         Makes the delay double with each try, up to this.
     dead_letters : bool or str
         Whether jobs that are rejected or have used up their tries go to the topic ``dlq.GROUP``, or
-        to the topic with this name. Without dead letters they are dropped, with an error in the log.
+        to the topic with this name. Otherwise they are dropped, with an error in the log.
     auto_offset_reset : {"earliest", "latest"}
         Where the group starts in a partition. A new group starts at the earliest job.
     isolation_level : {"read_uncommitted", "read_committed"}

@@ -97,7 +97,8 @@ def _work(options: Namespace) -> int:
 
 
 def _open_queue(options: Namespace) -> Queue:
-    settings = consumer_timeouts(options.timeout * 1000) | {"client_id": "pabal-queue"}
+    settings = consumer_timeouts(options.timeout * 1000)
+    settings["client_id"] = "pabal-queue"
     with connected(options) as admin, nearest_topic(admin, options.topic, options.timeout):
         admin.describe_topic(options.topic, options.timeout)
     with user_errors():

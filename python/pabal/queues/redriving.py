@@ -18,7 +18,7 @@ from pabal.producer import Producer
 from pabal.queues.dead_letters import HEADER_PREFIX
 from pabal.queues.group_settings import DEAD_LETTER_TOPIC
 from pabal.real_time import monotonic
-from pabal.records import Record
+from pabal.records import Record, TopicPartition
 
 # The reasons in the letters that brokers write. Those of Apache Kafka lack the jobs' headers.
 _BROKER_REASONS = (b"Offset rejected by client.", b"Offset delivery count exceeded the threshold.")
@@ -61,11 +61,11 @@ def _unread(consumer: Consumer, clients: Clients, topic: str) -> Iterator[list[R
     """It stops at the present end, or jobs that fail again would circle."""
     partitions = list(clients.admin.list_offsets(topic))
     consumer.assign(partitions)
-    ends: dict[tuple[str, int], int] = {**consumer.end_offsets()}
+    ends = {index: end for (_, index), end in consumer.end_offsets().items()}
     deadline = monotonic() + clients.timeout
-    while any(consumer.position(partition) < end for partition, end in ends.items()):
+    while any(consumer.position((topic, index)) < end for index, end in ends.items()):
         polled = consumer.poll(_POLL_SECONDS)
-        if batch := [one for one in polled if one.offset < ends[topic, one.partition]]:
+        if batch := [one for one in polled if one.offset < ends[one.partition]]:
             yield batch
             deadline = monotonic() + clients.timeout
         elif monotonic() > deadline:
@@ -109,7 +109,7 @@ def _warn(letter: Record, text: str) -> None:
 
 
 def _read(consumer: Consumer, origin: _Origin, clients: Clients) -> Record | None:
-    partition = (origin.topic, origin.partition)
+    partition = TopicPartition(origin.topic, origin.partition)
     start = consumer.beginning_offsets(partition)[partition]
     if not start <= origin.offset < consumer.end_offsets(partition)[partition]:
         return None
