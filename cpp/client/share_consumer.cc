@@ -11,10 +11,15 @@ namespace {
 // The longest wait of a fetch while the member holds records on that broker. Apache Kafka reads
 // their acknowledgements only after it.
 constexpr Duration holding_wait = Duration::milliseconds(50);
-// The wait of a fetch if the pollers want fewer records than there are brokers to ask.
-constexpr Duration turn_wait = Duration::milliseconds(20);
 // How late a response may be before its records are asked of another broker.
 constexpr Duration fetch_patience = Duration::seconds(2);
+
+// Returns the wait of a fetch if the pollers want fewer records than there are brokers to ask. It
+// grows while no record arrives, so that idle members send few requests.
+Duration turn_wait(Duration idle) {
+    return std::clamp(Duration::microseconds(idle.to_microseconds() / 16),
+                      Duration::milliseconds(2), Duration::milliseconds(100));
+}
 
 }  // namespace
 
@@ -77,6 +82,7 @@ void ShareConsumer::pump() {
     const bool is_polling = wishes.record_count > 0 && now < wishes.deadline && !is_stopping_;
     if ((wishes.was_polled || is_polling) && !is_stopping_) {
         if (std::exchange(polled_at_, now) == Instant::never()) {
+            context_.acquired_at = now;
             metadata_.request();
             member_.subscribe(options_.topics, "");
         }
@@ -175,7 +181,7 @@ void ShareConsumer::start_fetches(const Leaders& leaders, std::size_t wanted_cou
             if (rich_count > 0) {
                 wait = Duration();
             } else if (wanted_count < leaders.size()) {
-                wait = turn_wait;
+                wait = turn_wait(clock_.now() - context_.acquired_at);
             }
         }
         if (!next.is_dry()) count = std::max(count, free_count / rich_count--);

@@ -281,6 +281,7 @@ void ShareSession::take_records(const TopicPartition& partition, const NamedPart
     const auto batches = is_readable ? std::move(*decoded) : BatchDecoder::Batches();
     const std::int64_t read_end = batches.empty() ? 0 : batches.back()->next_offset;
     const Instant now = context_.clock->now();
+    context_.acquired_at = now;
     const auto give_back = [&](std::int64_t first, std::int64_t end, Acknowledgement type) {
         if (first < end) held_.add(partition, {first, end - 1, type}, now);
     };

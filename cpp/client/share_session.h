@@ -38,6 +38,7 @@ public:
         // Called when a partition cannot be fetched, unless the response has named its new leader.
         std::function<void(const TopicPartition&, const Error&)> partition_failed;
         std::uint64_t last_serial = 0;
+        Instant acquired_at;  // When the last record arrived, or the first poll began.
     };
     using Partitions = std::set<TopicPartition>;
 

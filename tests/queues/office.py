@@ -22,7 +22,8 @@ class Office(ExitStack):
         self.admin = self.enter_context(pabal.Admin(servers))
         self.producer = self.enter_context(pabal.Producer(servers, linger_ms=0))
         self.admin.create_topic(self.topic, 1)
-        self.admin.alter_configs("group", self.group, {QUICK_ASSIGNMENT: 0})
+        if QUICK_ASSIGNMENT in self.admin.describe_configs("group", self.group):
+            self.admin.alter_configs("group", self.group, {QUICK_ASSIGNMENT: 0})
 
     def send(self, *values):
         self.producer.send_many(self.topic, [value.encode() for value in values]).result()
@@ -35,7 +36,7 @@ class Office(ExitStack):
     def settings(self):
         """Those that were set for the group."""
         entries = self.admin.describe_configs("group", self.group)
-        del entries[QUICK_ASSIGNMENT]
+        entries.pop(QUICK_ASSIGNMENT, None)
         return {name: entry.value for name, entry in entries.items() if entry.source == "group"}
 
     def letters(self, count):
