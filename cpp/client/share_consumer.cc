@@ -11,6 +11,8 @@ namespace {
 // The longest wait of a fetch while the member holds records on that broker. Apache Kafka reads
 // their acknowledgements only after it.
 constexpr Duration holding_wait = Duration::milliseconds(50);
+// The pause between two fetches from a broker without records, while another has a backlog.
+constexpr Duration dry_pause = Duration::milliseconds(5);
 // How late a response may be before its records are asked of another broker.
 constexpr Duration fetch_patience = Duration::seconds(2);
 
@@ -92,7 +94,7 @@ void ShareConsumer::pump() {
         for (auto& [broker, session] : sessions_) session.held().renew_all(now, wishes.first);
     }
     const Leaders wanted = is_polling ? leaders() : Leaders();
-    start_fetches(wanted, wishes.record_count, wishes.deadline - now);
+    if (is_polling) start_fetches(wanted, wishes.record_count, wishes.deadline - now);
     std::uint64_t first_wish = HeldRecords::no_wish;
     is_quiet_ = true;
     for (auto& [broker, session] : sessions_) {
@@ -150,41 +152,46 @@ ShareConsumer::Leaders ShareConsumer::leaders() {
     return leaders;
 }
 
-// Divides the wanted records among the brokers, which take turns. A broker whose last fetch was
-// empty is asked for one record, so that those with a backlog get the rest.
-void ShareConsumer::start_fetches(const Leaders& leaders, std::size_t wanted_count,
-                                  Duration time_left) {
-    std::size_t free_count = wanted_count;
+std::size_t ShareConsumer::asked_count() {
+    std::size_t count = 0;
     for (const auto& [broker, session] : sessions_) {
         if (session.asked_count() == 0) continue;
         // A broker that hangs must not keep the pollers from the others.
         if (session.expected_at() + fetch_patience <= clock_.now()) {
             metadata_.retry();
         } else {
-            free_count -= std::min(free_count, session.asked_count());
+            count += session.asked_count();
         }
     }
-    std::vector<BrokerId> idle;
-    std::size_t rich_count = 0;
-    for (const auto& [broker, partitions] : leaders) {
-        if (session(broker).is_busy()) continue;
-        idle.push_back(broker);
-        if (!session(broker).is_dry()) ++rich_count;
-    }
-    std::rotate(idle.begin(), std::ranges::upper_bound(idle, last_asked_), idle.end());
-    for (const BrokerId broker : idle) {
-        if (free_count == 0) return;
+    return count;
+}
+
+// Divides the wanted records among the brokers, which take turns. A broker is dry if its last fetch
+// was empty. It is asked for one record, so that those with a backlog get the rest.
+void ShareConsumer::start_fetches(const Leaders& leaders, std::size_t wanted_count,
+                                  Duration time_left) {
+    const Instant now = clock_.now();
+    const auto backlog_count = static_cast<std::size_t>(std::ranges::count_if(
+        leaders, [this](const auto& leader) { return !session(leader.first).is_dry(); }));
+    const std::size_t portion = (wanted_count - 1) / std::max<std::size_t>(backlog_count, 1) + 1;
+    std::vector<BrokerId> turns;
+    for (const auto& [broker, partitions] : leaders) turns.push_back(broker);
+    std::rotate(turns.begin(), std::ranges::upper_bound(turns, last_asked_), turns.end());
+    std::size_t free_count = wanted_count - std::min(wanted_count, asked_count());
+    for (const BrokerId broker : turns) {
         ShareSession& next = session(broker);
-        std::size_t count = leaders.size() == 1 ? free_count : 1;
+        if (free_count == 0 || next.is_busy()) continue;
+        if (backlog_count > 0 && next.is_dry() && now < next.expected_at() + dry_pause) {
+            timer_.wake_at(next.expected_at() + dry_pause);
+            continue;
+        }
+        std::size_t count = std::min(portion, free_count);
         Duration wait = next.held().empty() ? options_.max_wait : holding_wait;
         if (leaders.size() > 1) {
-            if (rich_count > 0) {
-                wait = Duration();
-            } else if (wanted_count < leaders.size()) {
-                wait = turn_wait(clock_.now() - context_.acquired_at);
-            }
+            if (next.is_dry()) count = 1;
+            if (wanted_count < leaders.size()) wait = turn_wait(now - context_.acquired_at);
+            if (backlog_count > 0) wait = Duration();
         }
-        if (!next.is_dry()) count = std::max(count, free_count / rich_count--);
         // The protocol counts whole milliseconds.
         wait = std::min({wait, options_.max_wait, time_left + Duration::microseconds(999)});
         next.fetch(leaders.at(broker), count, wait);

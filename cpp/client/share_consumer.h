@@ -56,6 +56,8 @@ private:
     ShareSession& session(BrokerId broker);
     // Returns the assigned partitions that can be fetched now, by their leaders.
     Leaders leaders();
+    // Returns the number of records that the fetches in flight are expected to bring at most.
+    std::size_t asked_count();
     void start_fetches(const Leaders& leaders, std::size_t wanted_count, Duration time_left);
     Instant poll_deadline();
     void partition_failed(const TopicPartition& partition, const Error& error);

@@ -211,6 +211,7 @@ io::Task<Status> ShareSession::send_fetch(Partitions partitions, Duration wait,
     auto response = co_await channel->call<wire::ShareFetchResponse>(
         std::move(request), context_.clock->now() + wait + brokers.options().request_timeout);
     may_interrupt_ = false;
+    expected_at_ = context_.clock->now();
     is_dry_ = true;
     const auto take = [&](const TopicPartition& partition, const NamedPartition& name, auto& data) {
         if (runs.erase(partition) > 0) {

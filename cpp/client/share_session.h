@@ -48,7 +48,7 @@ public:
     bool is_busy() const { return is_busy_; }
     // Returns the number of records that the request in flight may acquire.
     std::size_t asked_count() const { return asked_count_; }
-    // Returns when the wait of that request ends.
+    // Returns when the wait of the last fetch ends, or has ended.
     Instant expected_at() const { return expected_at_; }
     // Returns the partitions that the broker reads for this session.
     const Partitions& partitions() const { return partitions_; }

@@ -2,6 +2,7 @@
 
 import pickle
 import threading
+from concurrent.futures import wait
 
 import pytest
 
@@ -106,8 +107,7 @@ def test_until_empty_waits_for_the_jobs_of_other_workers(office):
     queue, seen = office.queue(), []
     running = in_thread(queue.run, seen.append, until_empty=True)
     eventually(lambda: seen)
-    with pytest.raises(TimeoutError):
-        running.result(0.1)
+    assert wait([running], 0.1).not_done
     elsewhere.release()
     running.result(PATIENCE)
     assert tried(seen) == [("here", 1), ("elsewhere", 2)]

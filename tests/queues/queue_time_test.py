@@ -1,5 +1,7 @@
 """Locks and retry delays, which follow the cluster's clock."""
 
+from concurrent.futures import wait
+
 import pytest
 
 import pabal
@@ -29,8 +31,7 @@ def test_a_delayed_job_is_not_an_empty_queue(cluster, own_office):
     queue = own_office.queue(retry_delay=3600)
     take(queue)[0].release()
     running = in_thread(drain, queue)
-    with pytest.raises(TimeoutError):
-        running.result(0.1)
+    assert wait([running], 0.1).not_done
     cluster.clock.advance(hours=1)
     assert running.result(PATIENCE) == [("tea", 2)]
 

@@ -5,6 +5,7 @@ import subprocess
 import sys
 import threading
 from collections import Counter
+from concurrent.futures import wait
 
 import pytest
 
@@ -62,6 +63,7 @@ def test_a_second_ctrl_c_does_not_wait(own_office):
     assert drain(own_office.queue()) == [("first", 2)]
 
 
+@pytest.mark.slow
 def test_two_hundred_workers_share_one_partition(own_office):
     queues = [own_office.queue() for _ in range(200)]
     together, counts = threading.Barrier(200, timeout=60), Counter()
@@ -117,6 +119,17 @@ def test_a_lost_connection_is_reported_with_the_decision(cluster, own_office, ca
     assert drain(queue) == [("tea", 2)]
 
 
+def test_until_empty_outlasts_an_outage(cluster, own_office):
+    own_office.send("held")
+    take(own_office.queue())
+    queue = own_office.queue()
+    cluster.brokers[0].stop()
+    running = in_thread(drain, queue)
+    assert wait([running], 0.2).not_done
+    cluster.brokers[0].start()
+    assert [value for value, _ in running.result(PATIENCE)] == ["held"]
+
+
 @pytest.fixture(scope="module")
 def three():
     with pabal.Cluster(brokers=3) as cluster:
@@ -156,11 +169,12 @@ def test_no_job_is_lost_when_the_leader_dies(three):
 
 def test_a_broker_that_hangs_does_not_hold_up_the_others(three):
     topic = three.create_topic("parcels", partitions=3)
-    with three.producer() as producer, three.queue("parcels", group="drivers") as queue:
+    queue = three.queue("parcels", group="drivers", client_id="driver")
+    with queue, three.producer() as producer:
         for partition in range(3):
             producer.send("parcels", b"first", partition=partition).result()
         assert len(drain(queue)) == 3
-        with three.delay_response("ShareFetch", 60, broker=topic.leader(0).id, times=None):
+        with three.delay_clients(60, client_id="driver", broker=topic.leader(0).id):
             assert queue.poll(0.2, 1) == []
             producer.send("parcels", b"second", partition=1)
             assert len(queue.poll(10, 1)) == 1

@@ -12,6 +12,7 @@ from pabal.real_time import backoff
 
 _FIRST_WAIT = 0.005
 _LONGEST_WAIT = 0.5
+_CHECK_SECONDS = 5.0  # No job is taken meanwhile.
 
 _log = logging.getLogger("pabal")
 
@@ -29,11 +30,17 @@ class Backlog:
         return backoff(self._checks + 1, _FIRST_WAIT, _LONGEST_WAIT)
 
     def is_empty(self) -> bool:
-        """Return whether every job in the queue's topics is finished."""
+        """Return whether every job in the queue's topics is known to be finished."""
         self._checks += 1
-        if not self._queue.settle(_LONGEST_WAIT):
-            return False
-        clients = self._clients = self._clients or self._queue.connect()
+        try:
+            return self._queue.settle(_LONGEST_WAIT) and self._has_no_lag()
+        except errors.KafkaError as error:
+            if not (error.retriable or isinstance(error, errors.BrokerNotAvailableError)):
+                raise
+            return False  # The polls in between report an outage that lasts.
+
+    def _has_no_lag(self) -> bool:
+        clients = self._clients = self._clients or self._queue.connect(_CHECK_SECONDS)
         # The ends come first, so that a job that arrives in between has a lag.
         ranges = {
             partition: ends

@@ -29,7 +29,7 @@ from pabal.settings import QueueArguments, QueueSettings, Setting
 
 # How long closing may take; briefly after Ctrl-C.
 LONGEST_END = 5.0
-BRIEF_END = 1.0
+BRIEF_END = 0.5
 
 _SHORTEST_POLL = 0.005  # Seconds. Nothing is fetched ahead, so a poll needs time for a request.
 _SLICE_SECONDS = 0.05  # Between two checks for Ctrl-C.
@@ -84,7 +84,7 @@ class QueueClient:
         options = resolve("Queue", _NAMES, config)
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         shared = {name: one for name, one in config.items() if name != "allow_auto_create_topics"}
-        self.connect = partial(Clients, servers, shared, self._call_seconds)
+        self._clients = partial(Clients, servers, shared)
         self._security = ClientSecurity(servers, config)
         options |= {
             "credentials": self._security.credentials,
@@ -117,6 +117,10 @@ class QueueClient:
                 copies = values[group_settings.COPIES].lower() == "true"
                 self.jobs.dead_letters = DeadLetters(self.connect, self.group, topic, copies)
             self.group_settings = values
+
+    def connect(self, timeout: float | None = None) -> Clients:
+        """Return further clients with the queue's settings, which the caller closes."""
+        return self._clients(timeout or self._call_seconds)
 
     def check_open(self) -> None:
         """Raise an error if the queue is closed."""

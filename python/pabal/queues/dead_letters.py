@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 
 from pabal import errors
 from pabal._core import DeliveryFuture
@@ -84,7 +84,9 @@ class DeadLetters:
         with self._lock:
             stack, self._stack = self._stack, None
         if stack is not None:
-            stack.close()
+            with stack, suppress(errors.PabalError, TimeoutError):  # `write` returns the errors.
+                if self._producer is not None:
+                    self._producer.close(0)
 
     def _connected(self) -> Producer:
         with self._lock:
