@@ -103,9 +103,7 @@ void Deliveries::tidy() {
     std::size_t kept_count = 0;
     for (const Run& run : runs_) {
         // Invariant: every-record-is-finished.
-        const bool is_passed = is_finished(run.state) || (run.state == DeliveryState::acquired &&
-                                                          SABOTAGED("start-passes-held-records"));
-        if (kept_count == 0 && is_passed) {
+        if (kept_count == 0 && is_finished(run.state)) {
             start_ = run.offsets.last + 1;
         } else if (kept_count > 0 && details(runs_[kept_count - 1]) == details(run)) {
             runs_[kept_count - 1].offsets.last = run.offsets.last;
@@ -292,8 +290,9 @@ void Deliveries::take_back(Run* run, Instant available_at) {
 }
 
 void Deliveries::give_up(Run* run) {
-    change(run,
-           rules_->dead_letter_topic.empty() ? DeliveryState::archived : DeliveryState::archiving);
+    const bool has_letter = !rules_->dead_letter_topic.empty() &&
+                            (run->was_rejected || !SABOTAGED("last-try-leaves-no-dead-letter"));
+    change(run, has_letter ? DeliveryState::archiving : DeliveryState::archived);
 }
 
 void Deliveries::release_all(Holder holder) {
