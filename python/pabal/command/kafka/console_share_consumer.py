@@ -81,7 +81,8 @@ def _member(options: argparse.Namespace) -> QueueClient:
                 f"{name} cannot be set for a member of a share group: set it for the group with "
                 f"pabal config set group {group} share.{name}={given[name]}"
             )
-    settings = consumer_timeouts(options.timeout) | {"client_id": "console-share-consumer"}
+    settings = consumer_timeouts(options.timeout)
+    settings["client_id"] = "console-share-consumer"
     settings |= settings_of(QUEUE, options.command_config, options.command_property)
     servers = servers_of(options, settings)
     return QueueClient(servers, (options.topic,), group=str(group), job_timeout=None, **settings)
