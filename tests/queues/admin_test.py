@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import closing
-
 import pytest
 
 import pabal
 import pabal.aio
 from clients_world import eventually, fresh
-from conformance.console.share_worker import ShareWorker, busy_group
+from conformance.share_workers import busy_group, take, worker
 from pabal import errors
 from pabal.reset import Shift
 
@@ -33,8 +31,7 @@ def topic(servers, admin):
 
 def test_a_share_group_is_listed_and_described(servers, admin, topic):
     group = fresh("group")
-    with closing(ShareWorker(servers, group, "first")) as worker:
-        worker.join(topic)
+    with worker(servers, group, "first", topic) as first:
         assert (group, "share", "Stable") in [(g.id, g.type, g.state) for g in admin.list_groups()]
         described = admin.describe_group(group)
         assert (described.type, described.state, described.assignor) == (
@@ -49,7 +46,7 @@ def test_a_share_group_is_listed_and_described(servers, admin, topic):
         assert admin.list_group_offsets(group) == {}
         found = [(one.committed, one.end, one.lag) for one in admin.group(group).partitions()]
         assert found == [(None, 5, None)] * 2
-        worker.leave()
+        first.leave()
     assert admin.group(group).state == "Empty"
 
 
@@ -89,15 +86,14 @@ def test_a_group_with_members_cannot_be_changed(servers, admin):
 
 
 def test_a_reset_delivers_finished_records_again(servers, admin):
-    with busy_group(servers) as (name, worker):
-        worker.leave()
+    with busy_group(servers) as (name, member):
+        member.leave()
     assert admin.reset_group_offsets(name, to=Shift(2), dry_run=True) == {(name, 0): 3}
     assert admin.list_group_offsets(name) == {(name, 0): 1}
     assert admin.reset_group_offsets(name, to=Shift(2)) == {(name, 0): 3}
     assert admin.group(name).type == "share"
-    with closing(ShareWorker(servers, name, "second")) as worker:
-        worker.join(name)
-        assert worker.take(2) == [3, 4]
+    with worker(servers, name, "second", name) as member:
+        assert take(member, 2) == [[3, 4, 1]]
 
 
 def test_a_new_group_is_a_share_group_on_request(admin, topic):

@@ -9,7 +9,7 @@ import pytest
 
 import pabal
 from clients_world import fresh
-from conformance.console.share_worker import busy_group
+from conformance.share_workers import busy_group
 from conformance.kafka import free_ports
 from pabal.command.cli import main
 

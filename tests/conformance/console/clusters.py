@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 import struct
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 
 import pabal
 from clients_world import eventually
-from conformance.console.share_worker import ACCEPT, ShareWorker
+from conformance.share_member import ACCEPT, ShareMember
+from conformance.share_workers import take, worker
 from conformance.streams_member import StreamsMember, counting
 from conformance.wire import Wire
 from pabal.records import OffsetAndMetadata
@@ -130,10 +131,8 @@ def shop_with_share_groups() -> Iterator[pabal.Cluster]:
     }
     with shop(config) as cluster, cluster.admin() as admin, ExitStack() as stack:
 
-        def joined(group: str, name: str, *topics: str) -> ShareWorker:
-            worker = ShareWorker(cluster.bootstrap_servers, group, name)
-            stack.enter_context(closing(worker)).join(*topics)
-            return worker
+        def joined(group: str, name: str, *topics: str) -> ShareMember:
+            return stack.enter_context(worker(cluster.bootstrap_servers, group, name, *topics))
 
         for group in ("idle", "retired"):
             offsets = {("orders", 0): 5, ("orders", 1): 1, ("mixed", 0): 0}
@@ -142,7 +141,8 @@ def shop_with_share_groups() -> Iterator[pabal.Cluster]:
         admin.alter_group_offsets("a share group, with a long name", offsets, share=True)
         admin.alter_group_offsets("live", {("mixed", 0): 0}, share=True)
         first = joined("live", "first", "mixed")
-        first.decide(ACCEPT, *first.take(3)[::2])
+        assert take(first, 3) == [[0, 2, 1]]
+        assert first.acknowledge((0, 0, ACCEPT), (2, 2, ACCEPT)) == []
         joined("live", "a-member-with-a-long-id", "orders", "typed")
         joined("waiting", "first", "orders").leave()
         yield cluster
