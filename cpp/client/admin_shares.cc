@@ -48,18 +48,11 @@ Error no_such_partition(const NamedPartition& partition) {
     return {ErrorCode::unknown_topic_or_partition, "there is no partition " + text(partition)};
 }
 
-Error share_group_error(ErrorCode code, const std::string& group, std::string_view operation) {
-    if (code == ErrorCode::group_id_not_found) return {code, "there is no share group " + group};
-    return group_error(code, group, operation);
-}
-
 Result<std::vector<ShareOffset>> share_offsets_in(
     const wire::DescribeShareGroupOffsetsResponse& response, const std::string& id) {
     if (response.groups.size() != 1) return missing_in_response(id);
     const auto& group = response.groups.front();
-    if (group.error_code != ErrorCode::none) {
-        return share_group_error(group.error_code, id, "DESCRIBE");
-    }
+    if (group.error_code != ErrorCode::none) return group_error(group.error_code, id, "DESCRIBE");
     PABAL_TRY(partition_status(group.topics, "DESCRIBE"));
     std::vector<ShareOffset> offsets;
     for (const auto& topic : group.topics) {
@@ -202,7 +195,7 @@ io::Task<Status> Admin::delete_share_offsets(std::string group, std::string topi
                                                         code_of, deadline);
     if (!response.ok()) co_return response.error();
     if (response->error_code != ErrorCode::none) {
-        co_return share_group_error(response->error_code, group, "DELETE");
+        co_return status_of(response->error_code, response->error_message, "DELETE", group);
     }
     if (response->responses.size() != 1) co_return missing_in_response(topic);
     const auto& result = response->responses.front();

@@ -54,7 +54,7 @@ def run(pytester: pytest.Pytester, tests: str, *arguments: str) -> pytest.RunRes
 def test_share_groups_are_restored_and_removed(pytester: pytest.Pytester) -> None:
     tests = """
     import pytest
-    left_open = []
+    from conformance.share_workers import worker
     @pytest.fixture(scope="module")
     def waiters(pabal_cluster, menu):
         pabal_cluster.group("waiters").reset("menu", to=2, share=True)
@@ -64,8 +64,8 @@ def test_share_groups_are_restored_and_removed(pytester: pytest.Pytester) -> Non
         with pabal_cluster.queue("menu", group="waiters") as queue:
             (job,) = queue.poll(30)
             job.accept()
-        left_open.append(pabal_cluster.queue("menu", group="others"))
-        assert left_open[-1].poll(30)
+        with worker(pabal_cluster.bootstrap_servers, "others", "never-leaves", "menu"):
+            assert pabal_cluster.group("others").members
     """
     run(pytester, tests, "--pabal-fresh").assert_outcomes(passed=2)
 

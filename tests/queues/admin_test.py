@@ -80,7 +80,7 @@ def test_a_group_with_members_cannot_be_changed(servers, admin):
             lambda: admin.delete_group_offsets(name, [(name, 0)]),
             lambda: admin.delete_group(name),
         ):
-            with pytest.raises(errors.NonEmptyGroupError, match=f"group {name} still has members"):
+            with pytest.raises(errors.NonEmptyGroupError, match=r"still has members|not empty"):
                 change()
         assert admin.list_group_offsets(name) == {(name, 0): 1}
 

@@ -151,13 +151,10 @@ class _Command:
     def delete_offsets(self) -> None:
         name, topics = self._only_name(), sorted(set(self._options.topic))
         try:
-            self._group(name)
             outcomes = [self._delete_offsets_of(name, topic) for topic in topics]
         except (GroupIdNotFoundError, NonEmptyGroupError) as error:
-            is_missing = isinstance(error, GroupIdNotFoundError)
-            reason = str(error) if is_missing else java.message_of(error)
-            print_failure(reason)
-            outcomes = [f"Error: {reason}"] * len(topics)
+            print_failure(str(error))
+            outcomes = [f"Error: {error}"] * len(topics)
         share_tables.print_table(("TOPIC", "STATUS"), zip(topics, outcomes, strict=True))
 
     def delete_groups(self) -> None:
