@@ -9,8 +9,8 @@ import pytest
 
 import pabal
 from clients_world import fresh
-from conformance.share_workers import busy_group
 from conformance.kafka import free_ports
+from conformance.share_workers import busy_group
 from pabal.command.cli import main
 
 
