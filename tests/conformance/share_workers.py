@@ -49,6 +49,8 @@ def busy_group(servers):
         admin.alter_group_offsets(name, {(name, 0): 0}, share=True)
     with worker(servers, name, "first", name) as member:
         assert take(member, 6) == [[0, 5, 1]]
-        assert member.acknowledge((0, 3, ACCEPT, RELEASE, RELEASE, ACCEPT)) == []
+        assert member.acknowledge((0, 0, ACCEPT), (3, 3, ACCEPT)) == []
+        # Kafka stores the new start offset only with this next change.
+        assert member.acknowledge((1, 2, RELEASE)) == []
         assert take(member, 1) == [[1, 1, 2]]
         yield name, member
