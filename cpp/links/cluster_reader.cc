@@ -6,6 +6,7 @@
 #include "metadata/broker_config.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/describe_configs.h"
+#include "wire/describe_share_group_offsets.h"
 #include "wire/list_groups.h"
 #include "wire/list_offsets.h"
 #include "wire/metadata.h"
@@ -51,7 +52,7 @@ template <class Group>
 Status add_offsets(const std::string& id, const Group& group,
                    const std::map<TopicId, std::string>& names,
                    std::map<std::string, GroupOffsets>* groups) {
-    // Share groups and deleted groups have no offsets.
+    // The group was deleted since it was listed.
     if (group.error_code == ErrorCode::group_id_not_found) return {};
     if (group.error_code != ErrorCode::none) return refusal(group.error_code, "DESCRIBE", id);
     for (const auto& topic : group.topics) {
@@ -98,6 +99,36 @@ io::Task<Status> fetch_offsets(client::Brokers* brokers, BrokerId broker,
             if (status.ok()) status = add_offsets(group.group_id, group, *names, groups);
         }
         if (!status.ok()) co_return status;
+    }
+    co_return Status();
+}
+
+// The same for share groups.
+io::Task<Status> fetch_start_offsets(client::Brokers* brokers, BrokerId broker,
+                                     std::vector<std::string> ids,
+                                     std::map<std::string, GroupOffsets>* groups) {
+    const Duration timeout = ClusterReader::timeout;
+    while (!ids.empty()) {
+        wire::DescribeShareGroupOffsetsRequest request;
+        for (; !ids.empty() && request.groups.size() < most_in_request; ids.pop_back())
+            request.groups.push_back({ids.back(), std::nullopt});
+        auto response = co_await brokers->call<wire::DescribeShareGroupOffsetsResponse>(
+            broker, std::move(request), timeout);
+        if (!response.ok()) co_return response.error();
+        for (const auto& group : response->groups) {
+            const std::string& id = group.group_id;
+            if (group.error_code != ErrorCode::none)
+                co_return refusal(group.error_code, "DESCRIBE", id);
+            for (const auto& topic : group.topics) {
+                for (const auto& each : topic.partitions) {
+                    if (each.error_code != ErrorCode::none)
+                        co_return refusal(each.error_code, "DESCRIBE", id);
+                    if (each.start_offset < Offset(0)) continue;
+                    (*groups)[id][{topic.topic_name, each.partition_index}] = {
+                        each.start_offset, no_leader_epoch, "", true};
+                }
+            }
+        }
     }
     co_return Status();
 }
@@ -243,12 +274,14 @@ io::Task<Result<std::map<std::string, GroupOffsets>>> ClusterReader::groups(
         if (!listed.ok()) co_return listed.error();
         if (listed->error_code != ErrorCode::none)
             co_return refusal(listed->error_code, "DESCRIBE", "the list of groups");
-        std::vector<std::string> ids;
+        std::vector<std::string> ids, share_ids;
         for (const auto& group : listed->groups) {
-            if (pattern->matches(group.group_id)) ids.push_back(group.group_id);
+            if (!pattern->matches(group.group_id)) continue;
+            (group.group_type == "share" ? share_ids : ids).push_back(group.group_id);
         }
-        const Status fetched =
-            co_await fetch_offsets(&brokers, broker, std::move(ids), &names, &groups);
+        Status fetched = co_await fetch_offsets(&brokers, broker, std::move(ids), &names, &groups);
+        if (!fetched.ok()) co_return fetched.error();
+        fetched = co_await fetch_start_offsets(&brokers, broker, std::move(share_ids), &groups);
         if (!fetched.ok()) co_return fetched.error();
     }
     co_return groups;

@@ -37,6 +37,7 @@ struct GroupOffset {
     Offset offset;  // -1 while a transaction is about to change it.
     LeaderEpoch epoch;
     std::string metadata;
+    bool is_shared = false;  // It is the start offset of a share group.
 };
 using GroupOffsets = std::map<client::NamedPartition, GroupOffset>;
 
@@ -58,7 +59,7 @@ public:
     io::Task<std::map<client::NamedPartition, Result<Offset>>> ends(
         const SeenCluster* cluster, std::vector<client::NamedPartition> partitions,
         BrokerId replica_id = no_broker);
-    // Returns the committed offsets of the groups that match. `cluster` has all topics.
+    // Returns the committed or start offsets of the groups that match. `cluster` has all topics.
     io::Task<Result<std::map<std::string, GroupOffsets>>> groups(
         const SeenCluster* cluster, const metadata::TopicPattern* pattern);
 

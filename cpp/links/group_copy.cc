@@ -3,6 +3,7 @@
 #include "base/probe.h"
 #include "client/find_coordinator.h"
 #include "metadata/links.h"
+#include "wire/alter_share_group_offsets.h"
 #include "wire/offset_commit.h"
 
 namespace pabal::links {
@@ -33,8 +34,8 @@ void keep_news(const std::string& group, const GroupOffsets& here, GroupOffsets*
     });
 }
 
-io::Task<Status> commit(ClusterReader* home, const SeenCluster* cluster, std::string group,
-                        GroupOffsets offsets) {
+io::Task<Status> commit(ClusterReader* home, const SeenCluster* cluster, BrokerId broker,
+                        std::string group, GroupOffsets offsets) {
     wire::OffsetCommitRequest request;
     request.group_id = group;
     request.member_id = metadata::link_member_id;
@@ -45,11 +46,6 @@ io::Task<Status> commit(ClusterReader* home, const SeenCluster* cluster, std::st
             {name.partition, each.offset, each.epoch, each.metadata});
     }
     const Duration timeout = ClusterReader::timeout;
-    std::string key = group;
-    auto coordinator = co_await client::find_coordinator(
-        &home->brokers, client::CoordinatorKind::group, std::move(key), timeout);
-    if (!coordinator.ok()) co_return coordinator.error();
-    const BrokerId broker = *coordinator;
     auto response = co_await home->brokers.call<wire::OffsetCommitResponse>(
         broker, std::move(request), timeout);
     if (!response.ok()) co_return response.error();
@@ -62,8 +58,46 @@ io::Task<Status> commit(ClusterReader* home, const SeenCluster* cluster, std::st
     co_return Status();
 }
 
+io::Task<Status> set_start_offsets(ClusterReader* home, BrokerId broker, std::string group,
+                                   GroupOffsets offsets) {
+    wire::AlterShareGroupOffsetsRequest request;
+    request.group_id = group;
+    for (const auto& [name, each] : offsets) {
+        if (request.topics.empty() || request.topics.back().topic_name != name.topic)
+            request.topics.push_back({name.topic, {}});
+        request.topics.back().partitions.push_back({name.partition, each.offset});
+    }
+    const Duration timeout = ClusterReader::timeout;
+    auto response = co_await home->brokers.call<wire::AlterShareGroupOffsetsResponse>(
+        broker, std::move(request), timeout);
+    if (!response.ok()) co_return response.error();
+    if (response->error_code != ErrorCode::none)
+        co_return Error{response->error_code, response->error_message.value_or("")};
+    for (const auto& topic : response->responses) {
+        for (const auto& partition : topic.partitions) {
+            if (partition.error_code != ErrorCode::none)
+                co_return refusal(partition.error_code, "READ", group);
+        }
+    }
+    co_return Status();
+}
+
+io::Task<Status> store_offsets(ClusterReader* home, const SeenCluster* cluster, std::string group,
+                               GroupOffsets offsets) {
+    const Duration timeout = ClusterReader::timeout;
+    std::string key = group;
+    auto coordinator = co_await client::find_coordinator(
+        &home->brokers, client::CoordinatorKind::group, std::move(key), timeout);
+    if (!coordinator.ok()) co_return coordinator.error();
+    io::Task<Status> storing = offsets.begin()->second.is_shared
+                                   ? set_start_offsets(home, *coordinator, group, offsets)
+                                   : commit(home, cluster, *coordinator, group, offsets);
+    co_return co_await storing;
+}
+
 Finding finding_of(const Error& error) {
-    if (error.code == ErrorCode::unknown_member_id) return {Kind::note, "it has members here"};
+    if (error.code == ErrorCode::unknown_member_id || error.code == ErrorCode::non_empty_group)
+        return {Kind::note, "it has members here"};
     return {client::may_succeed_later(error.code) ? Kind::pending : Kind::problem, error.message};
 }
 
@@ -100,14 +134,14 @@ io::Task<Result<Findings>> copy_groups(GroupCopy copy) {
             }
             // Invariant: copied-offsets-never-regress.
             if (each.offset > *end->second && !SABOTAGED("copied-offsets-pass-the-end"))
-                each = {*end->second, no_leader_epoch, ""};
+                each = {*end->second, no_leader_epoch, "", each.is_shared};
             limited[name] = each;
         }
         Findings ignored;
         keep_news(entry.first, (*here)[entry.first], &limited, &ignored);
         if (limited.empty()) continue;
         std::string group = entry.first;
-        const Status done = co_await commit(copy.home, seen, std::move(group), std::move(limited));
+        const Status done = co_await store_offsets(copy.home, seen, std::move(group), std::move(limited));
         if (!done.ok()) findings[entry.first] = finding_of(done.error());
     }
     co_return findings;

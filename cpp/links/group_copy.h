@@ -1,6 +1,7 @@
 // Copies committed offsets from the source of a link to this cluster's coordinators: those of
 // topics that are being copied, at most up to this cluster's high watermark. The coordinator
-// refuses them for a group with members, and keeps an offset that is larger.
+// refuses them for a group with members, and keeps an offset that is larger. Of a share group, only
+// the start offsets are copied.
 #pragma once
 
 #include <map>
