@@ -8,4 +8,4 @@ pabal_folder(runtime NO_EXCEPTIONS
         membership/isr_changes.cc quorum/follower.cc quorum/image_store.cc quorum/messages.cc
         quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
         quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc
-        shares/dead_letters.cc shares/end_offsets.cc shares/share_offsets.cc)
+        shares/end_offsets.cc shares/share_offsets.cc)

@@ -91,7 +91,9 @@ class ShareGroup(contextlib.ExitStack):
         super().__init__()
         self.wire, self.topic, self.partitions = wire, topic, partitions
         self.id = f"{topic}-{uuid.uuid4()}"
-        self.names = {topic_id: topic} if topic_id else create(wire, topic, partitions, **ONE_SEGMENT)
+        self.names = {topic_id: topic}
+        if not topic_id:
+            self.names = create(wire, topic, partitions, **ONE_SEGMENT)
         (self.topic_id,) = self.names
         self.names[self.id] = "the group"
         settled(wire, "find_coordinator", 2, key=self.id, key_type=0)

@@ -127,6 +127,8 @@ def test_each_error_is_in_the_response_of_each_version(cluster, kind):
                 continue
             if name == "ProducerFenced" and version < (4 if kind.key == 22 else 2):
                 error = pabal.errors.InvalidProducerEpochError
+            if kind.name == "ShareAcknowledge" and not is_whole:
+                response = response["responses"]  # The rest of the request has no session.
             assert len(errors_in(response)) == 1, (version, name, response)
             assert (logged.error, logged.fault) == (error, "failed"), version
 

@@ -20,8 +20,8 @@ DASHBOARD = (DOCS / "monitoring" / "dashboard.json").read_text(encoding="utf-8")
 
 @pytest.fixture(scope="module")
 def served() -> str:
-    """What Prometheus reads from a broker that has refused a request, throttled a client and
-    copied a topic."""
+    """What Prometheus reads from a broker that has refused a request, throttled a client,
+    delivered a job and copied a topic."""
     address = f"127.0.0.1:{free_ports(1)[0]}"
     config = {"pabal.metrics.listener": address}
     with pabal.Cluster(config=config, security=pabal.Security(users=["ann"])) as cluster:
@@ -31,6 +31,8 @@ def served() -> str:
             with pytest.raises(pabal.errors.TopicAuthorizationFailedError):
                 producer.send("salaries", b"1").result()
             producer.send("orders", b"tea").result()
+        with cluster.queue("orders", group="kitchen") as queue:
+            queue.run(print, until_empty=True)
         with pabal.Cluster() as source:
             source.create_topic("payments")
             cluster.link(source).wait_until_in_sync()

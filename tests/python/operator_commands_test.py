@@ -283,7 +283,7 @@ def test_features_change_all_or_none(operator: Operator) -> None:
         eventually(lambda: levels() == before | {"transaction.version": 1, "streams.version": 0})
         upgraded = operator.run(f"kafka-features upgrade --release-version {LATEST}")
         assert "streams.version was upgraded to 1." in upgraded
-        assert "share.version is left out" in operator.errors
+        assert operator.errors == ""
         eventually(lambda: levels() == before | {"kraft.version": 1})
 
 

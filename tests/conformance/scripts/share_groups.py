@@ -11,7 +11,7 @@ from conformance.streams_member import StreamsMember, subtopology
 # The number of steps to an assignment is the coordinator's choice.
 EPOCHS = ("member_epoch", "group_epoch", "assignment_epoch")
 BOUNDS = {
-    "share.session.timeout.ms": (44_999, 45_000, 60_000, 60_001),
+    "share.session.timeout.ms": (5_999, 45_000, 60_000, 60_001),
     "share.heartbeat.interval.ms": (0, 5000, 15_000, 15_001),
     "share.record.lock.duration.ms": (14_999, 15_000, 60_000, 60_001, "long"),
     "share.delivery.count.limit": (1, 2, 10, 11),

@@ -92,8 +92,9 @@ def test_types_defaults_and_bounds_equal_kafkas(
 ) -> None:
     # Internal settings, too.
     kafkas = {(row[0], row[1]): row[2:5] for row in facts}
+    undeclared = QUOTAS | OF_THE_AUTHORIZER | OF_A_LATER_KAFKA
     for row in table[0]:
-        if row.name.startswith("pabal.") or row.name in QUOTAS | OF_THE_AUTHORIZER | OF_A_LATER_KAFKA:
+        if row.name.startswith("pabal.") or row.name in undeclared:
             continue
         kind, default, validator = kafkas[row.scope, row.name]
         assert row.type.upper() == kind, row.name
