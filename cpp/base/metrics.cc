@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "base/assert.h"
+#include "base/metric_labels.h"
 
 namespace pabal {
 namespace {
@@ -20,20 +21,7 @@ constexpr int last_rendered_exponent = 35;
 
 std::string rendered_labels(Metrics::Labels labels) {
     std::string text;
-    for (const auto& [key, value] : labels) {
-        if (!text.empty()) text += ',';
-        text += key;
-        text += "=\"";
-        for (const char c : value) {
-            if (c == '\\' || c == '"') text += '\\';
-            if (c == '\n') {
-                text += "\\n";
-            } else {
-                text += c;
-            }
-        }
-        text += '"';
-    }
+    for (const auto& [key, value] : labels) append_label(&text, key, value);
     return text;
 }
 

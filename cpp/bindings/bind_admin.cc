@@ -527,11 +527,12 @@ public:
     // Returns the version and the body of the response.
     py::tuple exchange(std::int16_t api, std::int16_t lowest_version,
                        std::vector<std::string> bodies, std::string feature_name,
-                       std::string kafka_release, bool to_controller, double timeout) {
-        auto result = live().ask(&client::Admin::exchange,
-                                 {static_cast<wire::ApiKey>(api), lowest_version, std::move(bodies),
-                                  std::move(feature_name), std::move(kafka_release)},
-                                 to_controller, duration(timeout));
+                       std::string kafka_release, bool to_controller, double timeout, int broker) {
+        auto result =
+            live().ask(&client::Admin::exchange,
+                       {static_cast<wire::ApiKey>(api), lowest_version, std::move(bodies),
+                        std::move(feature_name), std::move(kafka_release), BrokerId(broker)},
+                       to_controller, duration(timeout));
         const client::EncodedResponse response = value_of(result);
         return py::make_tuple(response.version, py::bytes(response.body));
     }

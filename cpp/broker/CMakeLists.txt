@@ -2,6 +2,9 @@ pabal_folder(broker NO_EXCEPTIONS
     LINKS runtime rpc log io metadata controller group share replication record wire security base
     COLD
         internal_replicas.cc listener_security.cc metrics_endpoint.cc refusals.cc security.cc
+        telemetry/client_telemetry.cc telemetry/client_values.cc telemetry/otlp.cc
+        handlers/34_alter_replica_log_dirs.cc handlers/71_get_telemetry_subscriptions.cc
+        handlers/72_push_telemetry.cc
         topic_creation.cc faults/subjects.cc handlers/19_create_topics.cc
         handlers/20_delete_topics.cc handlers/21_delete_records.cc handlers/29_describe_acls.cc
         handlers/30_create_acls.cc handlers/31_delete_acls.cc handlers/32_describe_configs.cc

@@ -56,6 +56,8 @@ constexpr ApiRights rights_of(wire::ApiKey api) {
 
     switch (api) {
         case Api::api_versions:
+        case Api::get_telemetry_subscriptions:
+        case Api::push_telemetry:
         case Api::sasl_handshake:
         case Api::sasl_authenticate: return needs();
 
@@ -143,6 +145,7 @@ constexpr ApiRights rights_of(wire::ApiKey api) {
 
         // Administration
         case Api::describe_cluster: return needs({controllers, alter, cluster});
+        case Api::alter_replica_log_dirs: return needs({request, alter, cluster});
         case Api::describe_acls:
         case Api::describe_log_dirs:
         case Api::describe_user_scram_credentials: return needs({request, describe, cluster});

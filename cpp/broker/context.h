@@ -36,6 +36,7 @@ namespace pabal::broker {
 
 class Authorizer;
 class ClientQuotas;
+class ClientTelemetry;
 class Dispatch;
 class FaultHook;
 class FetchSessions;
@@ -70,6 +71,7 @@ struct Context {
     LostBrokers* lost_brokers = nullptr;
     Authorizer* authorizer = nullptr;  // Null if everything is allowed.
     ClientQuotas* quotas = nullptr;
+    ClientTelemetry* telemetry = nullptr;
     Security* security = nullptr;
     FaultHook* faults = nullptr;  // Null unless the node was started to accept faults.
     // Returns the names and values of the status of links. Only on the first shard.

@@ -7,6 +7,7 @@
 #include "wire/alter_client_quotas.h"
 #include "wire/alter_configs.h"
 #include "wire/alter_partition_reassignments.h"
+#include "wire/alter_replica_log_dirs.h"
 #include "wire/alter_user_scram_credentials.h"
 #include "wire/consumer_group_describe.h"
 #include "wire/create_acls.h"
@@ -89,6 +90,20 @@ wire::AlterConfigsResponse refusal_for(const wire::AlterConfigsRequest& request,
 wire::IncrementalAlterConfigsResponse refusal_for(
     const wire::IncrementalAlterConfigsRequest& request, int, const Error& error) {
     return refuse_resources<wire::IncrementalAlterConfigsResponse>(request, error);
+}
+
+wire::AlterReplicaLogDirsResponse refusal_for(const wire::AlterReplicaLogDirsRequest& request, int,
+                                              const Error& error) {
+    wire::AlterReplicaLogDirsResponse response;
+    for (const auto& directory : request.dirs) {
+        for (const auto& topic : directory.topics) {
+            auto& result = response.results.emplace_back();
+            result.topic_name = topic.name;
+            for (const PartitionIndex index : topic.partitions)
+                result.partitions.push_back({index, error.code});
+        }
+    }
+    return response;
 }
 
 wire::CreatePartitionsResponse refusal_for(const wire::CreatePartitionsRequest& request, int,

@@ -37,6 +37,7 @@ PABAL_REFUSAL(AddPartitionsToTxn);
 PABAL_REFUSAL(AlterClientQuotas);
 PABAL_REFUSAL(AlterConfigs);
 PABAL_REFUSAL(AlterPartitionReassignments);
+PABAL_REFUSAL(AlterReplicaLogDirs);
 PABAL_REFUSAL(AlterUserScramCredentials);
 PABAL_REFUSAL(ConsumerGroupDescribe);
 PABAL_REFUSAL(CreateAcls);

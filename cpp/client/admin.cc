@@ -315,6 +315,14 @@ io::Task<Result<EncodedResponse>> Admin::exchange(EncodedRequest encoded, bool t
     request.encoded = &encoded;
     request.feature = {encoded.feature_name, encoded.kafka_release, encoded.api_key,
                        encoded.lowest_version};
+    if (encoded.broker != no_broker) {
+        auto cluster = co_await find_brokers(deadline);
+        if (!cluster.ok()) co_return cluster.error();
+        auto answer =
+            co_await call_at<OpaqueResponse>(encoded.broker, std::move(request), deadline);
+        if (!answer.ok()) co_return answer.error();
+        co_return EncodedResponse(std::move(*answer));
+    }
     if (to_controller) {
         auto cluster = co_await find_brokers(deadline);
         if (!cluster.ok()) co_return cluster.error();

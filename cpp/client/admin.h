@@ -41,6 +41,7 @@ struct EncodedRequest {
     // For the error if the broker is too old.
     std::string feature_name;
     std::string kafka_release;
+    BrokerId broker = no_broker;  // The only one that may answer, if it is set.
 };
 
 struct EncodedResponse {

@@ -51,8 +51,8 @@ Status check_resource(const ConfigResource& resource, const ClusterImage& image)
             if (resource.name.empty()) return invalid_request("The group id must not be empty.");
             return {};
         case ResourceType::client_metrics:
-            return invalid_request(
-                "Settings of client metrics are not served by this version of pabal.");
+            if (resource.name.empty()) return invalid_request("Subscription name can't be empty");
+            return {};
     }
     return invalid_request("There is no resource type " +
                            std::to_string(static_cast<int>(resource.type)) + ".");

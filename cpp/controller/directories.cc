@@ -14,9 +14,6 @@ using metadata::BrokerImage;
 using metadata::ClusterImage;
 using metadata::PartitionImage;
 
-// 3.7-IV2. Before that, partitions have no directories.
-constexpr std::int16_t first_level = 17;
-
 }  // namespace
 
 Outcome<wire::AssignReplicasToDirsResponse> assign_directories(
@@ -24,7 +21,7 @@ Outcome<wire::AssignReplicasToDirsResponse> assign_directories(
     const ClusterImage& image) {
     Outcome<wire::AssignReplicasToDirsResponse> outcome;
     outcome.response.error_code =
-        image.metadata_version() < first_level
+        image.metadata_version() < first_level_with_directories
             ? ErrorCode::unsupported_version
             : check_broker_epoch(image, request.broker_id, request.broker_epoch);
     if (outcome.response.error_code != ErrorCode::none) return outcome;

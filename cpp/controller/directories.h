@@ -12,6 +12,9 @@ class ClusterImage;
 
 namespace pabal::controller {
 
+// The metadata version 3.7-IV2. Before that, partitions have no directories.
+inline constexpr std::int16_t first_level_with_directories = 17;
+
 // Stores the reported directories. A replica in a directory that the broker has lost is no longer
 // in sync, as if the broker had left the partition. Each partition succeeds or fails on its own.
 Outcome<wire::AssignReplicasToDirsResponse> assign_directories(

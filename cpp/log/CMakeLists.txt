@@ -1,1 +1,3 @@
-pabal_folder(log NO_EXCEPTIONS LINKS io record wire base)
+pabal_folder(log NO_EXCEPTIONS LINKS io record wire base
+    COLD
+        log_copy.cc)

@@ -46,6 +46,7 @@ public:
 
     // Null if the file does not exist.
     const std::shared_ptr<io::File>& file() const { return file_; }
+    void renamed(std::string path) { path_ = std::move(path); }
 
 private:
     IoStatus read_run(std::uint32_t first, std::uint32_t count, std::uint8_t* into) const;

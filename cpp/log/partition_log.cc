@@ -425,6 +425,7 @@ void PartitionLog::set_config(LogConfig config) {
 }
 void PartitionLog::renamed(std::string directory) {
     state_->directory = std::move(directory);
+    for (const auto& segment : state_->segments) segment->renamed();
 }
 
 std::string PartitionLog::file_of(Offset offset) const {

@@ -360,6 +360,7 @@ public:
     struct State;
 
 private:
+    friend class LogCopy;
     explicit PartitionLog(std::unique_ptr<State> state);
     std::unique_ptr<State> state_;
 };

@@ -182,6 +182,7 @@ IoStatus Segment::load_indexes() const {
 }
 
 IoStatus Segment::rebuild_indexes() const {
+    only_grew_ = false;
     PABAL_TRY(offset_index_->file().truncate(0));
     PABAL_TRY(time_index_->file().truncate(0));
     files_.offset_index = files_.time_index = 0;
@@ -339,6 +340,7 @@ IoStatus Segment::truncate(std::int64_t position, Offset offset) {
 }
 
 IoStatus Segment::forget_indexes_from(std::int64_t position, Offset offset) {
+    only_grew_ = false;
     size_ = position;
     while (!recent_.empty() && recent_.back().position >= position) recent_.pop_back();
     max_timestamp_.reset();
@@ -409,6 +411,34 @@ IoStatus Segment::remove_files() {
     for (const auto kind : segment_suffixes) PABAL_TRY(disk_.remove(path(kind)));
     file_exists_ = false;
     return {};
+}
+
+SegmentFiles Segment::prepare_copy() {
+    SegmentFiles files{size_, 0, 0, has_transactions() ? transactions().size_bytes() : 0};
+    // A full disk or a damaged segment does not stop the copy: short indexes are still right.
+    if (!only_grew_) (void)load_indexes();
+    only_grew_ = true;
+    if (indexes_loaded_ && write_indexes().ok()) {
+        files.offset_index = offset_index_->count() * std::int64_t{OffsetIndex::entry_size};
+        files.time_index = time_index_->count() * std::int64_t{TimeIndex::entry_size};
+    }
+    return files;
+}
+
+void Segment::use_files(SegmentFiles files) {
+    files_ = files;
+    file_exists_ = true;
+    indexes_loaded_ = only_grew_ = false;
+    file_.reset();
+    offset_index_.reset();
+    time_index_.reset();
+    transactions_.reset();
+}
+
+void Segment::renamed() {
+    if (offset_index_) offset_index_->file().renamed(path(offset_index_suffix));
+    if (time_index_) time_index_->file().renamed(path(time_index_suffix));
+    if (transactions_) transactions_->renamed(path(transaction_index_suffix));
 }
 
 }  // namespace pabal::log

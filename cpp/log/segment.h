@@ -122,6 +122,15 @@ public:
     IoStatus add_suffix(std::string_view suffix, std::vector<std::string>& paths);
     IoStatus remove_files();
 
+    // Writes the indexes, and returns how much of each file a LogCopy may take.
+    SegmentFiles prepare_copy();
+    // Whether there was such a call, and the files have only been appended to since.
+    bool only_grew() const { return only_grew_; }
+    // Continues with the files of that copy, after the directory has changed.
+    void use_files(SegmentFiles files);
+    // To be called when the directory was renamed.
+    void renamed();
+
     const std::optional<TimestampOffset>& known_max_timestamp() const { return max_timestamp_; }
 
 private:
@@ -144,6 +153,7 @@ private:
     std::int32_t index_interval_bytes_;
     bool usable_ = true;
     bool file_exists_;
+    mutable bool only_grew_ = false;
     mutable bool indexes_loaded_ = false;
     mutable std::int64_t bytes_since_index_entry_ = 0;
     WallTime created_;

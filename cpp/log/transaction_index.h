@@ -37,6 +37,8 @@ public:
     // Removes transactions that ended at or above `offset`.
     IoStatus truncate_to_offset(Offset offset);
     bool empty() const { return size_ < entry_size; }
+    std::int64_t size_bytes() const { return static_cast<std::int64_t>(size_); }
+    void renamed(std::string path) { path_ = std::move(path); }
     // Null if the file was not used since the segment was opened.
     const std::shared_ptr<io::File>& file() const { return file_; }
 

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "metadata/broker_config.h"
 #include "metadata/links.h"
+#include "metadata/metric_subscription.h"
 #include "metadata/share_settings.h"
 #include "wire/config_table.h"
 
@@ -330,6 +331,10 @@ Status validate_dynamic_config(const ConfigResource& resource, std::string_view 
                                std::string_view value) {
     if (resource == ConfigResource{ResourceType::broker, ""} && is_link_setting(name))
         return validate_link_setting(resource.type, name, value);
+    if (resource.type == ResourceType::client_metrics) {
+        PABAL_TRY(MetricSubscription::parse({{std::string(name), std::string(value)}}));
+        return {};
+    }
     const auto* kept = find_kept(resource.type, name);
     if (!kept) PABAL_TRY(validate_config(resource.type, name, value));
     if (resource.type != ResourceType::broker) return {};
@@ -348,6 +353,7 @@ Status validate_dynamic_config(const ConfigResource& resource, std::string_view 
 }
 
 bool is_list_config(ResourceType type, std::string_view name) {
+    if (type == ResourceType::client_metrics) return false;  // As in Kafka.
     const ConfigRow* row = wire::find_config(scope_of(type), name);
     return row && row->type == wire::ConfigType::list;
 }

@@ -4,6 +4,7 @@
 #include "broker/topic_creation.h"
 #include "metadata/broker_config.h"
 #include "runtime/membership/controller_link.h"
+#include "runtime/partitions/directory_moves.h"
 
 namespace pabal::node {
 namespace {
@@ -174,6 +175,10 @@ void BrokerShard::add_metrics(Metrics* sum) {
     total("pabal_durable_acknowledgements_total", "Acknowledgements that waited for the disk.",
           traffic.durable_acknowledgements);
     total("pabal_log_storage_errors_total", "Failed disk operations.", traffic.storage_errors);
+    gauge("pabal_log_directory_moves", "Replicas that are being moved to another log directory.",
+          partitions->directory_moves().count());
+    total("pabal_log_directory_failed_moves_total", "Such moves that were given up.",
+          partitions->directory_moves().failed_count());
 }
 
 io::Task<void> BrokerShard::read_faults() {

@@ -9,6 +9,7 @@
 #include "broker/metrics_endpoint.h"
 #include "broker/producer_ids.h"
 #include "broker/security.h"
+#include "broker/telemetry/client_telemetry.h"
 #include "broker/topic_creation.h"
 #include "controller/users.h"
 #include "io/gate.h"
@@ -110,6 +111,7 @@ struct Node::Parts {
     std::unique_ptr<runtime::DirectoryAssignments> assignments;
     std::unique_ptr<broker::ProducerIds> producer_ids;
     std::unique_ptr<broker::TopicCreation> topic_creation;
+    std::unique_ptr<broker::ClientTelemetry> telemetry;
     std::unique_ptr<broker::InternalReplicas> internal_replicas;
     std::unique_ptr<broker::LostBrokers> lost_brokers;
     std::unique_ptr<broker::MetricsEndpoint> metrics_endpoint;
@@ -378,6 +380,8 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     context->lost_brokers = lost_brokers.get();
     context->security = &security;
     context->quotas = &quotas;
+    telemetry = std::make_unique<broker::ClientTelemetry>(context);
+    context->telemetry = telemetry.get();
     // Accepts clients as soon as this broker's partitions are known. Other brokers send clients
     // here once they learn that this broker is unfenced, so it must be ready by then.
     publisher->on_publish([this] {
@@ -533,6 +537,7 @@ io::Task<void> Node::Parts::release() {
     metrics_endpoint.reset();
     lost_brokers.reset();
     internal_replicas.reset();
+    telemetry.reset();
     topic_creation.reset();
     producer_ids.reset();
     assignments.reset();
@@ -576,7 +581,7 @@ io::Task<void> Node::Parts::apply_faults() {
 io::Task<std::string> Node::Parts::render_metrics() {
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
-    if (starting || !controller) co_return std::string();
+    if (starting || !telemetry) co_return std::string();
     Metrics sum;
     security.add_metrics(&sum);
     const auto image = controller->image();
@@ -592,7 +597,7 @@ io::Task<std::string> Node::Parts::render_metrics() {
     co_await links->add_metrics(&sum);
     for (io::ShardId shard = 0; shard < shards.size(); ++shard)
         co_await first->siblings.call(shard, &BrokerShard::add_metrics, &sum);
-    co_return sum.render();
+    co_return sum.render() + telemetry->render();
 }
 
 io::Task<void> Node::Parts::add_directory_metrics(Metrics* metrics) {

@@ -5,7 +5,8 @@ pabal_folder(runtime NO_EXCEPTIONS
         controller/answers.cc controller/controller.cc controller/liveness.cc
         membership/broker_lifecycle.cc membership/controller_link.cc
         membership/controller_registration.cc membership/directory_assignments.cc
-        membership/isr_changes.cc quorum/follower.cc quorum/image_store.cc quorum/messages.cc
+        membership/isr_changes.cc partitions/directory_moves.cc
+        partitions/partitions_directories.cc quorum/follower.cc quorum/image_store.cc quorum/messages.cc
         quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
         quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc
         shares/end_offsets.cc shares/share_offsets.cc)

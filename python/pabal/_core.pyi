@@ -152,6 +152,7 @@ class Admin:
         kafka_release: str,
         to_controller: bool,
         timeout: float,
+        broker: int,
         /,
     ) -> tuple[int, bytes]: ...
     def create_topic(

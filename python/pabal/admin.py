@@ -90,7 +90,7 @@ __all__ = [
 ]
 
 Partition = tuple[str, int]
-Resource = Literal["topic", "broker", "group"]
+Resource = Literal["topic", "broker", "group", "client-metrics"]
 
 _NAMED_OFFSETS = {"earliest": LOG_START, "latest": LOG_END, "max_timestamp": MAX_TIMESTAMP}
 _HIGH_WATERMARK = -1  # DeleteRecords takes it instead of an offset.
@@ -294,10 +294,11 @@ class Admin(SecurityAdmin):
 
         Parameters
         ----------
-        resource : {"topic", "broker", "group"}
+        resource : {"topic", "broker", "group", "client-metrics"}
             What the settings belong to.
         name : str or int
-            The topic, the broker's id or the group; ``""`` for the defaults of all brokers.
+            The topic, the broker's id, the group or the subscription to clients' metrics; ``""``
+            for the defaults of all brokers.
 
         Examples
         --------

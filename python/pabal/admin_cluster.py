@@ -171,6 +171,43 @@ class ClusterAdmin(Connected):
             found[broker] = (*found.get(broker, ()), directory)
         return found
 
+    def alter_replica_log_dirs(
+        self, directories: Mapping[tuple[str, int, int], str], *, timeout: Duration | None = None
+    ) -> None:
+        """Start to move replicas to other log directories of their brokers (KIP-113).
+
+        A replica is served while it is copied. Until the move is complete, `describe_log_dirs`
+        also lists it in the new directory, with ``is_future``.
+
+        Parameters
+        ----------
+        directories : mapping
+            The path for each ``(topic, partition, broker)``, as in the broker's ``log.dirs``. The
+            directory in which a replica lies cancels its move.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            For the first replica that cannot be moved; the other moves have started.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> last = admin.describe_log_dirs()[0][-1]
+        >>> admin.alter_replica_log_dirs({("orders", 0, 0): last.path})
+        """
+        from pabal.replica_directories import request_moves
+
+        targets = {
+            _replica(replica): text(path, "a log directory")
+            for replica, path in mapping_of(directories, "directories by replica").items()
+        }
+        failures = list(request_moves(self._core, targets, self._limit(timeout)).values())
+        if len(failures) > 1:
+            raise type(failures[0])(f"{failures[0]} ({len(failures)} of {len(targets)} failed)")
+        if failures:
+            raise failures[0]
+
     def describe_cluster(
         self, *, fenced: bool = False, timeout: Duration | None = None
     ) -> ClusterDescription:
@@ -350,6 +387,12 @@ class ClusterAdmin(Connected):
 
     def _limit(self, timeout: Duration | None) -> float:
         return self._call_seconds if timeout is None else seconds(timeout, "timeout")
+
+
+def _replica(replica: object) -> tuple[str, int, int]:
+    if not isinstance(replica, tuple) or len(replica) != 3:
+        raise TypeError(f"a replica must be (topic, partition, broker), not {replica!r}")
+    return *topic_partition(replica[:2]), whole(replica[2], "a broker's id", 0, INT32)
 
 
 def broker_ids(brokers: Iterable[int]) -> list[int]:

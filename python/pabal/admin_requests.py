@@ -37,6 +37,7 @@ _APIS = {
     "DescribeUserScramCredentials": _Api("managing users", "2.7", "DESCRIBE on the cluster"),
     "AlterUserScramCredentials": _Api("managing users", "2.7", "ALTER on the cluster"),
     "IncrementalAlterConfigs": _Api("changing single settings", "2.3"),
+    "AlterReplicaLogDirs": _Api("moving replicas between log directories", "2.0"),
     "LeaveGroup": _Api("removing members", "2.4", lowest_version=3),
     "InitProducerId": _Api("fencing producers", "0.11"),
     "ShareGroupHeartbeat": _Api("share groups", "4.1"),
@@ -49,10 +50,13 @@ _APIS = {
 _REFUSALS = (errors.ClusterAuthorizationFailedError, errors.DelegationTokenAuthorizationFailedError)
 
 
-def send(admin: _core.Admin, name: str, request: Mapping[str, Any], seconds: float) -> Message:
+def send(
+    admin: _core.Admin, name: str, request: Mapping[str, Any], seconds: float, *, broker: int = -1
+) -> Message:
     """Return the response of the API ``name``, or raise the first error in it.
 
-    The request is repeated for ``seconds`` while the controller moves.
+    The request is repeated for ``seconds`` while the controller moves. A request for one
+    ``broker`` is sent to it once, and its response is returned with any errors in it.
     """
     key, request_layout, response_layout = APIS[name]
     api = _APIS[name]
@@ -66,14 +70,14 @@ def send(admin: _core.Admin, name: str, request: Mapping[str, Any], seconds: flo
     to_controller, error = False, None
     for left in real_time.attempts(deadline, _PAUSE_SECONDS, _PAUSE_SECONDS):
         version, body = admin.exchange(
-            key, versions[0], bodies, api.feature, api.kafka_release, to_controller, left
+            key, versions[0], bodies, api.feature, api.kafka_release, to_controller, left, broker
         )
         try:
             response = decode(response_layout, version, Cursor(body))
         except Malformed as malformed:
             raise errors.InvalidRequestError(f"malformed {name} response: {malformed}") from None
         error = next(_errors_in(response), None)
-        if error is None:
+        if error is None or broker >= 0:
             return response
         if api.right and isinstance(error, _REFUSALS):
             raise type(error)(f"not authorized for {api.right}")

@@ -647,6 +647,7 @@ class Admin(_Client[blocking_admin.Admin]):
     elect_leaders = _awaited(blocking_admin.Admin.elect_leaders)
     alter_partition_reassignments = _awaited(blocking_admin.Admin.alter_partition_reassignments)
     list_partition_reassignments = _awaited(blocking_admin.Admin.list_partition_reassignments)
+    alter_replica_log_dirs = _awaited(blocking_admin.Admin.alter_replica_log_dirs)
     describe_log_dirs = _awaited(blocking_admin.Admin.describe_log_dirs)
     describe_cluster = _awaited(blocking_admin.Admin.describe_cluster)
     describe_quorum = _awaited(blocking_admin.Admin.describe_quorum)

@@ -24,7 +24,7 @@ __all__ = [
 _Content = TypeVar("_Content")
 
 # The protocol's numbers of resources with settings, and of the places that settings come from.
-CONFIG_RESOURCES = {"topic": 2, "broker": 4, "group": 32}
+CONFIG_RESOURCES = {"topic": 2, "broker": 4, "client-metrics": 16, "group": 32}
 CONFIG_SOURCES = {
     1: "topic",
     2: "broker",
@@ -32,6 +32,7 @@ CONFIG_SOURCES = {
     4: "file",
     5: "default",
     6: "logger",
+    7: "client-metrics",
     8: "group",
 }
 

@@ -29,12 +29,13 @@ from conformance.scripts import (
     share_records,
     share_state,
     streams,
+    telemetry,
     topics,
 )
 from conformance.wire import Plain, Wire
 
 # Importing them registers their scripts.
-FAMILIES = (metadata, topics, settings, records, groups, streams, security)
+FAMILIES = (metadata, topics, settings, records, groups, streams, security, telemetry)
 FAMILIES += (share_groups, share_records, share_state)
 
 

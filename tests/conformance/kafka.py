@@ -211,7 +211,7 @@ class KafkaNode:
     kafka : KafkaReference
         The installation.
     properties : mapping
-        Its ``server.properties``, without ``log.dirs``.
+        Its ``server.properties``. Without ``log.dirs``, it has the directory `log_dir`.
     format_arguments : str
         Further arguments of ``kafka-storage format``.
     cluster_id : str
@@ -232,7 +232,7 @@ class KafkaNode:
         self.log_dir = self.directory / "data"
         self._process: subprocess.Popen[bytes] | None = None
         file = self.directory / "server.properties"
-        settings = {**properties, "log.dirs": str(self.log_dir)}
+        settings = {"log.dirs": str(self.log_dir), **properties}
         file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         logging = self.directory / "log4j2.properties"
         logging.write_text(LOGGING.format(file=self.directory / "server.log", level="info"))

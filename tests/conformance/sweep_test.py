@@ -25,7 +25,8 @@ from conformance.batches import record_batch
 from conformance.messages import API_NAMES, layouts
 from conformance.wire import Closed, Plain, Wire, alternatives
 
-# The versions that a broker of Apache Kafka 4.4.0 advertises on its client listener.
+# The versions that a broker of Apache Kafka 4.4.0 advertises on its client listener, 71 and 72
+# only with a plug-in.
 KAFKA = """\
 0 Produce 0-13
 1 Fetch 4-18
@@ -84,6 +85,8 @@ KAFKA = """\
 66 ListTransactions 0-2
 68 ConsumerGroupHeartbeat 0-1
 69 ConsumerGroupDescribe 0-1
+71 GetTelemetrySubscriptions 0-0
+72 PushTelemetry 0-0
 74 ListConfigResources 0-1
 75 DescribeTopicPartitions 0-0
 76 ShareGroupHeartbeat 1-1
@@ -139,7 +142,8 @@ def served_keys() -> set[int]:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[pabal.Cluster]:
-    with pabal.Cluster(isolation="process", config={"node.id": 1}) as cluster:
+    config = {"node.id": 1, "pabal.client.metrics.enable": True}
+    with pabal.Cluster(isolation="process", config=config) as cluster:
         yield cluster
 
 

@@ -152,6 +152,7 @@ REFUSED: list[tuple[Call, str]] = [
     (lambda a: a.delete_group_offsets("kitchen", [PARTITION]), "DELETE on group kitchen"),
     (lambda a: a.elect_leaders(), "ALTER on the cluster"),
     (lambda a: a.list_partition_reassignments(), "DESCRIBE on the cluster"),
+    (lambda a: a.alter_replica_log_dirs({("orders", 0, 0): "/absent"}), "ALTER on the cluster"),
     (lambda a: a.describe_log_dirs(), "DESCRIBE on the cluster"),
     (lambda a: a.describe_quorum(), "DESCRIBE on the cluster"),
     (lambda a: a.describe_acls(), "DESCRIBE on the cluster"),

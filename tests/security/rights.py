@@ -306,6 +306,11 @@ needs(
     topic_partitions=NUMBERED,
 )
 needs("alter_partition_reassignments", "alter cluster: . responses.partitions")
+needs(
+    "alter_replica_log_dirs",
+    "alter cluster: results.partitions",
+    dirs=[{"path": "/absent", "topics": NUMBERED}],
+)
 needs("describe_log_dirs", "describe cluster: hides log_dir", until=2, topics=None)
 needs("describe_log_dirs", "describe cluster: .", since=3, topics=None)
 for api in ("list_partition_reassignments", "describe_quorum"):
@@ -322,6 +327,8 @@ for api in (
 # Brokers serve these to every user who has logged in.
 UNRESTRICTED = {
     "api_versions",
+    "get_telemetry_subscriptions",
+    "push_telemetry",
     "sasl_handshake",
     "sasl_authenticate",
     "describe_cluster",

@@ -45,6 +45,7 @@ constexpr void for_each_list(const Use& use) {
     PABAL_LIST(transactional_ids, &Subject::transactional_id);
     PABAL_LIST(transaction_states, nullptr);
     PABAL_LIST(coordinators, nullptr);
+    PABAL_LIST(dirs, nullptr);
     PABAL_LIST(resources, nullptr);
     PABAL_LIST(responses, nullptr);
     PABAL_LIST(results, nullptr);

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "broker/dispatch.h"
+#include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 #include "metadata/features.h"
 #include "runtime/quorum/quorum.h"
@@ -60,6 +61,10 @@ io::Task<wire::ApiVersionsResponse> handle_api_versions(Context* context, Reques
         bool offered = broker ? api.on_broker_listener && api.served_by_broker()
                               : api.on_controller_listener && api.served_by_controller();
         if (!offered) continue;
+        // As in Kafka, clients are only asked for metrics if something is done with them.
+        const bool is_telemetry = api.key == wire::ApiKey::get_telemetry_subscriptions ||
+                                  api.key == wire::ApiKey::push_telemetry;
+        if (is_telemetry && !context->config.boolean("pabal.client.metrics.enable")) continue;
         response.api_keys.push_back({static_cast<std::int16_t>(api.key),
                                      static_cast<std::int16_t>(api.advertised.min),
                                      static_cast<std::int16_t>(api.advertised.max)});

@@ -11,6 +11,7 @@
 #include "broker/dispatch.h"
 #include "controller/topic_name.h"
 #include "metadata/broker_config.h"
+#include "metadata/metric_subscription.h"
 #include "wire/describe_configs.h"
 
 namespace pabal::broker {
@@ -58,8 +59,11 @@ Result<std::vector<metadata::EffectiveConfig>> in_force(const Context& context,
                 return Error{ErrorCode::invalid_request, "The group id must not be empty."};
             return view.describe_group(name);
         case ResourceType::client_metrics:
-            return Error{ErrorCode::invalid_request,
-                         "Settings of client metrics are not supported yet."};
+            if (name.empty())
+                return Error{ErrorCode::invalid_request,
+                             "Client metrics subscription name must not be empty"};
+            return metadata::MetricSubscription::describe(
+                image.config(ResourceType::client_metrics, name));
     }
     return Error{ErrorCode::invalid_request,
                  "Unexpected resource type " + std::to_string(resource.resource_type)};

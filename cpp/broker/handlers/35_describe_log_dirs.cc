@@ -1,5 +1,6 @@
 // DescribeLogDirs (KIP-113): returns the partitions in each of log.dirs, and their sizes. If the
-// topics are null, returns all partitions.
+// topics are null, returns all partitions. A replica that is being moved is listed in both
+// directories.
 //
 // 3     a top-level error · 4 total and usable bytes (KIP-827)
 // 5     cordoned directories (KIP-1066)
@@ -9,6 +10,7 @@
 #include "broker/dispatch.h"
 #include "io/ports.h"
 #include "metadata/cordon.h"
+#include "runtime/partitions/directory_moves.h"
 #include "runtime/partitions/partitions.h"
 #include "wire/describe_log_dirs.h"
 
@@ -54,6 +56,13 @@ void add_partitions(Context* context, const RequestedPartitions* requested,
             // The distance from the log end offset to the high watermark; 0 on a leader.
             described.offset_lag = std::max<std::int64_t>(
                 partition->high_watermark() - partition->log()->log_end_offset(), 0);
+            const auto future = context->partitions.directory_moves().future_of(*partition);
+            if (!future) continue;
+            auto& copy = (*by_directory)[future->directory][topic->name()][index];
+            copy.partition_index = index;
+            copy.partition_size = future->size_bytes;
+            copy.offset_lag = future->offset_lag;
+            copy.is_future_key = true;
         }
     }
 }

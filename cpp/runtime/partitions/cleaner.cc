@@ -70,6 +70,12 @@ void Cleaner::truncated(Partition& partition) {
                     [](Cleaner* first) { io::detach(first->write_checkpoints()); });
 }
 
+void Cleaner::directory_changed(const Partition& partition) {
+    if (!partition.compacted_end()) return;
+    siblings.notify(io::first_shard,
+                    [](Cleaner* first) { io::detach(first->write_checkpoints()); });
+}
+
 void Cleaner::add_compacted_ends(std::vector<OffsetsByName>* by_directory) const {
     topics_->each_partition([&](const Partition& partition) {
         if (!partition.compacted_end()) return;
@@ -140,6 +146,7 @@ io::Task<bool> Cleaner::clean_next() {
         passed_over_.clear();
         co_return false;
     }
+    if (is_paused(*choice->partition)) co_return true;
     cleaning_ = choice->partition.get();
     const bool cleaned = co_await clean(*choice);
     cleaning_ = nullptr;
@@ -183,7 +190,7 @@ io::Task<std::optional<Cleaner::Choice>> Cleaner::choose() {
             co_await turn;
         }
         if (storage_->background.stopping()) break;
-        if (!partition->log() || !partition->log()->usable()) continue;
+        if (!partition->log() || !partition->log()->usable() || is_paused(*partition)) continue;
         const auto& id = partition->id();
         if (uncleanable_.count(id) > 0 || passed_over_.count(id) > 0) continue;
         const auto range = partition->log()->cleanable(partition->compacted_end(),

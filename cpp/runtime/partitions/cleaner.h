@@ -5,6 +5,7 @@
 // memory and bandwidth hold for the whole broker, and writes the checkpoints.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -53,8 +54,12 @@ public:
     // The log was truncated: what is appended from there on is not clean.
     void truncated(Partition& partition);
     bool is_cleaning(const Partition* partition) const { return cleaning_ == partition; }
+    // The partition now lies in another log directory, and belongs in that one's checkpoint.
+    void directory_changed(const Partition& partition);
 
     io::Siblings<Cleaner> siblings{this};
+    // Returns whether no cleaning of the partition may begin now. Set before `run`.
+    std::function<bool(const Partition&)> is_paused;
 
 private:
     struct Choice {

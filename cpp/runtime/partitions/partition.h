@@ -278,6 +278,15 @@ public:
     std::unique_ptr<MovingPartition> hand_over();
     void take_over(MovingPartition moving);
 
+    // --- moving to another log directory (directory_moves.h)
+    // No further record becomes durable from the end of this wait until `resume_flushes`.
+    io::Task<void> pause_flushes();
+    void resume_flushes();
+    void change_directory(LogDirectory* directory) { directory_ = directory; }
+    // Leaves the old directory's journal, once the log is durable without it. `journal` may be
+    // null.
+    void change_journal(JournalWriter* journal);
+
     // --- for what keeps the log in order
     // Changes when the log is opened again. Tasks that work on the old log must end then.
     std::uint32_t log_generation() const { return log_generation_; }
@@ -388,6 +397,7 @@ private:
     bool awaits_reset_ = false;
     bool flushing_ = false;
     bool flush_wanted_ = false;
+    bool flushes_paused_ = false;
     bool deleted_ = false;
     bool moved_away_ = false;    // Deleted here because it moved to other brokers or another shard.
     bool names_synced_ = false;  // The directory's name and partition.metadata are durable.

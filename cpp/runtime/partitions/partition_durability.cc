@@ -40,6 +40,7 @@ bool Partition::may_claim_end() {
 // not durable, or while the journal has to forget truncated records.
 JournalWriter* Partition::usable_journal() const {
     if (config_->log.flush_messages != 1 || !names_synced_ || reset_pending_) return nullptr;
+    if (flushes_paused_) return nullptr;
     return journal_ && journal_->usable() ? journal_ : nullptr;
 }
 
@@ -135,7 +136,7 @@ io::Task<ErrorCode> Partition::wait_for_disk(Waiter waiter, Instant deadline) {
 
 void Partition::want_flush() {
     flush_wanted_ = true;
-    if (flushing_ || !log_) return;
+    if (flushing_ || flushes_paused_ || !log_) return;
     flushing_ = true;
     io::detach(flush_while_wanted());
 }
@@ -144,7 +145,7 @@ io::Task<void> Partition::flush_while_wanted() {
     const auto self = shared_from_this();
     const BackgroundWork::Running task(&storage_->background);
     io::Disk* disk = &storage_->ports->disk;
-    while (flush_wanted_ && log_) {
+    while (flush_wanted_ && !flushes_paused_ && log_) {
         flush_wanted_ = false;
         const auto generation = log_generation_;
         const auto life = life_;
@@ -192,6 +193,24 @@ io::Task<void> Partition::flush_while_wanted() {
     flush_ended_.notify_all();
     // The log may have been opened again meanwhile.
     if (flush_wanted_ && log_) want_flush();
+}
+
+io::Task<void> Partition::pause_flushes() {
+    flushes_paused_ = true;
+    while (flushing_) co_await flush_ended_.wait(&storage_->ports->clock);
+}
+
+void Partition::resume_flushes() {
+    flushes_paused_ = false;
+    if (flush_wanted_) want_flush();
+}
+
+void Partition::change_journal(JournalWriter* journal) {
+    if (journaled_) journal_->forget(id_, directory_name_);
+    journal_ = journal;
+    journaled_ = names_synced_ = false;
+    if (log_) begin_life();
+    want_flush();
 }
 
 bool Partition::check_disk() const {

@@ -4,18 +4,9 @@
 
 #include "base/log.h"
 #include "metadata/broker_config.h"
+#include "runtime/partitions/directory_moves.h"
 
 namespace pabal::runtime {
-namespace {
-
-// DirectoryId.LOST
-DirectoryId lost_directory() {
-    Uuid lost;
-    lost.bytes.back() = 1;
-    return DirectoryId(lost);
-}
-
-}  // namespace
 
 Partitions::Partitions(io::Ports* ports, const metadata::BrokerConfig* config, BrokerStore* store,
                        const Logger* log, Options options)
@@ -44,6 +35,7 @@ Partitions::Partitions(io::Ports* ports, const metadata::BrokerConfig* config, B
     context_.log_truncated = [this](Partition& partition) {
         housekeeping_.cleaner().truncated(partition);
     };
+    make_directory_moves();
 }
 
 Partitions::~Partitions() = default;
@@ -196,6 +188,7 @@ io::Task<void> Partitions::end_work(bool killed) {
     co_await context_.between_writes();
     storage_.background.stop();
     storage_.unflushed.stop();
+    directory_moves_->wake();
     topics_.each_partition([killed](Partition& partition) {
         if (!killed) return partition.resign();
         const auto lost = partition.shut();

@@ -32,6 +32,8 @@
 
 namespace pabal::runtime {
 
+class DirectoryMoves;
+
 class Partitions {
 public:
     struct Options {
@@ -71,6 +73,10 @@ public:
                          std::shared_ptr<const metadata::ClusterImage> image);
     // Moves a partition to another shard. Ends with false if it did not come to rest in time.
     io::Task<bool> move(TopicPartition id, io::ShardId to);
+    // On the first shard. Starts to move a replica to the log directory with this index, or notes
+    // the directory for a replica that may come later. Errors as in AlterReplicaLogDirs.
+    io::Task<ErrorCode> move_to_directory(NamedPartition name, std::size_t directory);
+    const DirectoryMoves& directory_moves() const { return *directory_moves_; }
     // Clean shutdown: all waits end with NOT_LEADER_OR_FOLLOWER, everything is flushed, Kafka's
     // checkpoint files and the marker are written.
     io::Task<void> stop(BrokerEpoch broker_epoch);
@@ -168,6 +174,14 @@ private:
     void drop(Topic* topic, std::size_t index, bool moved_away, std::vector<Leaving>* leaving);
     io::Task<void> remove(std::vector<Leaving> partitions);
 
+    // --- partitions_directories.cc
+    void make_directory_moves();
+    void reroute(const TopicPartition& id, std::size_t directory);
+    const LogDirectory* adopt_future(const TopicPartition& id, const NamedPartition& name,
+                                     const metadata::PartitionImage& image);
+    std::optional<FutureFolder> claim_move(const NamedPartition& name,
+                                           const LogDirectory& directory);
+
     // --- partitions_moves.cc
     io::Task<void> prepare_move(TopicPartition id);
     io::Task<void> hold(TopicPartition id, Instant deadline);
@@ -187,6 +201,7 @@ private:
     PartitionOpener opener_;
     Topics topics_;
     Housekeeping housekeeping_;
+    std::unique_ptr<DirectoryMoves> directory_moves_;
 
     io::Turnstile changes_;  // Metadata, moves and the shutdown come one at a time.
     // Between `follow` and `open_added`.

@@ -6,6 +6,8 @@
 
 #include "base/probe.h"
 #include "metadata/broker_config.h"
+#include "metadata/cordon.h"
+#include "runtime/partitions/directory_moves.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/storage/partition_directory.h"
 
@@ -38,6 +40,14 @@ io::Task<void> Partitions::apply(std::shared_ptr<const metadata::ClusterDelta> d
 }
 
 void Partitions::place(Update* update) {
+    if (first_delta_ || !update->delta->configs.empty()) {
+        std::set<std::size_t> cordoned;
+        for (const auto& directory : log_directories()) {
+            if (metadata::is_cordoned(*config_, *update->image, directory->path))
+                cordoned.insert(directory->index);
+        }
+        placer_.cordon(std::move(cordoned));
+    }
     for (const auto& [topic_id, changed] : update->delta->topics) {
         const auto topic = update->image->topic(topic_id);
         if (!topic) continue;
@@ -47,11 +57,13 @@ void Partitions::place(Update* update) {
             if (!image || !has_replica(*image, context_.broker_id) || route(id)) continue;
             const NamedPartition name(topic->name, index.value());
             const LogDirectory* found = last_run_.claim(name);
+            if (!found) found = adopt_future(id, name, *image);
             Placement& placement = update->placements[id] =
-                placer_.place(*image, found, siblings_.count());
+                placer_.place(name, *image, found, siblings_.count());
             const LogDirectory& directory = *log_directories()[placement.directory];
             if (directory.online() && placement.misplaced && options_.placed)
                 options_.placed(id, directory.id);
+            if (found || !directory.online()) placement.future = claim_move(name, directory);
             if (!found) continue;
             placement.compacted_end = housekeeping_.cleaner().loaded(directory, name);
             placement.checkpoint = last_run_.checkpoint(id, name);
@@ -98,6 +110,10 @@ io::Task<void> Partitions::open_added(const Update* update) {
     co_await opener_.open(&openings);
     for (auto& topic : added_topics_) topics_.add(std::move(topic));
     added_topics_.clear();
+    for (const auto& [id, placement] : update->placements) {
+        if (placement.future && find(id)) directory_moves_->resume(find(id), *placement.future);
+    }
+    directory_moves_->wake();
     if (!update->delta->brokers.empty())
         topics_.each_partition([](Partition& partition) { partition.judge_followers(); });
 }
@@ -147,10 +163,12 @@ void Partitions::reconfigure(const metadata::ClusterDelta& delta,
     const bool broker_changed = std::any_of(
         delta.configs.begin(), delta.configs.end(),
         [](const auto& resource) { return resource.type == metadata::ResourceType::broker; });
-    if (broker_changed) {
+    if (broker_changed || first_delta_) {
         const metadata::ConfigView view(*config_, image);
         leader_quota().set_rate(view.broker_integer("leader.replication.throttled.rate"));
         follower_quota().set_rate(view.broker_integer("follower.replication.throttled.rate"));
+        context_.quotas->directory_moves.set_rate(
+            view.broker_integer("replica.alter.log.dirs.io.max.bytes.per.second"));
         default_config_ = nullptr;
         for (auto* topic : topics_.all()) update(topic);
         return;
@@ -221,6 +239,7 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions) {
     Duration delay;
     for (const auto& [partition, moved_away] : partitions) {
         if (auto* journal = partition->leave(moved_away)) journals.push_back(journal);
+        directory_moves_->cancel(partition->id());
         auto* directory = partition->directory();
         --partition_count_;
         delay = partition->config()->log.file_delete_delay;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "runtime/partitions/directory_moves.h"
 #include "runtime/partitions/internal_topics.h"
 #include "runtime/partitions/partitions.h"
 
@@ -52,7 +53,8 @@ io::Task<bool> Partitions::move(TopicPartition id, io::ShardId to) {
 io::Task<void> Partitions::prepare_move(TopicPartition id) {
     const Instant deadline = clock().now() + longest_preparation;
     const auto partition = find(id);
-    if (partition) co_await partition->detach_from_disk(deadline);
+    if (partition && !directory_moves_->involves(*partition))
+        co_await partition->detach_from_disk(deadline);
 }
 
 io::Task<void> Partitions::hold(TopicPartition id, Instant deadline) {
@@ -68,7 +70,9 @@ io::Task<std::unique_ptr<MovingPartition>> Partitions::hand_over(TopicPartition 
     if (moved_) moved_(id, false);
     co_await partition->detach_from_disk(deadline);
     std::unique_ptr<MovingPartition> moving;
-    if (!housekeeping_.cleaner().is_cleaning(partition.get())) moving = partition->hand_over();
+    const bool is_held = housekeeping_.cleaner().is_cleaning(partition.get()) ||
+                         directory_moves_->involves(*partition);
+    if (!is_held) moving = partition->hand_over();
     if (!moving) co_return moving;
     topics_.find(id.topic)->partitions[static_cast<std::size_t>(id.partition.value())] = nullptr;
     --partition_count_;

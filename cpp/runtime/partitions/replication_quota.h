@@ -17,6 +17,7 @@ public:
         if (rate_.exchange(bytes_per_second) != bytes_per_second) spent_until_ = INT64_MIN;
     }
 
+    std::int64_t rate() const { return rate_; }
     bool exceeded(Instant now) const { return rate_ <= 0 || spent_until_ >= now.to_nanoseconds(); }
     void record(std::size_t bytes, Instant now) {
         const std::int64_t rate = rate_;
@@ -39,6 +40,7 @@ private:
 struct ReplicationQuotas {
     ReplicationQuota leader;
     ReplicationQuota follower;
+    ReplicationQuota directory_moves;  // Copies between the log directories of this broker.
 };
 
 }  // namespace pabal::runtime

@@ -16,6 +16,7 @@ struct LastRun::Contents {
     LogDirectory* directory;
     std::vector<io::DirectoryEntry> entries;
     CheckpointFiles files;
+    CheckpointsByName of_futures;
     IoStatus status;
 
     std::vector<std::string> journals;  // One for each shard that needed one.
@@ -52,6 +53,8 @@ io::Task<Status> LastRun::load() {
         auto collected = collect(each.directory, &each);
         if (!collected.ok()) co_return collected;
     }
+    // Kafka's files also list future folders. These entries count only if there is no other.
+    for (auto& each : all) in_files_.merge(each.of_futures);
     const auto check = [&directories]() -> Status {
         if (directories.any_online()) return {};
         return Error{ErrorCode::kafka_storage_error,
@@ -83,6 +86,8 @@ void LastRun::read(LogDirectory* directory, Contents* contents) const {
         // The marker only covers the last run.
         if (contents->files.clean_shutdown)
             return remove_clean_shutdown_marker(disk, directory->path);
+        // A killed process may have moved replicas, whose new names are relied upon from now on.
+        if (storage_->directories.all().size() > 1) return disk.sync_directory(directory->path);
         return {};
     };
     contents->status = attempt();
@@ -95,6 +100,12 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
         if (!entry.is_directory) continue;
         if (is_deleted_directory_name(entry.name)) {
             deleted_.push_back(directory->path + '/' + entry.name);
+            continue;
+        }
+        if (const auto future = parse_future_directory_name(entry.name)) {
+            holds_partitions = true;
+            futures_.emplace(*future,
+                             FutureFolder{directory->index, directory->path + '/' + entry.name});
             continue;
         }
         const auto name = parse_partition_directory_name(entry.name);
@@ -111,6 +122,12 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
     auto& files = contents->files;
     if (holds_partitions && !files.clean_shutdown) clean_shutdown_ = false;
     contents->journal_is_void = files.clean_shutdown || !files.partitions.empty();
+    for (const auto& [name, future] : futures_) {
+        const auto own = found_.find(name);
+        if (future.directory != directory->index) continue;
+        if (own == found_.end() || own->second.directory != directory)
+            contents->of_futures.insert(files.partitions.extract(name));
+    }
     in_files_.merge(files.partitions);
     return {};
 }
@@ -179,6 +196,15 @@ LogDirectory* LastRun::claim(const NamedPartition& name) {
     return found->second.directory;
 }
 
+std::optional<FutureFolder> LastRun::claim_future(
+    const NamedPartition& name, const std::function<bool(const LogDirectory&)>& accepts) {
+    for (auto [each, end] = futures_.equal_range(name); each != end; ++each) {
+        if (accepts(*storage_->directories.all()[each->second.directory]))
+            return std::move(futures_.extract(each).mapped());
+    }
+    return std::nullopt;
+}
+
 // The store and Kafka's files may both speak of a partition. Both were right when they were
 // written, and each of their numbers only grows.
 std::optional<log::LogCheckpoint> LastRun::saved(const TopicPartition& id,
@@ -222,6 +248,10 @@ io::Task<void> LastRun::set_strays_aside(std::function<bool(const TopicPartition
             {prefix + directory, prefix + set_aside_name(directory, unique, "stray"), {}});
     }
     found_.clear();
+    for (const auto& [name, future] : std::exchange(futures_, {})) {
+        const std::string stem = future.path.substr(0, future.path.rfind("-future"));
+        renamings.push_back({future.path, stem + "-stray", {}});
+    }
     if (!renamings.empty()) {
         io::Disk* disk = &storage_->ports->disk;
         std::function<void()> work = [disk, &renamings] {

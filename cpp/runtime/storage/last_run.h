@@ -15,6 +15,7 @@
 #include "io/task.h"
 #include "log/partition_log.h"
 #include "runtime/storage/checkpoint_files.h"
+#include "runtime/storage/partition_directory.h"
 
 namespace pabal::runtime {
 
@@ -34,6 +35,9 @@ public:
     BrokerEpoch broker_epoch() const { return broker_epoch_; }
     // The directory that holds the partition, for its first caller; null if there is none.
     LogDirectory* claim(const NamedPartition& name);
+    // The same for a future folder of the partition in a directory that `accepts` returns true for.
+    std::optional<FutureFolder> claim_future(
+        const NamedPartition& name, const std::function<bool(const LogDirectory&)>& accepts);
     // Where the partition's log stood. Empty for one that was not there.
     log::LogCheckpoint checkpoint(const TopicPartition& id, const NamedPartition& name) const;
 
@@ -65,6 +69,7 @@ private:
 
     Storage* storage_;
     std::map<NamedPartition, Found> found_;
+    std::multimap<NamedPartition, FutureFolder> futures_;  // Not claimed yet.
     std::map<TopicPartition, log::LogCheckpoint> in_store_;
     CheckpointsByName in_files_;
     std::vector<std::string> deleted_;  // Directories whose removal was pending.

@@ -28,6 +28,16 @@ std::optional<NamedPartition> parse_partition_directory_name(std::string_view na
     return NamedPartition(name.substr(0, dash), index);
 }
 
+std::optional<NamedPartition> parse_future_directory_name(std::string_view name) {
+    if (!name.ends_with("-future") && !name.ends_with(hidden_future_suffix)) return std::nullopt;
+    return parse_partition_directory_name(name.substr(0, name.rfind('.')));
+}
+
+bool has_future_name(const NamedPartition& partition) {
+    const auto name = partition_directory_name(partition.first, PartitionIndex(partition.second));
+    return name.size() + set_aside_name("", Uuid(), "future").size() <= longest_file_name;
+}
+
 bool is_deleted_directory_name(std::string_view name) {
     return name.ends_with("-delete");
 }
@@ -70,6 +80,13 @@ IoStatus write_partition_metadata(io::Disk& disk, const std::string& directory,
     const ByteView pieces[] = {as_bytes(content)};
     PABAL_TRY(file->truncate(0));
     return file->write(0, pieces);
+}
+
+IoStatus empty_partition_directory(io::Disk& disk, const std::string& directory,
+                                   const TopicId& topic) {
+    PABAL_TRY_ASSIGN(const auto entries, disk.list(directory));
+    for (const auto& entry : entries) PABAL_TRY(disk.remove(directory + '/' + entry.name));
+    return write_partition_metadata(disk, directory, topic);
 }
 
 IoStatus sync_partition_names(io::Disk& disk, const std::string& log_directory,

@@ -1,6 +1,7 @@
 // The directory of one partition, as in Kafka: `topic-3`, with the topic's id in
 // partition.metadata; `.<uuid>-delete` while it waits to be removed, `.<uuid>-stray` if it is not
-// in the metadata. All functions block.
+// in the metadata, `.<uuid>-future` while it is a copy from another log directory. All functions
+// block.
 #pragma once
 
 #include <optional>
@@ -17,12 +18,25 @@ class Disk;
 
 namespace pabal::runtime {
 
+// The folder into which a replica is copied when it moves to another log directory.
+struct FutureFolder {
+    std::size_t directory = 0;  // The index of that log directory.
+    std::string path;
+};
+
+// The suffix of a future folder that Kafka has to ignore.
+inline constexpr std::string_view hidden_future_suffix = "future-stray";
+
 std::string partition_directory_name(std::string_view topic, PartitionIndex index);
 // Nothing unless `name` is that of a partition in use.
 std::optional<NamedPartition> parse_partition_directory_name(std::string_view name);
+// Nothing unless `name` is that of a future folder.
+std::optional<NamedPartition> parse_future_directory_name(std::string_view name);
+// Whether the name of the partition's future folder is short enough for a file name.
+bool has_future_name(const NamedPartition& partition);
 // Whether the directory waits to be removed.
 bool is_deleted_directory_name(std::string_view name);
-// `suffix` is "delete" or "stray". The name is cut to the longest valid file name.
+// `suffix` is one of the above. The name is cut to the longest valid file name.
 std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
                            std::string_view suffix);
 
@@ -32,6 +46,9 @@ IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
 // Not synced; see sync_partition_names.
 IoStatus write_partition_metadata(io::Disk& disk, const std::string& directory,
                                   const TopicId& topic);
+// Removes everything from the directory, and writes its partition.metadata. Not synced.
+IoStatus empty_partition_directory(io::Disk& disk, const std::string& directory,
+                                   const TopicId& topic);
 // Makes the directory's name and its partition.metadata durable. Required before any record in it
 // may be called durable.
 IoStatus sync_partition_names(io::Disk& disk, const std::string& log_directory,

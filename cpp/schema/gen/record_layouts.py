@@ -10,7 +10,7 @@ TOPICS = {
     "SHARE_STATE": ("share_group_state",),
 }
 # The APIs whose messages pabal/admin_requests.py encodes and decodes.
-ADMIN_APIS = (13, 22, 29, 30, 31, 38, 39, 40, 41, 44, 48, 49, 50, 51, 60, 64, 66, 76, 88, 89)
+ADMIN_APIS = (13, 22, 29, 30, 31, 34, 38, 39, 40, 41, 44, 48, 49, 50, 51, 60, 64, 66, 76, 88, 89)
 
 
 def camel(name):

@@ -102,6 +102,8 @@ const std::vector<Sabotage>& sabotages() {
          "acls"},
         {"partition-has-two-shards", "opens a partition on every shard", "kill"},
         {"message-is-overtaken", "reorders the messages between two shards", "leader_change"},
+        {"log-copy-is-not-synced", "moves a replica to another log directory without a sync",
+         "directory_moves"},
         {"move-forgets-the-high-watermark",
          "loses the high watermark of a partition that moves to another shard", "leader_change"},
         {"accept-is-confirmed-unwritten", "confirms an accept before it is stored", "queues"},

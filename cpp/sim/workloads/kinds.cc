@@ -9,7 +9,7 @@
 namespace pabal::sim {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, MakeWorkload>, 15> kinds{{
+constexpr std::array<std::pair<std::string_view, MakeWorkload>, 16> kinds{{
     {"produce", make_produce},
     {"consume", make_consume},
     {"commit-offsets", make_commit_offsets},
@@ -18,6 +18,7 @@ constexpr std::array<std::pair<std::string_view, MakeWorkload>, 15> kinds{{
     {"change-acls", make_change_acls},
     {"change-topics", make_change_topics},
     {"change-voters", make_change_voters},
+    {"move-replicas", make_move_replicas},
     {"operate-links", make_operate_links},
     {"reassign", make_reassign},
     {"share", make_share},

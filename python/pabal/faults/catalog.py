@@ -284,6 +284,23 @@ _KINDS = [
     ),
     RequestKind(46, "ListPartitionReassignments", _PARTITION, _ADMIN),
     RequestKind(35, "DescribeLogDirs", _PARTITION, _CLUSTER),
+    RequestKind(
+        34,
+        "AlterReplicaLogDirs",
+        _PARTITION,
+        _CLUSTER,
+        "UnknownTopicOrPartition ReplicaNotAvailable LogDirNotFound KafkaStorage InvalidTopic "
+        "InvalidReplicaAssignment",
+    ),
+    # Client telemetry
+    RequestKind(71, "GetTelemetrySubscriptions", "", "InvalidRequest ThrottlingQuotaExceeded"),
+    RequestKind(
+        72,
+        "PushTelemetry",
+        "",
+        "InvalidRequest InvalidRecord ThrottlingQuotaExceeded UnknownSubscriptionId "
+        "TelemetryTooLarge UnsupportedCompressionType",
+    ),
     # Security
     RequestKind(29, "DescribeAcls", "", f"{_CLUSTER} SecurityDisabled InvalidRequest"),
     RequestKind(30, "CreateAcls", "", f"{_ADMIN} SecurityDisabled"),

@@ -66,8 +66,10 @@ TEST(Dispatch, api_versions_lists_the_apis_of_the_listener) {
                     response.api_keys.begin(), response.api_keys.end(), [&](const auto& each) {
                         return each.api_key == static_cast<std::int16_t>(row.key);
                     });
-                ASSERT_EQ(found != response.api_keys.end(), served) << row.name;
-                if (!served) continue;
+                const bool is_optional = row.key == wire::ApiKey::get_telemetry_subscriptions ||
+                                         row.key == wire::ApiKey::push_telemetry;
+                ASSERT_EQ(found != response.api_keys.end(), served && !is_optional) << row.name;
+                if (!served || is_optional) continue;
                 EXPECT_EQ(found->min_version, row.advertised.min) << row.name;
                 EXPECT_EQ(found->max_version, row.advertised.max) << row.name;
             }

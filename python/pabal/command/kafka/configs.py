@@ -28,19 +28,16 @@ from pabal.properties import CONFIG_RESOURCES, ConfigOperation
 __all__ = ["main"]
 
 # The sources of settings that were made on the entity itself, not inherited.
-_SET_HERE = {"topics": {1}, "brokers": {2}, "groups": {8}}
+_SET_HERE = {"topics": {1}, "brokers": {2}, "client-metrics": {7}, "groups": {8}}
 _SET_FOR_ALL_BROKERS = {3}
 _ENTITY_OPTIONS = (
-    *("topic", "client", "user", "broker", "ip", "group"),
+    *("topic", "client", "user", "broker", "ip", "group", "client-metrics"),
     *("client-defaults", "user-defaults", "broker-defaults", "ip-defaults"),
 )
 _TYPES = (*_SET_HERE, *client_entities.TYPES)
 _CHANGES = ("add-config", "add-config-file", "delete-config")
 # The entity types that pabal does not have: what they are for, and their options.
-_UNSUPPORTED = {
-    "broker-loggers": ("Log4j's loggers", "broker-logger"),
-    "client-metrics": ("subscriptions to client metrics", "client-metrics"),
-}
+_UNSUPPORTED = {"broker-loggers": ("Log4j's loggers", "broker-logger")}
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -70,13 +67,17 @@ def main(arguments: Sequence[str]) -> int:
                 _describe(admin, kind, each, options, limit)
         elif options.alter:
             changes = [ConfigOperation.change(*change) for change in _changes(options)]
-            admin.alter_configs(CONFIG_RESOURCES[one], name, changes, limit)
+            admin.alter_configs(_resource(kind), name, changes, limit)
             _print_completed(kind, name)
         elif options.all or name in _all_names(admin, kind, limit):
             _describe(admin, kind, name, options, limit)
         else:
             print(f"The {one} '{name}' doesn't exist and doesn't have dynamic config.")
     return 0
+
+
+def _resource(kind: str) -> int:
+    return CONFIG_RESOURCES.get(kind) or CONFIG_RESOURCES[kind.removesuffix("s")]
 
 
 def _print_completed(kind: str, name: str | None) -> None:
@@ -95,8 +96,7 @@ def _parser() -> ToolParser:
     parser.add_argument("--entity-name", action="append", default=[])
     parser.add_argument("--entity-default", action="append_const", const="", dest="entity_name")
     for option in _ENTITY_OPTIONS:
-        one, _, defaults = option.partition("-")
-        if defaults:
+        if (one := option.removesuffix("-defaults")) != option:
             parser.add_argument(f"--{option}", action="store_const", const="", dest=one)
         else:
             parser.add_argument(f"--{option}", metavar="NAME")
@@ -128,8 +128,8 @@ def _entity(options: argparse.Namespace, parser: ToolParser) -> dict[str, str | 
         parser.require(option, "entity-type")
     parser.forbid("entity-type", *_ENTITY_OPTIONS)
     short = [option.removesuffix("-defaults") for option in parser.given(*_ENTITY_OPTIONS)]
-    kinds = options.entity_type or [f"{one}s" for one in short]
-    names = options.entity_name or [getattr(options, one) for one in short]
+    kinds = options.entity_type or [f"{one.removesuffix('s')}s" for one in short]
+    names = options.entity_name or [getattr(options, one.replace("-", "_")) for one in short]
     if len(kinds) != 1 and sorted(kinds) != ["clients", "users"]:
         parser.error("Exactly one entity type, or users and clients, must be specified")
     if len(names) > len(kinds) or options.alter and len(names) < len(kinds):
@@ -165,6 +165,8 @@ def _all_names(admin: _core.Admin, kind: str, limit: float) -> list[str]:
         with suppress(UnsupportedVersionError):  # Older brokers list only the groups in use.
             names += admin.list_config_resources(CONFIG_RESOURCES["group"], limit)
         return list(dict.fromkeys(names))
+    if kind == "client-metrics":
+        return admin.list_config_resources(_resource(kind), limit)
     _, _, brokers = admin.describe_cluster(timeout=limit)
     return [*(str(broker) for broker, *_ in brokers), ""]
 
@@ -179,7 +181,7 @@ def _describe(
         print(f"Default configs for {kind} in the cluster are:")
     here = _SET_HERE[kind] if name else _SET_FOR_ALL_BROKERS
     for key, value, source, _, sensitive, synonyms in sorted(
-        admin.describe_configs(CONFIG_RESOURCES[one], name, limit)
+        admin.describe_configs(_resource(kind), name, limit)
     ):
         if not options.all and source not in here:
             continue

@@ -6,19 +6,32 @@ import argparse
 import json
 import sys
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import cycle
-from typing import Any
+from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal.arguments import INT32, INT64, whole
+from pabal.arguments import INT32, INT64, text, whole
 from pabal.command import parser as types
+from pabal.command.kafka.directory_moves import (
+    announce_directories,
+    cancel_moves,
+    check_directories,
+    current_directories,
+    start_moves,
+    verify_moves,
+)
 from pabal.command.kafka.partition_files import read_partitions, read_topics
-from pabal.command.kafka.replica_throttles import clear_throttles, set_throttles
+from pabal.command.kafka.replica_throttles import (
+    clear_throttles,
+    set_directory_throttle,
+    set_throttles,
+)
 from pabal.command.kafka.tool import Partition, connected, tool_parser
 from pabal.command.terminal import printable
 from pabal.errors import PabalError, UnknownTopicOrPartitionError, error_class
+from pabal.replica_directories import Replica
 
 __all__ = ["main"]
 
@@ -27,15 +40,22 @@ _EXAMPLE = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 
 _TOPICS_EXAMPLE = '{"topics": [{"topic": "orders"}]}'
 _FILE = "reassignment-json-file"
 _DIRECTORY_THROTTLE = "replica-alter-log-dirs-throttle"
-_NO_DIRECTORIES = "pabal cannot move replicas between log directories"
 # The options that only some actions take.
 _ACTIONS = {
     "generate": ("topics-to-move-json-file", "broker-list", "disable-rack-aware"),
-    "execute": (_FILE, "throttle", "additional", "disallow-replication-factor-change"),
+    "execute": (
+        *(_FILE, "throttle", _DIRECTORY_THROTTLE),
+        *("additional", "disallow-replication-factor-change"),
+    ),
     "verify": (_FILE, "preserve-throttles"),
     "cancel": (_FILE, "preserve-throttles"),
     "list": ("bootstrap-controller",),
 }
+
+
+class _Plan(NamedTuple):
+    replicas: _Assignment
+    directories: dict[Replica, str]  # Without the replicas that may lie in any.
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -49,10 +69,10 @@ def main(arguments: Sequence[str]) -> int:
         with connected(options) as (admin, limit):
             _generate(admin, topics, options, limit)
     else:
-        plan = read_partitions(options.reassignment_json_file, _EXAMPLE, _replicas_of)
+        plan = _read_plan(options.reassignment_json_file)
         action = _execute if options.execute else _verify if options.verify else _cancel
         with connected(options) as (admin, limit):
-            action(admin, dict(sorted(plan.items())), options, limit)
+            action(admin, plan, options, limit)
     return 0
 
 
@@ -63,16 +83,14 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--broker-list", type=_broker_list, metavar="ID,...")
     parser.add_argument("--disable-rack-aware", action="store_true")
     parser.add_argument(f"--{_FILE}", metavar="FILE", help=_EXAMPLE)
-    parser.add_argument(
-        "--throttle", type=types.whole(-1, INT64), default=-1, metavar="BYTES_PER_SECOND"
-    )
+    for throttle in ("throttle", _DIRECTORY_THROTTLE):
+        parser.add_argument(
+            f"--{throttle}", type=types.whole(-1, INT64), default=-1, metavar="BYTES_PER_SECOND"
+        )
     parser.add_argument("--additional", action="store_true")
     parser.add_argument("--disallow-replication-factor-change", action="store_true")
     parser.add_argument("--preserve-throttles", action="store_true")
-    parser.add_argument(f"--{_DIRECTORY_THROTTLE}", help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
-    if parser.given(_DIRECTORY_THROTTLE):
-        raise PabalError(f"--{_DIRECTORY_THROTTLE} is not supported: {_NO_DIRECTORIES}")
     (action,) = parser.given(*_ACTIONS)
     own = _ACTIONS[action]
     parser.forbid(action, *(one for names in _ACTIONS.values() for one in names if one not in own))
@@ -89,16 +107,27 @@ def _broker_list(text: str) -> list[int]:
     return brokers
 
 
-def _replicas_of(entry: dict[str, Any]) -> list[int]:
+def _read_plan(path: str) -> _Plan:
+    plan = _Plan({}, {})
+    for partition, places in sorted(read_partitions(path, _EXAMPLE, _places_of).items()):
+        plan.replicas[partition] = list(places)
+        for broker, directory in places.items():
+            if directory != "any":
+                plan.directories[(*partition, broker)] = directory
+    return plan
+
+
+def _places_of(entry: dict[str, Any]) -> dict[int, str]:
+    """The log directory of each replica, by broker."""
     if not isinstance(entry["replicas"], list) or not entry["replicas"]:
         raise ValueError('"replicas" must be a list of at least one broker')
     replicas = [whole(broker, "a broker's id", 0, INT32) for broker in entry["replicas"]]
     if len(set(replicas)) < len(replicas):
         raise ValueError('"replicas" repeats a broker')
-    anywhere = ["any"] * len(replicas)
-    if entry.get("log_dirs", anywhere) != anywhere:
-        raise ValueError(f'{_NO_DIRECTORIES}: omit "log_dirs", or write "any" for each replica')
-    return replicas
+    paths = entry.get("log_dirs", ["any"] * len(replicas))
+    if not isinstance(paths, list) or len(paths) != len(replicas):
+        raise ValueError('"log_dirs" must be a list with a directory or "any" for each replica')
+    return {one: text(path, "a log directory") for one, path in zip(replicas, paths, strict=True)}
 
 
 def _list(admin: _core.Admin, limit: float) -> None:
@@ -125,8 +154,9 @@ def _generate(
     if any(racks.values()) and not all(racks.values()):
         raise PabalError("Not all brokers have rack information: add --disable-rack-aware")
     proposed = _placed(_replication_factors(admin, current, limit), racks)
-    print(f"Current partition replica assignment\n{_document(current)}\n")
-    print(f"Proposed partition reassignment configuration\n{_document(proposed)}")
+    paths = current_directories(admin, running.keys() & set().union(*current.values()), limit)
+    print(f"Current partition replica assignment\n{_document(current, paths)}\n")
+    print(f"Proposed partition reassignment configuration\n{_document(proposed, {})}")
 
 
 def _placed(factors: dict[Partition, int], racks: dict[int, str | None]) -> _Assignment:
@@ -157,9 +187,8 @@ def _placed(factors: dict[Partition, int], racks: dict[int, str | None]) -> _Ass
     return placed
 
 
-def _execute(
-    admin: _core.Admin, plan: _Assignment, options: argparse.Namespace, limit: float
-) -> None:
+def _execute(admin: _core.Admin, wanted: _Plan, options: argparse.Namespace, limit: float) -> None:
+    plan, directories = wanted
     if not plan:
         raise PabalError(f"{options.reassignment_json_file} lists no partitions")
     moves = admin.list_reassignments(None, limit)
@@ -177,6 +206,7 @@ def _execute(
     if missing := plan.keys() - found.keys():
         raise PabalError(f"there is no partition {_names([min(missing)])}")
     current = {partition: found[partition] for partition in plan}
+    check_directories(admin, directories, limit)
     if options.disallow_replication_factor_change:
         for partition, factor in _replication_factors(admin, current, limit).items():
             if factor != len(plan[partition]):
@@ -184,8 +214,15 @@ def _execute(
                     f"{_names([partition])}: The replication factor is changed from {factor} to "
                     f"{len(plan[partition])}, which --disallow-replication-factor-change forbids"
                 )
-    print(f"Current partition replica assignment\n\n{_document(current)}\n")
+    paths = current_directories(admin, running & set().union(*current.values()), limit)
+    print(f"Current partition replica assignment\n\n{_document(current, paths)}\n")
     print(f"Save this to use as the --{_FILE} option during rollback")
+    directory_rate = options.replica_alter_log_dirs_throttle
+    if options.throttle >= 0 or directory_rate >= 0:
+        print(
+            "Warning: You must run --verify periodically, until the reassignment completes, "
+            "to ensure the throttle is removed."
+        )
     if options.throttle >= 0:
         # A topic has one list of throttled replicas, so it must include the moves in progress.
         sources, targets = dict(current), {}
@@ -193,13 +230,18 @@ def _execute(
             sources[topic, index] = [broker for broker in replicas if broker not in adding]
             targets[topic, index] = adding
         set_throttles(admin, sources, targets | plan, options.throttle, limit)
+    if directory_rate >= 0:
+        set_directory_throttle(admin, {broker for *_, broker in directories}, directory_rate, limit)
+    # A broker that knows the directory of a new replica need not copy it a second time.
+    new = {one: path for one, path in directories.items() if one[2] not in current[one[:2]]}
+    announce_directories(admin, new, limit)
     _alter(admin, [(*partition, replicas) for partition, replicas in plan.items()], limit)
     print(f"Successfully started partition {_reassignments(plan)} for {_names(plan)}")
+    start_moves(admin, directories, limit)
 
 
-def _verify(
-    admin: _core.Admin, plan: _Assignment, options: argparse.Namespace, limit: float
-) -> None:
+def _verify(admin: _core.Admin, target: _Plan, options: argparse.Namespace, limit: float) -> None:
+    plan, directories = target
     moving = {move[:2] for move in admin.list_reassignments(None, limit)}
     current = _assignment(admin, {topic for topic, _ in plan}, limit)
     print("Status of partition reassignment:")
@@ -214,21 +256,19 @@ def _verify(
                 f"There is no active reassignment of partition {name}, "
                 f"but replica set is {_listed(replicas)} rather than {_listed(wanted)}."
             )
-    print()
-    if not moving and not options.preserve_throttles:
+    copying = verify_moves(admin, directories, limit)
+    if not moving and not copying and not options.preserve_throttles:
         clear_throttles(admin, plan, limit)
 
 
-def _cancel(
-    admin: _core.Admin, plan: _Assignment, options: argparse.Namespace, limit: float
-) -> None:
+def _cancel(admin: _core.Admin, target: _Plan, options: argparse.Namespace, limit: float) -> None:
+    plan, directories = target
     if moving := sorted(plan.keys() & {move[:2] for move in admin.list_reassignments(None, limit)}):
         _alter(admin, [(*partition, None) for partition in moving], limit)
         print(f"Successfully cancelled partition {_reassignments(moving)} for: {_names(moving)}")
     else:
         print("None of the specified partition reassignments are active.")
-    # This is about log directories. Kafka's tool does not end the line either.
-    print("None of the specified partition moves are active.", end="")
+    cancel_moves(admin, directories, limit)
     if not options.preserve_throttles:
         clear_throttles(admin, plan, limit)
 
@@ -261,10 +301,14 @@ def _replication_factors(
     return {partition: after.get(partition, len(ids)) for partition, ids in current.items()}
 
 
-def _document(assignment: _Assignment) -> str:
-    # Kafka's tool prints the current directories, which --execute would refuse in a rollback.
+def _document(assignment: _Assignment, directories: Mapping[Replica, str]) -> str:
     entries = [
-        {"topic": topic, "partition": index, "replicas": ids, "log_dirs": ["any"] * len(ids)}
+        {
+            "topic": topic,
+            "partition": index,
+            "replicas": ids,
+            "log_dirs": [directories.get((topic, index, broker), "any") for broker in ids],
+        }
         for (topic, index), ids in assignment.items()
     ]
     return json.dumps({"version": 1, "partitions": entries}, separators=(",", ":"))

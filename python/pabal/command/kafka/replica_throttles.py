@@ -14,7 +14,7 @@ from pabal.command.terminal import printable
 from pabal.errors import PabalError, UnknownTopicOrPartitionError, UnsupportedVersionError
 from pabal.properties import CONFIG_RESOURCES, ConfigOperation
 
-__all__ = ["clear_throttles", "set_throttles"]
+__all__ = ["clear_throttles", "set_directory_throttle", "set_throttles"]
 
 _Assignment = Mapping[Partition, list[int]]
 _Settings = Mapping[str, str | None]
@@ -26,10 +26,6 @@ def set_throttles(
     admin: _core.Admin, sources: _Assignment, targets: _Assignment, rate: int, limit: float
 ) -> None:
     """Limit the copying from ``sources`` to ``targets`` to ``rate`` bytes per second."""
-    print(
-        "Warning: You must run --verify periodically, until the reassignment completes, "
-        "to ensure the throttle is removed."
-    )
     topics: dict[str, dict[str, list[str]]] = {}
     for (topic, index), old in sources.items():
         lists = topics.setdefault(topic, {_LEADERS: [], _FOLLOWERS: []})
@@ -41,6 +37,13 @@ def set_throttles(
     brokers = set().union(*sources.values(), *targets.values())
     down = _alter_brokers(admin, brokers, dict.fromkeys(RATES, str(rate)), limit)
     print(f"The inter-broker throttle limit was set to {rate} B/s")
+    _warn(down, "to throttle it, repeat the command with --additional when it is back")
+
+
+def set_directory_throttle(admin: _core.Admin, brokers: set[int], rate: int, limit: float) -> None:
+    """Limit the copying between the log directories of each broker to ``rate`` bytes per second."""
+    down = _alter_brokers(admin, brokers, {_DIRECTORY_RATE: str(rate)}, limit)
+    print(f"The replica-alter-dir throttle limit was set to {rate} B/s")
     _warn(down, "to throttle it, repeat the command with --additional when it is back")
 
 
