@@ -141,7 +141,8 @@ io::Task<Result<Findings>> copy_groups(GroupCopy copy) {
         keep_news(entry.first, (*here)[entry.first], &limited, &ignored);
         if (limited.empty()) continue;
         std::string group = entry.first;
-        const Status done = co_await store_offsets(copy.home, seen, std::move(group), std::move(limited));
+        const Status done =
+            co_await store_offsets(copy.home, seen, std::move(group), std::move(limited));
         if (!done.ok()) findings[entry.first] = finding_of(done.error());
     }
     co_return findings;
