@@ -98,7 +98,7 @@ def backlog(report: Report, server: Server, batch_count: int, size: int) -> None
     jobs = Jobs(server)
     jobs.fill(1 + batch_count, size)
     settings = {"bootstrap.servers": jobs.address, "group.id": jobs.name, "max.poll.records": size}
-    with ShareConsumer(settings) as consumer:
+    with ShareConsumer(settings | {"log_level": 3}) as consumer:
         consumer.subscribe([jobs.name])
         left = count = (1 + batch_count) * size - len(consumer.poll(TIMEOUT))
         before, began = cpu_seconds(server.pid) - compiler_seconds(server.pid), time.perf_counter()

@@ -68,6 +68,7 @@ def share_batches(wire):
         group.produce(2, 2, 2, 2)
         size = len(record_batch([b"job"] * 2, NOW))
         member = group.joined("first")
+        yield "no bytes", member.fetch(max_bytes=0, max_wait=100)
         yield "one batch is beyond the limit", member.take(max_bytes=1)
         yield "no part of a batch", member.take(max_bytes=2 * size + size // 2)
         yield "less than min_bytes", member.take(min_bytes=10 * size)
