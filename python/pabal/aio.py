@@ -60,8 +60,10 @@ T = TypeVar("T")
 Batch = TypeVar("Batch", list[Record], ArrowBatch)
 Blocking = TypeVar(
     "Blocking",
-    bound="blocking_admin.Admin | blocking_consumer.Consumer | blocking_producer.Producer"
-    " | queue_client.QueueClient",
+    bound=blocking_admin.Admin
+    | blocking_consumer.Consumer
+    | blocking_producer.Producer
+    | queue_client.QueueClient,
 )
 # How long one poll of an iteration waits. It returns earlier when records arrive.
 _POLL_SECONDS = 1.0
