@@ -15,7 +15,7 @@ Status ShareRequest::find_session(const std::optional<std::string>& group,
                                   bool may_open, bool acknowledges) {
     const auto invalid = [](const char* why) { return Error{ErrorCode::invalid_request, why}; };
     PABAL_TRY(check_share_feature(*context_));
-    if (!group) return invalid("The group id is missing.");
+    if (!group || group->empty()) return invalid("The group id is missing.");
     PABAL_TRY(group::check_share_member_id(member.value_or("")));
     ShareSessions* sessions = context_->share_sessions;
     if (epoch != opening_share_epoch) {
@@ -59,6 +59,7 @@ Status ShareRequest::check_readable(const TopicPartition& id) const {
 }
 
 Error ShareRequest::route(Part* part, Split* split) const {
+    // The metadata has the partition, so if this broker lacks it, others hold it.
     split->add(context_->partitions.topic(part->id.topic), part->id.partition, part);
     return {ErrorCode::not_leader_or_follower, ""};
 }

@@ -26,7 +26,7 @@ inline constexpr std::int32_t closing_share_epoch = -1;
 
 struct ShareSession {
     struct Partition {
-        bool is_under_way = false;  // It was fetched, and without an error the last time.
+        bool was_fetched = false;  // And without an error the last time.
         bool has_existed = false;
     };
 

@@ -92,6 +92,9 @@ public:
                              Moment moment, Effects* effects);
     wire::ShareGroupHeartbeatResponse end_heartbeat_delay(
         const wire::ShareGroupHeartbeatRequest& request, CallId call);
+    // A new share group starts its epochs at this offset, so they are above those of a deleted
+    // group of the same name, and fence the leaders that still have its state.
+    void log_ends_at(Offset end) { log_end_ = end; }
     // Calls `use` with a share group, which is first created if `creates` is set.
     using UseShareGroup =
         std::function<Status(ShareGroup*, const metadata::ClusterImage&, Moment, Effects*)>;
@@ -262,6 +265,7 @@ private:
     Groups::iterator recent_ = groups_.end();
     std::set<std::pair<Instant, std::string>> timers_;
     std::map<ProducerId, std::set<std::string>> transactions_;  // The groups of each transaction.
+    Offset log_end_{0};
     std::uint64_t last_order_ = 0;  // The newest CommittedOffset::order.
     std::shared_ptr<const metadata::ClusterImage> image_;
 };

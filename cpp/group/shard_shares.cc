@@ -12,7 +12,8 @@ Status Shard::use_share_group(const std::string& id, bool creates, const UseShar
         arm(id, group);
         return status;
     }
-    auto share = std::make_unique<ShareGroup>(id, &settings_->share);
+    const auto first_epoch = static_cast<std::int32_t>(log_end_.value() % (INT32_MAX / 2));
+    auto share = std::make_unique<ShareGroup>(id, &settings_->share, first_epoch);
     PABAL_TRY(use(share.get(), *image_, moment, effects));
     group = find_or_create(id, moment);
     group->modern = std::move(share);

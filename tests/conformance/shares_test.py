@@ -5,7 +5,7 @@ import pytest
 
 import pabal
 from clients_world import eventually, read
-from conformance.share_member import ACCEPT, REJECT, RELEASE, ShareGroup
+from conformance.share_member import ACCEPT, REJECT, RELEASE, RENEW, ShareGroup
 from conformance.wire import Wire
 
 CONFIG = {
@@ -148,3 +148,50 @@ def test_sessions_are_limited(group):
     assert last.fetch(partitions=[]) == "share_session_limit_reached"
     admitted[0].wire.close()
     eventually(lambda: last.fetch(partitions=[]) == [])
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_what_a_former_member_leaves_behind_does_not_reach_the_new_state(group, is_deleted):
+    group.produce(10)
+    former = group.joined("former")
+    former.take()
+    former.acknowledge((0, 4, ACCEPT))
+    former.leave()
+    if is_deleted:
+        group.wire.ask("delete_groups", 2, groups_names=[group.id])
+    assert group.reset(0)["error_code"] == "none"
+    assert former.acknowledge((5, 9, RELEASE)) == [{"index": 0, "error": "not_leader_or_follower"}]
+    member = group.joined("next")
+    assert acquired(member.take()) == [[0, 9, 1]]
+    assert member.acknowledge((0, 9, RENEW), is_renew_ack=True) == []
+
+
+def test_a_record_that_the_log_has_lost_still_gets_its_dead_letter(cluster, group):
+    cluster.create_topic("dlq.jobs", config={"errors.deadletterqueue.group.enable": True})
+    group.configure({"errors.deadletterqueue.topic.name": "dlq.jobs"})
+    member = group.joined("first")
+    archiving = {"first_offset": 5, "last_offset": 5, "delivery_state": 3, "delivery_count": 1}
+    state = {"partition": 0, "state_epoch": -1, "start_offset": 0, "state_batches": [archiving]}
+    topics = [{"topic_id": group.topic_id, "partitions": [state]}]
+    group.wire.ask("write_share_group_state", 1, group_id=group.id, topics=topics)
+    member.fetch()
+    with cluster.consumer("dlq.jobs", auto_offset_reset="earliest") as consumer:
+        (letter,) = read(consumer, 1)
+    assert dict(letter.headers)["__dlq.errors.offset"] == b"5"
+
+
+def test_members_that_want_more_bytes_wait_until_there_are_enough(group):
+    group.produce(1)
+    members = [group.joined(name) for name in "ab"]
+    for member in members:
+        member.post_fetch(min_bytes=500, max_records=1, share_acquire_mode=1, **FOR_EVER)
+        assert not member.wire.has_answer(within=0.05)
+    group.produce(100)
+    taken = [acquired(member.receive("share_fetch")) for member in members]
+    assert sorted(taken) == [[[0, 0, 1]], [[1, 1, 1]]]
+
+
+def test_a_session_needs_a_group_and_keeps_few_unknown_partitions(group):
+    member = group.joined("first")
+    assert member.fetch(group_id="") == "invalid_request"
+    assert member.fetch(partitions=range(10_002)) == "invalid_request"

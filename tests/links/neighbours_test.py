@@ -45,6 +45,23 @@ def test_a_stream_program_moves_with_its_state(seoul, tokyo, link):
     assert totals_after(seoul, {"ann": 100}) == {"ann": 111}
 
 
+def test_a_queue_goes_on_with_its_oldest_unfinished_job(seoul, tokyo, link):
+    def done_in(cluster):
+        values = []
+        with cluster.queue("orders", group="packers") as queue:
+            queue.run(lambda job: values.append(job.value), until_empty=True)
+        return values
+
+    send(seoul, "tea")
+    assert done_in(seoul) == [b"tea"]
+    send(seoul, "cake")
+    link.promote()
+    assert done_in(tokyo) == [b"cake"]
+    send(tokyo, "milk")
+    link.reverse().promote()
+    assert done_in(seoul) == [b"milk"]
+
+
 @pytest.mark.parametrize("is_back", [False, True])
 def test_saved_state_does_not_keep_what_a_fail_over_has_lost(seoul, tokyo, link, tmp_path, is_back):
     totals_after(seoul, {"ann": 1}, state_dir=tmp_path)

@@ -59,20 +59,21 @@ public:
         for (const auto& [id, part] : shared_->parts()) {
             const auto known = session_->partitions.find(id);
             if (known == session_->partitions.end() || !part.is_fetched) continue;
-            known->second.has_existed |= context_->partitions.topic(id.topic) != nullptr;
-            known->second.is_under_way = part.supply.outcome.ok() && !part.supply.is_first;
+            known->second.was_fetched = part.supply.outcome.ok() && !part.supply.is_first;
         }
     }
 
 private:
     // Each fetch begins at another partition, so that none of them starves.
     void select_partitions() {
-        for (const auto& [id, known] : session_->partitions) {
+        for (auto& [id, known] : session_->partitions) {
             ShareRequest::Part& part = shared_->part(id);
             part.is_fetched = true;
-            part.supply.is_first = !known.is_under_way;
+            part.supply.is_first = !known.was_fetched;
             part.supply.outcome = shared_->check_readable(id);
-            if (part.supply.outcome.ok()) asked_.push_back(&part);
+            if (!part.supply.outcome.ok()) continue;
+            known.has_existed = true;
+            asked_.push_back(&part);
         }
         if (asked_.empty()) return;
         const auto first = static_cast<std::ptrdiff_t>(session_->fetch_count++ % asked_.size());
@@ -142,7 +143,24 @@ private:
     std::vector<ShareRequest::Part*> asked_;
 };
 
-Status begin_share_fetch(const wire::ShareFetchRequest& message, ShareRequest* shared) {
+// A session keeps unknown partitions, since its client may hear of a topic before this broker does.
+Status check_unknown_partitions(ShareSession* session, const metadata::ClusterImage& image) {
+    constexpr std::ptrdiff_t most = 10'000;
+    const auto is_unknown = [&](const auto& each) {
+        if (each.second.has_existed) return false;
+        const auto topic = image.topic(each.first.topic);
+        return !topic || !topic->partition(each.first.partition);
+    };
+    if (std::ssize(session->partitions) <= most ||
+        std::ranges::count_if(session->partitions, is_unknown) <= most)
+        return Status();
+    std::erase_if(session->partitions, is_unknown);
+    return Error{ErrorCode::invalid_request,
+                 "The session has too many partitions that do not exist."};
+}
+
+Status begin_share_fetch(const Context& context, const wire::ShareFetchRequest& message,
+                         ShareRequest* shared) {
     const auto invalid = [](const char* why) { return Error{ErrorCode::invalid_request, why}; };
     if (message.share_acquire_mode != 0 && message.share_acquire_mode != 1)
         return invalid("The acquire mode must be 0 (batch_optimized) or 1 (record_limit).");
@@ -159,7 +177,7 @@ Status begin_share_fetch(const wire::ShareFetchRequest& message, ShareRequest* s
         for (const PartitionIndex index : topic.partitions)
             partitions.erase({topic.topic_id, index});
     }
-    return Status();
+    return check_unknown_partitions(shared->session().get(), *context.image());
 }
 
 // Returns the bytes of the records.
@@ -191,7 +209,7 @@ io::Task<wire::ShareFetchResponse> handle_share_fetch(Context* context, RequestC
                                                       wire::ShareFetchRequest message) {
     wire::ShareFetchResponse response;
     ShareRequest shared(context, request);
-    const Status begun = begin_share_fetch(message, &shared);
+    const Status begun = begin_share_fetch(*context, message, &shared);
     if (!begun.ok()) {
         tell(begun, &response.error_code, &response.error_message);
         if (response.error_code != ErrorCode::share_session_limit_reached) co_return response;

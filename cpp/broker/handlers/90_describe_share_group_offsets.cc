@@ -2,8 +2,6 @@
 // partitions or in all that they have state for.
 //
 // 1     the lag (KIP-1226)
-#include <algorithm>
-
 #include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
@@ -20,13 +18,9 @@ using ShareGroupOffsets =
 
 auto& add_share_offset(const std::string& name, const TopicPartition& partition,
                        ShareGroupOffsets* group) {
-    auto topic = std::find_if(group->topics.rbegin(), group->topics.rend(),
-                              [&](const auto& each) { return each.topic_name == name; });
-    if (topic == group->topics.rend()) {
+    if (group->topics.empty() || group->topics.back().topic_name != name)
         group->topics.push_back({name, partition.topic, {}});
-        topic = group->topics.rbegin();
-    }
-    auto& entry = topic->partitions.emplace_back();
+    auto& entry = group->topics.back().partitions.emplace_back();
     entry.partition_index = partition.partition;
     entry.start_offset = share::no_start_offset;
     return entry;

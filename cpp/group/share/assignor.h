@@ -12,7 +12,8 @@
 namespace pabal::group {
 
 // Adds to `subscribers`, the assignments of the members that subscribe to the topic.
+// `total_count` is the number of partitions in all topics of the group.
 void assign_shared(const TopicId& topic, const std::set<PartitionIndex>& partitions,
-                   std::span<Assignment* const> subscribers);
+                   std::size_t total_count, std::span<Assignment* const> subscribers);
 
 }  // namespace pabal::group

@@ -30,11 +30,13 @@ Status check_share_heartbeat(const wire::ShareGroupHeartbeatRequest& request) {
     return Status();
 }
 
-ShareGroup::ShareGroup(std::string id, const ShareSettings* settings)
+ShareGroup::ShareGroup(std::string id, const ShareSettings* settings, std::int32_t epoch)
     : id_(std::move(id)),
       settings_(settings),
       heartbeat_interval_ms_(settings->heartbeat_interval_ms),
-      session_timeout_ms_(settings->session_timeout_ms) {}
+      session_timeout_ms_(settings->session_timeout_ms) {
+    epochs_.epoch = epoch;
+}
 
 // --- heartbeats
 
@@ -227,8 +229,11 @@ void ShareGroup::compute_target(const Image& image, Moment moment, Effects* effe
         for (const std::string& name : member.metadata.subscribed_topic_names)
             subscribers[name].push_back(&targets[id]);
     }
+    std::size_t total_count = 0;
     for (const auto& [topic, partitions] : initialized_)
-        assign_shared(topic, partitions, subscribers[image.topic(topic)->name]);
+        total_count += subscribers[image.topic(topic)->name].empty() ? 0 : partitions.size();
+    for (const auto& [topic, partitions] : initialized_)
+        assign_shared(topic, partitions, total_count, subscribers[image.topic(topic)->name]);
     for (auto& [id, member] : members_) {
         if (member.target == targets[id] && member.epoch != join_epoch) continue;
         member.target = std::move(targets[id]);

@@ -48,7 +48,7 @@ public:
     using Image = metadata::ClusterImage;
 
     // `settings` must outlive the group.
-    ShareGroup(std::string id, const ShareSettings* settings);
+    ShareGroup(std::string id, const ShareSettings* settings, std::int32_t epoch = 0);
 
     bool is_empty() const { return members_.empty(); }
     std::string_view state() const { return is_empty() ? "Empty" : "Stable"; }

@@ -385,6 +385,7 @@ io::Task<Response> GroupCoordinator::delayed_heartbeat(Request request, group::C
     caller.call = ++last_call_;
     calls_[caller.call] = &call;
     group::Effects effects;
+    (*active)->machine.log_ends_at((*active)->log()->bounds().second);
     const Duration patience = ((*active)->machine.*beat)(request, caller, moment(), &effects);
     (*active)->carry_out(std::move(effects));
     topic_.arm(*active);
@@ -441,6 +442,7 @@ auto GroupCoordinator::ask(std::string group, Request request, Work work, Fail f
         if (unwritable != ErrorCode::none) co_return fail(request, unwritable);
     }
     group::Effects effects;
+    active->machine.log_ends_at(active->log()->bounds().second);
     auto response = work(active->machine, request, moment(), &effects);
     topic_.arm(active);
     ErrorCode error = co_await written(active, std::move(effects));

@@ -31,6 +31,11 @@ public:
         const share::Span offsets = order_->letters.offsets;
         const log::PartitionLog* log = order_->source->log();
         if (!log) return Error{order_->source->unavailable(), "the partition is closed"};
+        // An unclean election has cut these off.
+        if (offsets.first >= log->log_end_offset()) {
+            add_bare(offsets.last);
+            return Status();
+        }
         PABAL_TRY_ASSIGN(const log::BatchListing listing,
                          log->list_batches({offsets.first, offsets.last, log->log_end_offset(),
                                             dead_letter_batch_bytes, true}));

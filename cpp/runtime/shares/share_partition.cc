@@ -112,9 +112,12 @@ void SharePartition::advance() {
     const bool has_changes = deliveries_ && deliveries_->has_changes();
     if ((has_changes || needs_read_) && !std::exchange(is_storing_, true))
         io::detach(keep_stored());
-    if ((!queue_.empty() || !measuring_.empty()) && next_available()) {
+    if (const auto next = queue_.empty() && measuring_.empty() ? std::nullopt : next_available()) {
         if (!queue_.empty()) ring(queue_.front());
-        for (const auto& each : std::exchange(measuring_, {})) ring(each);
+        const share::Span available{next->first, readable_end()};
+        if (std::exchange(measured_, available) != available) {
+            for (const auto& each : std::exchange(measuring_, {})) ring(each);
+        }
     }
     // A timer that fires too early is set again.
     const Instant due = deliveries_ ? deliveries_->deadline() : Instant::never();
@@ -218,7 +221,8 @@ Status SharePartition::acquire(Demand* demand, Supply* supply) {
 void SharePartition::measure(const Demand& demand, Supply* supply) {
     begin_supply(supply);
     supply->available_bytes = 0;
-    if (const auto next = next_available()) {
+    const std::optional<share::Span> next = next_available();
+    if (next) {
         const auto found = partition_->log()->read(next->first, readable_end(), INT32_MAX, true);
         // An error is reported by the attempt to take the records.
         supply->available_bytes =
@@ -226,6 +230,7 @@ void SharePartition::measure(const Demand& demand, Supply* supply) {
     }
     std::erase(measuring_, demand.wakeup);
     advance();
+    measured_ = {next ? next->first : Offset(-1), readable_end()};
     measuring_.push_back(demand.wakeup);
     supply->is_queued = true;
 }

@@ -143,6 +143,7 @@ private:
 
     std::deque<std::shared_ptr<Wakeup>> queue_;
     std::vector<std::shared_ptr<Wakeup>> measuring_;
+    share::Span measured_;  // What was available when those last looked.
     io::TimerId timer_ = 0;
     Instant timer_due_ = Instant::never();
 

@@ -49,7 +49,7 @@ io::Task<void> SharePartition::call(share::StateCall* call) {
         const Instant deadline = context_->clock().now() + between_looks;
         std::span<share::StateCall> one(call, 1);
         co_await states_->carry_out(one, deadline);
-        if (!may_pass(*call) || !is_current() || !context_->image().topic(key_.partition.topic))
+        if (!is_retriable(*call) || !is_current() || !context_->image().topic(key_.partition.topic))
             co_return;
         if (looks != looks_before_warning) continue;
         context_->log->warning("a share group waits for its share coordinator",
@@ -129,19 +129,20 @@ void SharePartition::load(const share::StoredState& state) {
     deliveries_.emplace(state, &rules_, tally_);
     known_ = {state.state_epoch, leader_epoch_, state.start, state.finished_count};
     const Offset log_end = partition_->log()->log_end_offset();
-    if (state.start <= log_end) return;
+    if (deliveries_->end() <= log_end) return;
     context_->log->warning(
-        "a share group starts beyond the end of the log, and skips the records up to there",
+        "a share group stands beyond the end of the log, and may skip the records up to there",
         {{"group", key_.group},
          {"topic", partition_->topic_name()},
          {"partition", key_.partition.partition},
-         {"start_offset", state.start},
+         {"offset", deliveries_->end()},
          {"log_end_offset", log_end}});
 }
 
 void SharePartition::drop_deliveries() {
     deliveries_.reset();
     ++load_count_;
+    committed_count_ = begun_count_;
     committed_.notify_all();
 }
 

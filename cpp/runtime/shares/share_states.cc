@@ -11,7 +11,7 @@ namespace pabal::runtime {
 
 using share::StateCall;
 
-bool may_pass(const StateCall& call) {
+bool is_retriable(const StateCall& call) {
     if (call.outcome.ok()) return false;
     switch (call.outcome.error().code) {
         case ErrorCode::not_coordinator:
@@ -41,7 +41,7 @@ io::Task<void> ShareStates::carry_out(std::span<StateCall> calls, Instant deadli
     while (!open.empty()) {
         co_await attempt(open);
         std::erase_if(open, [this](const StateCall* call) {
-            return !may_pass(*call) || !context_->image().topic(call->key.partition.topic);
+            return !is_retriable(*call) || !context_->image().topic(call->key.partition.topic);
         });
         if (open.empty() || context_->clock().now() >= deadline) break;
         const bool slept = co_await context_->background.sleep(pause);

@@ -14,7 +14,7 @@
 namespace pabal::runtime {
 
 // Returns whether the same call may succeed later.
-bool may_pass(const share::StateCall& call);
+bool is_retriable(const share::StateCall& call);
 
 class ShareStates {
 public:

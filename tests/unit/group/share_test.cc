@@ -120,18 +120,18 @@ TEST_F(ShareGroupTest, a_member_that_joins_during_a_deletion_starts_with_a_new_s
 }
 
 TEST(ShareAssignor, large_groups_are_even_and_no_partition_depends_on_one_member) {
-    for (const int count : {1, 20, 21, 10'000}) {
+    for (const int count : {1, 80, 90, 10'000}) {
         std::set<PartitionIndex> partitions;
         for (int i = 0; i < count; ++i) partitions.emplace(i);
         std::vector<Assignment> members(200);
         std::vector<Assignment*> subscribers;
         for (Assignment& member : members) subscribers.push_back(&member);
-        assign_shared(TopicId(), partitions, subscribers);
+        assign_shared(TopicId(), partitions, partitions.size(), subscribers);
         std::map<PartitionIndex, int> sharers;
         for (const Assignment& member : members)
             for_each(member, [&](const TopicPartition& each) { ++sharers[each.partition]; });
         for (const PartitionIndex index : partitions)
-            EXPECT_GE(sharers[index], count > 20 ? 2 : 200);
+            EXPECT_GE(sharers[index], count > 80 ? 2 : 200);
         const auto [least, most] = std::ranges::minmax(members, {}, partition_count);
         EXPECT_LE(partition_count(most) - partition_count(least), 1u);
     }
