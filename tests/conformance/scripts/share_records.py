@@ -312,6 +312,13 @@ def transaction(group, count):
 
 @script
 def share_transactions(wire):
+    markers = {2, 5, 10}  # Kafka hands them out, for the client to report them as gaps.
+
+    def offsets(partitions):
+        ranges = [each for partition in partitions for each in partition["acquired"]]
+        held.extend(ranges)
+        return sorted({at for first, last, _ in ranges for at in range(first, last + 1)} - markers)
+
     for level in ("read_committed", "read_uncommitted"):
         with ShareGroup(wire, level, {"share.isolation.level": level}) as group:
             transaction(group, 2)(committed=True)
@@ -319,18 +326,16 @@ def share_transactions(wire):
             group.produce(1)
             end = transaction(group, 2)
             group.produce(1)
-            member = group.joined("first")
-            (before,) = member.take()
-            yield level, before
+            member, held = group.joined("first"), []
+            yield level, offsets(member.take())
             yield f"{level} while open", member.fetch()
             end(committed=False)
-            (after,) = member.take()
-            yield f"{level} after the abort", after
-            held = before["acquired"] + after["acquired"]
+            group.produce(1)
+            yield f"{level} after the abort", offsets(member.take())
             yield f"{level} accepted", member.acknowledge(*((*each[:2], ACCEPT) for each in held))
             group.produce(1)
             member.take()
-            member.acknowledge((11, 11, ACCEPT))
+            member.acknowledge((12, 12, ACCEPT))
             yield f"{level} finished", [group.stored(), group.lag()]
 
 
