@@ -125,6 +125,22 @@ def test_confluent_kafka_reads_transactions(cluster, name, level):
         assert take(consumer, len(expected), accept) == [(value, 1) for value in expected]
 
 
+def test_transaction_markers_do_not_stay_in_flight(cluster, name):
+    """librdkafka reports no gaps for a response without records."""
+
+    def is_finished():
+        assert not consumer.poll(0.05)
+        return f'lag_records{{group="{name}",topic="{name}"}} 0\n' in cluster.broker(0).metrics()
+
+    with worker(cluster, name) as consumer:
+        with cluster.producer(transactional_id=name) as producer, producer.transaction():
+            producer.send(name, "job")
+            take(consumer, 1, accept)
+        with cluster.admin() as admin:
+            eventually(lambda: admin.list_offsets(name)[name, 0] == 2)
+        eventually(is_finished, "the marker holds up the partition")
+
+
 def test_compacted_offsets_do_not_stall_a_partition(cluster, name):
     """The holes within and between batches are wider than the limit of locks."""
     configure(cluster, "group", name, {"share.partition.max.record.locks": 100})
