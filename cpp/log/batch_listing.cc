@@ -53,6 +53,7 @@ IoStatus list_in(const Segment& segment, const BatchQuery& query, BatchListing* 
              .last = batch.last_offset(),
              .transaction = batch.is_transactional() ? batch.producer_id() : no_producer_id,
              .is_control = batch.is_control(),
+             .record_count = batch.is_legacy() ? 1 : batch.record_count(),
              .bytes = file->range(static_cast<std::uint64_t>(scanner.position()),
                                   static_cast<std::uint32_t>(batch.size()))});
         if (batch.last_offset() < query.last) continue;

@@ -146,6 +146,7 @@ struct ListedBatch {
     ProducerId transaction = no_producer_id;
     bool is_control = false;
     bool is_aborted = false;
+    std::int32_t record_count = 0;  // After compaction, there may be fewer than offsets.
     FileRange bytes;
 };
 

@@ -164,12 +164,14 @@ void Deliveries::acquire(Claim* claim, Span wanted, std::span<const LogBatch> ba
     Offset last = read_end - 1;
     if (!is_new) last = std::min(last, runs_[index_of(wanted.first)].offsets.last);
     // A stretch without records to deliver is passed as a whole.
-    const auto first_batch = std::ranges::find(batches, false, &LogBatch::is_aborted);
+    const auto first_batch = std::ranges::find(batches, false, &LogBatch::is_skipped);
     const Offset first_record =
         first_batch == batches.end() ? read_end : first_batch->offsets.first;
-    const bool is_exact = claim->is_exact || is_throttled;
-    const Offset limit =
-        is_exact ? wanted.last : std::max(wanted.last, start_ + (rules_->window - 1));
+    Offset limit = wanted.last;
+    if (!claim->is_exact && !is_throttled) {
+        const bool goes_whole = !batches.empty() && batches.back().has_holes;
+        limit = goes_whole ? last : std::max(limit, start_ + (rules_->window - 1));
+    }
     last = std::min(last, std::max(limit, first_record - 1));
     extend_to(last + 1, saturated(last - wanted.first + 1));
 
@@ -178,9 +180,9 @@ void Deliveries::acquire(Claim* claim, Span wanted, std::span<const LogBatch> ba
     };
     Offset next = wanted.first;
     for (std::size_t i = 0; i < batches.size(); ++i) {
-        if (batches[i].is_aborted) continue;
+        if (batches[i].is_skipped) continue;
         Span taken = {std::max(batches[i].offsets.first, next), batches[i].offsets.last};
-        while (i + 1 < batches.size() && !batches[i + 1].is_aborted &&
+        while (i + 1 < batches.size() && !batches[i + 1].is_skipped &&
                batches[i + 1].offsets.first == taken.last + 1)
             taken.last = batches[++i].offsets.last;
         taken.last = std::min(taken.last, last);

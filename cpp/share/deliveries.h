@@ -47,7 +47,9 @@ struct Span {
 // A batch of the log.
 struct LogBatch {
     Span offsets;
-    bool is_aborted = false;  // And the group reads only committed records.
+    // It has nothing for the members. librdkafka would never acknowledge a marker that came alone.
+    bool is_skipped = false;
+    bool has_holes = false;  // Then a part of it may have no record, with the same result.
 };
 
 // What one fetch takes from one partition.
@@ -92,7 +94,7 @@ public:
     // come first.
     std::optional<Span> wanted(const Claim& claim, Offset readable_end) const;
     // Takes offsets of `batches`: the log's next batches from `wanted.first` on, up to one that
-    // covers `wanted.last` at most. The log has no other records below `read_end`. Aborted and
+    // covers `wanted.last` at most. The log has no other records below `read_end`. Skipped and
     // missing offsets are archived.
     void acquire(Claim* claim, Span wanted, std::span<const LogBatch> batches, Offset read_end,
                  Instant now);

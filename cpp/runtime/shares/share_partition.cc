@@ -202,8 +202,10 @@ Status SharePartition::acquire(Demand* demand, Supply* supply) {
         if (listing->end <= wanted->first) break;
         batches.clear();
         for (const log::ListedBatch& batch : listing->batches) {
-            batches.push_back({{batch.first, batch.last}, batch.is_aborted});
-            if (!batch.is_aborted) demand->bytes -= bytes.add(batch.bytes);
+            const share::Span offsets{batch.first, batch.last};
+            const bool is_skipped = batch.is_aborted || batch.is_control || batch.record_count == 0;
+            batches.push_back({offsets, is_skipped, batch.record_count < offsets.size()});
+            if (!is_skipped) demand->bytes -= bytes.add(batch.bytes);
         }
         deliveries_->acquire(&claim, *wanted, batches, listing->end, now);
         demand->has_records |= !claim.acquired.empty();

@@ -119,7 +119,7 @@ TEST_F(DeliveriesTest, a_hole_of_any_size_and_aborted_batches_cost_the_member_no
     append(1, 1);
     log_end += std::int64_t{1} << 40;
     append(100, 50);
-    log[1].is_aborted = true;
+    log[1].is_skipped = true;
     take(1, 1);
     decide(1, span_of(0, 0), Verdict::accept);
     EXPECT_THAT(take(1, 1), ElementsAre(StateBatch{log_end - 50, log_end - 50, acquired, 1}));
