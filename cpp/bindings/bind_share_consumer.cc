@@ -4,6 +4,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "bindings/fork_mark.h"
@@ -48,7 +49,8 @@ public:
         records_ = consumer_->records();
     }
     ~ShareConsumer() {
-        if (fork_count_ != fork_count()) static_cast<void>(consumer_.release());
+        // The child of a fork lacks the consumer's thread, so it cannot destroy the consumer.
+        if (fork_count_ != fork_count()) std::ignore = consumer_.release();
         stop(5);
     }
 
