@@ -109,7 +109,7 @@ def backlog(report: Report, server: Server, batch_count: int, size: int) -> None
         seconds = time.perf_counter() - began
         spent = cpu_seconds(server.pid) - compiler_seconds(server.pid) - before
     what = f"{size} records per fetch: acknowledged records"
-    report.add(f"{what} per CPU second of the broker", server.name, count / spent, "≥ 5 × Kafka")
+    report.add(f"{what} per CPU second of the broker", server.name, count / spent, "5 times Kafka")
     report.add(f"{what} per second", server.name, count / seconds)
 
 
