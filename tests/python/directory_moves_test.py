@@ -172,6 +172,14 @@ def test_a_failed_target_ends_the_move_and_not_the_replica(disks):
         disks.move("b")
 
 
+def test_the_copy_of_a_replica_that_cannot_be_opened_is_kept(disks):
+    disks.copy_partly("b")
+    disks.cluster.broker(0).kill()
+    os.truncate(next((disks.root / "a" / "orders-0").glob("*.log")), 2**31 + 5)
+    disks.cluster.broker(0).start()
+    eventually(lambda: disks.folders() == ["a/orders-0", "b/orders-0-stray"])
+
+
 def test_records_that_are_deleted_during_a_move_stay_deleted(disks):
     disks.copy_partly("b")
     disks.admin.delete_records({("orders", 0): 2500})

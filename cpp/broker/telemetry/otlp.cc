@@ -51,7 +51,24 @@ bool each_field(ByteView message, std::uint32_t number,
                       [&](const auto& field) { return field.number != number || visit(field); });
 }
 
-using PointVisitor = std::function<void(const DataPoint&)>;
+// Each metric and point costs a copy of the attributes, and a kilobyte of gzip can hold a million.
+class PointVisitor {
+public:
+    explicit PointVisitor(std::function<void(const DataPoint&)> visit) : visit_(std::move(visit)) {}
+
+    void operator()(const DataPoint& point) const { visit_(point); }
+    // Returns false, and reports an unsupported point, once there have been too many.
+    bool admits_one() {
+        constexpr std::int64_t most = 30'000;
+        if (++count_ <= most) return true;
+        visit_({{}, {}, DataPoint::Kind::unsupported});
+        return false;
+    }
+
+private:
+    std::function<void(const DataPoint&)> visit_;
+    std::int64_t count_ = 0;
+};
 
 // KeyValue: key 1, value 2. AnyValue: string_value 1.
 bool read_attribute(ByteView message, DataPoint* point) {
@@ -74,7 +91,9 @@ bool read_attribute(ByteView message, DataPoint* point) {
 }
 
 // NumberDataPoint: as_double 4, as_int 6, attributes 7.
-bool read_number(ByteView message, DataPoint point, const PointVisitor& visit) {
+bool read_number(ByteView message, const DataPoint& shared, PointVisitor& visit) {
+    if (!visit.admits_one()) return true;
+    DataPoint point = shared;
     const bool valid = each_field(message, [&](const ProtobufField& field) {
         if (field.number == 4) point.value = std::bit_cast<double>(field.integer);
         if (field.number == 6)
@@ -86,7 +105,9 @@ bool read_number(ByteView message, DataPoint point, const PointVisitor& visit) {
 }
 
 // Gauge and Sum: data_points 1. Sum: aggregation_temporality 2, which is 1 for increases.
-bool read_numbers(ByteView message, DataPoint point, const PointVisitor& visit) {
+bool read_numbers(ByteView message, const DataPoint& shared, PointVisitor& visit) {
+    if (!visit.admits_one()) return true;
+    DataPoint point = shared;
     const auto read_temporality = [&](const ProtobufField& field) {
         if (field.integer == 1 && point.kind == DataPoint::Kind::current)
             point.kind = DataPoint::Kind::increase;
@@ -98,7 +119,9 @@ bool read_numbers(ByteView message, DataPoint point, const PointVisitor& visit) 
 }
 
 // Metric: name 1, gauge 5, sum 7, histograms and summaries 9 to 11.
-bool read_metric(ByteView message, DataPoint point, const PointVisitor& visit) {
+bool read_metric(ByteView message, const DataPoint& shared, PointVisitor& visit) {
+    if (!visit.admits_one()) return true;
+    DataPoint point = shared;
     const auto read_name = [&](const ProtobufField& field) {
         point.metric = field.text();
         return true;
@@ -114,7 +137,7 @@ bool read_metric(ByteView message, DataPoint point, const PointVisitor& visit) {
 }
 
 // ResourceMetrics: resource 1, scope_metrics 2. Resource: attributes 1. ScopeMetrics: metrics 2.
-bool read_resource_metrics(ByteView message, const PointVisitor& visit) {
+bool read_resource_metrics(ByteView message, PointVisitor& visit) {
     DataPoint shared;
     const auto read_resource = [&](const ProtobufField& resource) {
         return each_field(resource.content, 1, [&](const auto& field) {
@@ -131,7 +154,8 @@ bool read_resource_metrics(ByteView message, const PointVisitor& visit) {
 
 }  // namespace
 
-bool read_otlp_metrics(ByteView message, const PointVisitor& visit) {
+bool read_otlp_metrics(ByteView message, const std::function<void(const DataPoint&)>& take) {
+    PointVisitor visit(take);
     return each_field(message, 1, [&](const ProtobufField& field) {
         return read_resource_metrics(field.content, visit);
     });

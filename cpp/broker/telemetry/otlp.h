@@ -16,7 +16,7 @@ struct DataPoint {
     enum class Kind : std::uint8_t {
         current,      // A gauge or a total.
         increase,     // What a total has gained since the last push.
-        unsupported,  // A histogram or a summary, or it has attributes that are not strings.
+        unsupported,  // A histogram or summary, with attributes that are not strings, or too many.
     };
 
     std::string_view metric;

@@ -268,7 +268,8 @@ io::Task<void> DirectoryMoves::complete(Move* move, std::string old_folder) {
         left = disk->sync_directory(move->source->path);
     };
     co_await disk->run(job);
-    if (arrived.ok() && left.ok() && partition->log()) {
+    const bool is_usable = arrived.ok() && left.ok() && partition->log();
+    if (is_usable) {
         const std::string folder = move->target->path + '/' + folder_name(*partition);
         arrived = disk->rename(move->folder, folder);
         if (arrived.ok()) {
@@ -281,19 +282,36 @@ io::Task<void> DirectoryMoves::complete(Move* move, std::string old_folder) {
                                  {"to", move->target->path}});
         }
     }
-    // Either folder may turn out to be the replica at the next start, so neither is written to.
+    // The copy may or may not be the replica at the next start, so it is not written to.
     if ((!arrived.ok() || !left.ok()) && partition->log()) {
         const auto lost = partition->shut();
         if (!left.ok()) owner_.assign(partition->id(), lost_directory());
     }
     if (!partition->deleted()) partition->change_journal(owner_.journal(move->target->index));
+    const bool has_failed = (!is_usable || !arrived.ok()) && !partition->deleted();
+    if (has_failed) co_await keep_aside(move, move->source, old_folder);
     if (storage_->background.stopping()) co_return;
     if (!arrived.ok()) storage_->directories.fail(move->target, arrived.error().message);
     if (!left.ok()) storage_->directories.fail(move->source, left.error().message);
-    if (!arrived.ok() || !left.ok()) co_return;
+    if (has_failed || !arrived.ok() || !left.ok()) co_return;
     cleaner_->directory_changed(*partition);
     const Duration delay = partition->config()->log.file_delete_delay;
     io::detach(remove_directories(storage_, {std::move(old_folder)}, delay));
+}
+
+// Renames a folder that may have the only readable records to `-stray`, which nothing removes.
+io::Task<void> DirectoryMoves::keep_aside(Move* move, LogDirectory* directory, std::string folder) {
+    io::Disk* disk = &storage_->ports->disk;
+    const std::string stray =
+        path_aside(*directory, *move->partition, storage_->ports->random, "stray");
+    IoStatus renamed;
+    std::function<void()> job = [&] {
+        renamed = disk->rename(folder, stray);
+        if (renamed.ok()) renamed = disk->sync_directory(directory->path);
+    };
+    co_await disk->run(job);
+    storage_->log->error("a replica failed while it was moved; this folder may have its records",
+                         {{"folder", renamed.ok() ? stray : folder}});
 }
 
 // Removes the copy. While the metadata names its directory it stays: after a crash it shows that
@@ -308,6 +326,8 @@ io::Task<void> DirectoryMoves::discard(std::shared_ptr<Move> move) {
     // After a disk has failed, the copy may be all that is left of the records.
     if (!move->target->online() || (!partition->deleted() && !partition->directory()->online()))
         co_return;
+    if (!partition->deleted() && !partition->log() && move->has_files)
+        co_return co_await keep_aside(move.get(), move->target, move->folder);
     io::Disk* disk = &storage_->ports->disk;
     std::vector<std::string> paths;
     paths.push_back(path_aside(*move->target, *partition, storage_->ports->random, "delete"));

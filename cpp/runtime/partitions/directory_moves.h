@@ -81,6 +81,7 @@ private:
     io::Task<void> catch_up(Move* move);
     io::Task<bool> switch_over(Move* move);
     io::Task<void> complete(Move* move, std::string old_folder);
+    io::Task<void> keep_aside(Move* move, LogDirectory* directory, std::string folder);
     io::Task<void> discard(std::shared_ptr<Move> move);
     io::Task<void> leave_unfinished(std::shared_ptr<Move> move);
 
