@@ -52,6 +52,18 @@ std::string without_blanks(std::string_view text) {
     return std::string(text);
 }
 
+// Unlike the lists of other settings, these may repeat an item.
+List items_of(std::string_view text) {
+    List items;
+    if (without_blanks(text).empty()) return items;
+    for (std::size_t first = 0; first <= text.size();) {
+        const std::size_t end = std::min(text.find(',', first), text.size());
+        items.push_back(without_blanks(text.substr(first, end - first)));
+        first = end + 1;
+    }
+    return items;
+}
+
 Result<wire::ConfigValue> parse_subscription_setting(const std::string& name,
                                                      const std::string& text) {
     const auto* setting =
@@ -60,6 +72,7 @@ Result<wire::ConfigValue> parse_subscription_setting(const std::string& name,
         return Error{ErrorCode::invalid_request, "Unknown client metrics configuration: " + name +
                                                      "; expected metrics, interval.ms or match"};
     }
+    if (setting->type == wire::ConfigType::list) return wire::ConfigValue(items_of(text));
     wire::ConfigRow row{};
     row.name = setting->name;
     row.type = setting->type;
@@ -126,10 +139,7 @@ std::vector<EffectiveConfig> MetricSubscription::describe(const ConfigMap& setti
         config.documentation = setting.doc;
         const auto own = settings.find(setting.name);
         if (own == settings.end()) continue;
-        config.value = without_blanks(own->second);
-        const auto parsed = parse_subscription_setting(own->first, own->second);
-        if (parsed.ok() && setting.type == wire::ConfigType::list)
-            config.value = fmt::to_string(fmt::join(std::get<List>(*parsed), ","));
+        config.value = fmt::to_string(fmt::join(items_of(own->second), ","));
         config.source = ConfigSource::client_metrics;
         config.synonyms.push_back({config.name, config.value, config.source});
     }

@@ -42,7 +42,7 @@ FEATURES = {
     "Streams groups (KIP-1071)": "StreamsGroupHeartbeat StreamsGroupDescribe "
     "StreamsGroupTopologyDescriptionUpdate",
     "Moving replicas between log directories": "AlterReplicaLogDirs",
-    "Client telemetry (KIP-714), with `pabal.client.metrics.enable`": "GetTelemetrySubscriptions PushTelemetry",
+    "[Client telemetry](monitoring.md) (KIP-714)": "GetTelemetrySubscriptions PushTelemetry",
 }
 
 

@@ -23,7 +23,6 @@ _REASONS: dict[type[errors.KafkaError], str] = {
     errors.UnknownTopicOrPartitionError: f"the broker knows no such partition; {_LATER}",
     errors.InvalidTopicError: "the name of the topic is too long for the folder of its copy",
     errors.PolicyViolationError: "too many directories are reserved for future replicas",
-    errors.ClusterAuthorizationFailedError: "not authorized for ALTER on the cluster",
 }
 
 
@@ -54,5 +53,7 @@ def request_moves(
 def _error(code: int, replica: Replica, path: str) -> errors.KafkaError:
     topic, index, broker = replica
     kind = errors.error_class(code)
+    if kind is errors.ClusterAuthorizationFailedError:
+        raise kind("not authorized for ALTER on the cluster")
     reason = _REASONS.get(kind) or str(kind(None))
     return kind(f"cannot move {topic}-{index} to {path} on broker {broker}: {reason}")

@@ -327,8 +327,6 @@ for api in (
 # Brokers serve these to every user who has logged in.
 UNRESTRICTED = {
     "api_versions",
-    "get_telemetry_subscriptions",
-    "push_telemetry",
     "sasl_handshake",
     "sasl_authenticate",
     "describe_cluster",

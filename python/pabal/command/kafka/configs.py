@@ -98,6 +98,8 @@ def _parser() -> ToolParser:
     for option in _ENTITY_OPTIONS:
         if (one := option.removesuffix("-defaults")) != option:
             parser.add_argument(f"--{option}", action="store_const", const="", dest=one)
+        elif option == "client-metrics":
+            parser.add_argument(f"--{option}", nargs="?", const="", metavar="NAME")
         else:
             parser.add_argument(f"--{option}", metavar="NAME")
     parser.add_argument("--add-config", metavar="NAME=VALUE,...")
