@@ -1,11 +1,14 @@
 """What share groups do that the comparison with Kafka leaves out: Kafka is slower there, loses
 records, or would need other settings."""
 
+from contextlib import ExitStack
+
 import pytest
 
 import pabal
 from clients_world import eventually, read
-from conformance.share_member import ACCEPT, REJECT, RELEASE, RENEW, ShareGroup
+from conformance.propagation import await_applied
+from conformance.share_member import ACCEPT, REJECT, RELEASE, RENEW, ShareGroup, alter_group
 from conformance.wire import Wire
 
 CONFIG = {
@@ -26,9 +29,12 @@ def cluster():
 
 @pytest.fixture
 def group(cluster):
-    port = int(cluster.bootstrap_servers.rpartition(":")[2])
-    with Wire(port) as wire, ShareGroup(wire, "jobs") as created:
+    with Wire(port_of(cluster.bootstrap_servers)) as wire, ShareGroup(wire, "jobs") as created:
         yield created
+
+
+def port_of(address):
+    return int(address.rpartition(":")[2])
 
 
 def acquired(partitions):
@@ -104,6 +110,26 @@ def test_a_group_keeps_its_first_start_offset_when_the_leader_restarts(cluster, 
     cluster.broker(0).restart()
     group.wire.reconnect()
     assert acquired(group.joined("second").take()) == [[2, 2, 1]]
+
+
+def test_a_leader_that_lags_learns_the_settings_before_it_chooses_the_start():
+    with pabal.Cluster(3, config=CONFIG) as cluster, ExitStack() as stack:
+        wires = [stack.enter_context(Wire(port_of(each.address))) for each in cluster.brokers]
+        controller = cluster.controller().id
+        leader = (controller + 1) % 3
+        # The leader is also both coordinators, so only metadata crosses the slow link.
+        with cluster.admin() as admin:
+            for topic in ("jobs", "__consumer_offsets", "__share_group_state"):
+                admin.create_topic(topic, replicas=[[leader]])
+        await_applied(*wires)
+        (topic,) = wires[leader].ask("metadata", 12, topics=[{"name": "jobs"}])["topics"]
+        latest = {"share.auto.offset.reset": "latest"}
+        group = ShareGroup(wires[leader], "jobs", latest, topic_id=topic["topic_id"])
+        stack.enter_context(group).produce(1)
+        member = group.joined("first")
+        with cluster.delay(0.05, [controller], [leader]):
+            alter_group(wires[controller], group.id, {"share.auto.offset.reset": "earliest"})
+            assert acquired(member.take()) == [[0, 0, 1]]
 
 
 def test_a_reset_takes_effect_while_a_former_member_is_still_connected(group):
