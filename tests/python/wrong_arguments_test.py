@@ -39,7 +39,7 @@ ON_CLUSTER: list[tuple[Callable[[Any], object], type[Exception], str]] = [
     (lambda c: c.partition([0], [0]), ValueError, "broker 0 is on both sides"),
     (lambda c: c.partition([0], []), ValueError, "one side has no brokers"),
     (lambda c: c.partition(0, [1]), TypeError, "must be a list or another iterable, not int: 0"),
-    (lambda c: c.clock.advance(), TypeError, "needs a duration, or days, hours or minutes"),
+    (lambda c: c.clock.advance(), TypeError, "needs a duration, or days, hours, minutes or"),
     (lambda c: c.clock.advance(float("nan")), ValueError, "duration must be 0 or more"),
     (lambda c: c.clock.advance(float("inf")), ValueError, "more than a hundred years"),
     (lambda c: c.clock.advance(hours=float("nan")), ValueError, "hours must be 0 or more"),

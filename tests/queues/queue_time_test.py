@@ -51,7 +51,7 @@ def test_an_expired_lock_costs_only_its_own_job(cluster, own_office, caplog):
     own_office.send("expired")
     queue, other = own_office.queue(), own_office.queue()
     (expired,) = take(queue)
-    cluster.clock.advance(30)
+    cluster.clock.advance(seconds=30)
     (again,) = take(other)
     own_office.send(*["fresh"] * 20)
     jobs = take(queue, 20)

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from pabal import _core
 from pabal.arguments import Connected
 from pabal.cluster.broker import Broker
-from pabal.duration import Duration, seconds
+from pabal.duration import Duration
+from pabal.duration import seconds as seconds_of
 from pabal.local_clusters import open_queues
 from pabal.real_time import since_1970
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Clock"]
 
-_SECONDS = {"days": 86_400, "hours": 3_600, "minutes": 60}
+_SECONDS = {"days": 86_400, "hours": 3_600, "minutes": 60, "seconds": 1}
 _CENTURY = 100 * 365.25 * 86_400
 _SETTLING_SECONDS = 5.0
 
@@ -76,6 +77,7 @@ class Clock(Connected):
         days: float | None = None,
         hours: float | None = None,
         minutes: float | None = None,
+        seconds: float | None = None,
     ) -> None:
         """Move the brokers' clock forward, and return when everything that fell due is done.
 
@@ -92,10 +94,10 @@ class Clock(Connected):
         --------
         >>> cluster.clock.advance(hours=24)
         """
-        given = {"days": days, "hours": hours, "minutes": minutes}
+        given = {"days": days, "hours": hours, "minutes": minutes, "seconds": seconds}
         if duration is None and all(count is None for count in given.values()):
-            raise TypeError("advance() needs a duration, or days, hours or minutes")
-        by = 0.0 if duration is None else seconds(duration, "duration")
+            raise TypeError("advance() needs a duration, or days, hours, minutes or seconds")
+        by = 0.0 if duration is None else seconds_of(duration, "duration")
         for unit, count in given.items():
             if count is None:
                 continue
