@@ -23,7 +23,15 @@ import asyncio
 import functools
 import re
 import threading
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Coroutine,
+    Iterable,
+    Mapping,
+    Sequence,
+)
 from concurrent.futures import Future, ThreadPoolExecutor
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
@@ -41,7 +49,7 @@ from pabal.producer import Headers
 from pabal.queues import client as queue_client
 from pabal.queues import queue as blocking_queue
 from pabal.queues.job import Job
-from pabal.queues.tasks import run_in_tasks
+from pabal.queues.tasks import Poll, check_awaited, run_in_tasks
 from pabal.queues.threads import check_run
 from pabal.real_time import monotonic, time_until
 
@@ -502,7 +510,7 @@ class Queue(_Client[queue_client.QueueClient]):
     """`pabal.Queue` for asyncio. Its jobs are the same: their decisions never wait.
 
     Create it in a coroutine, as it belongs to the running event loop. It sets the group up at the
-    start of ``async with``, or in the first call. Deserializers run in the thread that polls.
+    start of ``async with``, or in the first call. Deserializers run in other threads.
 
     Examples
     --------
@@ -531,30 +539,43 @@ class Queue(_Client[queue_client.QueueClient]):
     async def __aiter__(self) -> AsyncIterator[Job]:
         await self._begin()
         while not self._blocking.is_stopped:
-            for job in await self._polled(_POLL_SECONDS, 1):
+            for job in await self._polled(
+                functools.partial(self._blocking.poll_one, _POLL_SECONDS)
+            ):
                 yield job
                 self._blocking.jobs.take_back(job, blocking_queue.UNDECIDED)
 
     async def poll(self, timeout: Duration = _POLL_SECONDS, max_records: int = 10) -> list[Job]:
         """Return the next jobs, or an empty list if none arrive in time."""
         await self._begin()
-        return await self._polled(timeout, max_records)
+        return await self._polled(functools.partial(self._blocking.poll, timeout, max_records))
 
     async def run(
-        self, function: Callable[[Job], object], *, concurrency: int = 1, until_empty: bool = False
+        self,
+        function: Callable[[Job], Awaitable[object]],
+        *,
+        concurrency: int = 1,
+        until_empty: bool = False,
     ) -> None:
         """Await ``function(job)`` within ``with job:`` for each job, each in a task of its own.
 
         See `pabal.Queue.run`. A job that exceeds ``job_timeout`` is cancelled. Cancelling this call
-        cancels and releases the running jobs, while `stop` lets them finish. Signals are left to
-        the program: ``loop.add_signal_handler(signal.SIGTERM, queue.stop)``.
+        cancels and releases the running jobs, which costs each a try, while `stop` lets them
+        finish. Signals are left to the program:
+        ``loop.add_signal_handler(signal.SIGTERM, queue.stop)``.
         """
         check_run(function, concurrency, until_empty)
+        check_awaited(function)
         await self._begin()
         await run_in_tasks(self._blocking, self._polled, function, concurrency, until_empty)
 
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the queue was stopped or closed, after which `poll` returns nothing, at once."""
+        return self._blocking.is_stopped
+
     def stop(self) -> None:
-        """Take no more jobs, which ends loops and `run`."""
+        """Take no more jobs, for good, which ends loops and `run`."""
         self._blocking.is_stopped = True
 
     async def flush(self, timeout: Duration | None = None) -> bool:
@@ -589,11 +610,9 @@ class Queue(_Client[queue_client.QueueClient]):
         if self._blocking.group_settings is None:
             await self._call(self._blocking.start)
 
-    async def _polled(self, timeout: Duration, max_records: int) -> list[Job]:
+    async def _polled(self, poll: Poll) -> list[Job]:
         cancelled = threading.Event()
-        polled = self._pool.submit(
-            self._blocking.poll, timeout, max_records, lambda: not cancelled.is_set()
-        )
+        polled = self._pool.submit(poll, lambda: not cancelled.is_set())
         try:
             return await asyncio.wrap_future(polled)
         except asyncio.CancelledError:

@@ -106,3 +106,21 @@ async def test_a_conflict_is_raised_on_entry(own_office):
     with pytest.raises(errors.InvalidConfigError, match="tries=4 conflicts"):
         async with queue_of(own_office, tries=4):
             pass
+
+
+async def test_a_plain_function_is_refused_as_it_would_block_the_loop(own_office):
+    async with queue_of(own_office) as queue:
+        with pytest.raises(TypeError, match="function must be a coroutine function"):
+            await queue.run(print, until_empty=True)
+
+
+async def test_a_cancelled_job_has_a_readable_reason(own_office, caplog):
+    async def work(job):
+        running.cancel()
+        await asyncio.Event().wait()
+
+    own_office.send("tea")
+    async with queue_of(own_office) as queue:
+        running = asyncio.create_task(queue.run(work))
+        await asyncio.wait([running])
+    assert "failed on try 1 of 5: its task was cancelled" in caplog.text

@@ -8,11 +8,12 @@ from pabal import errors
 from pabal.internal_topics.clients import Clients
 from pabal.queues.client import QueueClient
 from pabal.queues.group_settings import START
-from pabal.real_time import backoff
+from pabal.real_time import backoff, monotonic
 
 _FIRST_WAIT = 0.005
 _LONGEST_WAIT = 0.5
 _CHECK_SECONDS = 5.0  # No job is taken meanwhile.
+_FETCH_SECONDS = 2.0  # Of polling, in which the first fetch of an assigned partition arrives.
 
 _log = logging.getLogger("pabal")
 
@@ -24,6 +25,7 @@ class Backlog:
         self._queue = queue
         self._clients: Clients | None = None
         self._checks = 0
+        self._assigned_at: dict[tuple[str, int], float] = {}
 
     def wait(self) -> float:
         """Return how many seconds to poll before the next check."""
@@ -37,6 +39,7 @@ class Backlog:
         except errors.KafkaError as error:
             if not (error.retriable or isinstance(error, errors.BrokerNotAvailableError)):
                 raise
+            self._assigned_at.clear()
             return False  # The polls in between report an outage that lasts.
 
     def _has_no_lag(self) -> bool:
@@ -52,14 +55,29 @@ class Backlog:
         except errors.GroupIdNotFoundError:
             offsets = []
         lags = {(topic, partition): lag for topic, partition, _, _, lag in offsets}
+        if any(lags.get(partition, -1) > 0 for partition in ranges):
+            return False
         # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka
-        # until it has decided on a job there. A group that starts at the end has none before.
-        starts_at_end = (self._queue.group_settings or {}).get(START) != "earliest"
-        finished = (0, -1) if starts_at_end else (0,)
-        return all(
-            start == end or lags.get(partition, -1) in finished
-            for partition, (start, end) in ranges.items()
-        )
+        # until it has decided on a job there.
+        unknown = [partition for partition in ranges if lags.get(partition, -1) < 0]
+        if (self._queue.group_settings or {}).get(START) == "earliest":
+            return all(ranges[partition][0] == ranges[partition][1] for partition in unknown)
+        # Any other group would skip the jobs that are sent before its first fetch.
+        return not unknown or self._were_fetched(clients, unknown)
+
+    def _were_fetched(self, clients: Clients, partitions: list[tuple[str, int]]) -> bool:
+        """Apache Kafka does not tell, so it is enough that they have been assigned for a while."""
+        try:
+            members = clients.admin.describe_group(self._queue.group).members
+        except errors.GroupIdNotFoundError:
+            members = ()
+        now = monotonic()
+        self._assigned_at = {
+            partition: self._assigned_at.get(partition, now)
+            for member in members
+            for partition in member.assignment
+        }
+        return all(now - self._assigned_at.get(one, now) >= _FETCH_SECONDS for one in partitions)
 
     def close(self) -> None:
         """Close the connection."""

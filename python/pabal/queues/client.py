@@ -6,10 +6,12 @@ import atexit
 import logging
 import math
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import partial
+from itertools import count
 from typing import Any
 
 from pabal import _core, ending
@@ -23,8 +25,13 @@ from pabal.queues import group_settings, redriving
 from pabal.queues.dead_letters import DeadLetters
 from pabal.queues.held_jobs import HeldJobs
 from pabal.queues.job import Job
-from pabal.real_time import monotonic, time_until
-from pabal.serializers import Deserializer, SerializationError, record_deserializer
+from pabal.real_time import backoff, monotonic, time_until
+from pabal.serializers import (
+    Deserializer,
+    RegistryUnavailableError,
+    SerializationError,
+    record_deserializer,
+)
 from pabal.settings import QueueArguments, QueueSettings, Setting
 
 # How long closing may take; briefly after Ctrl-C.
@@ -34,6 +41,9 @@ BRIEF_END = 0.5
 _SHORTEST_POLL = 0.005  # Seconds. Nothing is fetched ahead, so a poll needs time for a request.
 _SLICE_SECONDS = 0.05  # Between two checks for Ctrl-C.
 _LONGEST_ABSENCE = 300.0  # Seconds without a poll, after which an idle member leaves its group.
+_LONGEST_OUTAGE = 3600.0  # Seconds for which a job can wait for the schema registry.
+_FIRST_RETRY = 0.05
+_LONGEST_RETRY = 5.0  # Also the time between two warnings of the outage.
 # The settings, and the other arguments, so that a misspelt one gets a hint too.
 _ARGUMENTS = QueueArguments.__annotations__.keys() - QueueSettings.__annotations__.keys()
 _NAMES = dict.fromkeys(_ARGUMENTS, Setting("str", None)) | dict(QUEUE)
@@ -81,6 +91,9 @@ class QueueClient:
         check_callable("value_deserializer", value_deserializer)
         self._read_key = record_deserializer(key_deserializer, "key")
         self._read_value = record_deserializer(value_deserializer, "value")
+        self.deserializes = key_deserializer is not None or value_deserializer is not None
+        # The core's limit is for a frozen interpreter. It leaves time to wait for a turn.
+        longest_hold = 2 * limit + (_LONGEST_OUTAGE if self.deserializes else 0)
         options = resolve("Queue", _NAMES, config)
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         shared = {name: one for name, one in config.items() if name != "allow_auto_create_topics"}
@@ -90,7 +103,7 @@ class QueueClient:
             "credentials": self._security.credentials,
             "group_id": group,
             "topics": self.topics,
-            "longest_hold_ms": limit * 1000,
+            "longest_hold_ms": longest_hold * 1000,
             "max_poll_interval_ms": min(limit, _LONGEST_ABSENCE) * 1000,
         }
         self._core = _core.ShareConsumer(self.bootstrap, options)
@@ -100,6 +113,7 @@ class QueueClient:
         self._closed = False
         self._ahead: deque[Job] = deque()  # Jobs of a poll that could not return them.
         self._refused_count = 0
+        self._quiet_until = 0.0
         self._starting = threading.Lock()
         open_queues.add(self)
 
@@ -130,33 +144,75 @@ class QueueClient:
     def poll(
         self, timeout: Duration, max_records: int, goes_on: Callable[[], bool] = lambda: True
     ) -> list[Job]:
+        """Like `take`, but the jobs are deserialized. An outage of the registry is raised."""
+        deadline = monotonic() + seconds(timeout, "timeout")
+        while jobs := self.take(time_until(deadline), max_records, goes_on):
+            try:
+                for job in filter(self.jobs.is_open, jobs):
+                    self._deserialize(job)
+            except BaseException:  # Such as a registry that is down, which is no fault of the job.
+                self.hand_back(jobs)
+                raise
+            if (ready := list(filter(self.jobs.restart, jobs))) or not time_until(deadline):
+                return ready
+        return []
+
+    def poll_one(self, timeout: float, goes_on: Callable[[], bool] = lambda: True) -> list[Job]:
+        """Return at most one job for a loop, which waits for the registry."""
+        return [job for job in self.take(timeout, 1, goes_on) if self.prepare(job, goes_on)]
+
+    def take(self, timeout: float, max_records: int, goes_on: Callable[[], bool]) -> list[Job]:
         """Return the next jobs. The wait ends early if the queue stops, or ``goes_on`` says so."""
-        deadline = monotonic() + max(seconds(timeout, "timeout"), _SHORTEST_POLL)
         most = whole(max_records, "max_records", 1, INT32)
 
         def is_wanted() -> bool:
             return not self.is_stopped and goes_on()
 
-        while is_wanted():
-            jobs = self._take_ahead(most) or self.jobs.add(
-                self._core.poll(time_until(deadline), most, is_wanted)
-            )
-            self._log_warnings()
-            try:
-                readable = [job for job in jobs if self._deserialize(job)]
-            except BaseException:  # Such as a registry that is down, which is no fault of the job.
-                self.hand_back(jobs)
-                raise
-            if readable:
-                return readable
-            if not time_until(deadline):
-                self._core.outages.check_addresses(self._call_seconds)
-                break
-        return []
+        if not is_wanted():
+            return []
+        jobs = self._take_ahead(most) or self.jobs.add(
+            self._core.poll(max(timeout, _SHORTEST_POLL), most, is_wanted)
+        )
+        self._log_warnings()
+        if not jobs and is_wanted():
+            self._core.outages.check_addresses(self._call_seconds)
+        return jobs
+
+    def prepare(self, job: Job, goes_on: Callable[[], bool]) -> bool:
+        """Begin a job's time and deserialize it, and return whether to work on it.
+
+        While the registry is down, it tries again until the queue stops or ``goes_on`` says so.
+        """
+        failures = count(1)
+        try:
+            while self.jobs.restart(job):
+                try:
+                    self._deserialize(job)
+                    return self.jobs.is_open(job)
+                except RegistryUnavailableError as error:
+                    self.jobs.pause(job)
+                    if not self._await_retry(error, next(failures), goes_on):
+                        self.hand_back([job])
+                        break
+        except BaseException:
+            self.hand_back([job])
+            raise
+        return False
+
+    def _await_retry(self, error: Exception, failures: int, goes_on: Callable[[], bool]) -> bool:
+        if not time_until(self._quiet_until):
+            self._quiet_until = monotonic() + _LONGEST_RETRY
+            _log.warning("the jobs of group %s wait for the registry: %s", self.group, error)
+        deadline = monotonic() + backoff(failures, _FIRST_RETRY, _LONGEST_RETRY)
+        while not self.is_stopped and goes_on():
+            if not (left := time_until(deadline)):
+                return True
+            time.sleep(min(left, _SLICE_SECONDS))
+        return False
 
     def hand_back(self, jobs: Sequence[Job]) -> None:
-        """Keep jobs that no caller has seen for the next poll."""
-        self._ahead.extendleft(reversed(jobs))
+        """Keep jobs that no caller has seen for the next poll, at most for ``job_timeout``."""
+        self._ahead.extendleft(filter(self.jobs.restart, reversed(jobs)))
 
     def _take_ahead(self, most: int) -> list[Job]:
         jobs: list[Job] = []
@@ -166,7 +222,7 @@ class QueueClient:
                     jobs.append(job)
         return jobs
 
-    def _deserialize(self, job: Job) -> bool:
+    def _deserialize(self, job: Job) -> None:
         key, value, _ = job._as_sent
         place = (job.topic, job.partition, job.offset)
         try:
@@ -176,8 +232,6 @@ class QueueClient:
                 job.value = self._read_value(value, *place)
         except SerializationError as error:
             job.reject(str(error))
-            return False
-        return True
 
     def _log_warnings(self) -> None:
         for warning in self._core.take_warnings():

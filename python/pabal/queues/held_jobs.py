@@ -7,6 +7,7 @@ worker's own thread may hang in a job, or run an event loop. It ends when there 
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from itertools import takewhile
 
@@ -31,15 +32,18 @@ class HeldJobs:
         The group's limit; None if the user may not read it.
     dead_letters : DeadLetters or None
         None if the group has none.
+    job_timeout : float
+        In seconds.
     """
 
     def __init__(self, core: _core.ShareConsumer, job_timeout: float) -> None:
         self.tries: int | None = None
         self.dead_letters: DeadLetters | None = None
         self._core = core
-        self._job_timeout = job_timeout
+        self.job_timeout = job_timeout
         self._changed = threading.Condition()
-        self._open: dict[Job, None] = {}  # In the order of their deadlines.
+        self._open: dict[Job, None] = {}
+        self._timed: dict[Job, None] = {}  # Those that are not paused, by their deadlines.
         self._letters: list[tuple[Job, str]] = []  # Jobs and reasons that are not written yet.
         self._written_count = 0
         self._is_watched = False
@@ -47,13 +51,34 @@ class HeldJobs:
     def add(self, deliveries: list[tuple[_core.Record, int, _core.Receipt]]) -> list[Job]:
         """Return jobs for what the core has polled. Their time begins now."""
         with self._changed:
-            deadline = monotonic() + self._job_timeout
-            jobs = [Job(*delivery, self, deadline) for delivery in deliveries]
-            self._open.update(dict.fromkeys(jobs))
+            jobs = [Job(*delivery, self) for delivery in deliveries]
+            for job in jobs:
+                self._open[job] = None
+                self.restart(job)
             if jobs and not self._is_watched:
                 threading.Thread(target=self._watch, name="pabal-jobs", daemon=True).start()
                 self._is_watched = True
             return jobs
+
+    def restart(self, job: Job) -> bool:
+        """Let a job's time begin anew, and return whether it is still open."""
+        with self._changed:
+            if is_open := self.pause(job):
+                job._deadline = monotonic() + self.job_timeout
+                self._timed[job] = None
+            return is_open
+
+    def pause(self, job: Job) -> bool:
+        """Stop a job's time until `restart`, and return whether it is still open."""
+        with self._changed:
+            if is_open := job in self._open:
+                job._deadline = math.inf
+                self._timed.pop(job, None)
+            return is_open
+
+    def tries_after(self, job: Job) -> float:
+        """Return how many tries the job has after this one; infinity if that is unknown."""
+        return math.inf if self.tries is None else max(0, self.tries - job.delivery_count)
 
     def is_open(self, job: Job) -> bool:
         """Return whether the job is neither decided nor taken back."""
@@ -73,6 +98,7 @@ class HeldJobs:
     def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None:
         """Log that the work on a job has failed, and release it unless it is decided."""
         with self._changed:
+            self.check_time(job)
             if job in self._open:
                 job._outcome = "released"
                 self._end_try(job, reason, error)
@@ -87,9 +113,13 @@ class HeldJobs:
                 job._lapse = reason
                 self._end_try(job, reason)
 
-    def time_out(self, job: Job) -> None:
-        """Take back a job whose time is over."""
-        self.take_back(job, f"it ran longer than job_timeout, {self._job_timeout:g} s")
+    def check_time(self, job: Job) -> bool:
+        """Take a job back if its time is over, and return whether it has time left."""
+        with self._changed:
+            if job.time_left():
+                return True
+            self.take_back(job, f"it ran longer than job_timeout, {self.job_timeout:g} s")
+            return False
 
     def await_letters(self, timeout: float) -> bool:
         """Wait until the present dead letters are written, and return whether that was in time."""
@@ -107,6 +137,7 @@ class HeldJobs:
             for job in self._open:
                 job._lapse = "its queue was closed"
             self._open.clear()
+            self._timed.clear()
             self._changed.notify_all()
             if not self.await_letters(timeout):
                 letters = counted(len(self._letters), "dead letter")
@@ -125,8 +156,8 @@ class HeldJobs:
 
     def _end(self, job: Job, outcome: Outcome, reason: str) -> None:
         del self._open[job]
-        is_last_try = self.tries is not None and job.delivery_count >= self.tries
-        if outcome == "rejected" or (outcome == "released" and is_last_try):
+        self._timed.pop(job, None)
+        if outcome == "rejected" or (outcome == "released" and not self.tries_after(job)):
             if self.dead_letters is not None:
                 self._letters.append((job, reason))
                 self._changed.notify_all()
@@ -141,11 +172,11 @@ class HeldJobs:
         while True:
             with self._changed:
                 if not self._letters:
-                    first = next(iter(self._open), None)
-                    left = self._job_timeout if first is None else first._time_left()
+                    first = next(iter(self._timed), None)
+                    left = self.job_timeout if first is None else first.time_left()
                     self._changed.wait(min(left, _LONGEST_PAUSE))
-                for job in list(takewhile(lambda job: not job._time_left(), self._open)):
-                    self.time_out(job)
+                for job in list(takewhile(lambda job: not job.time_left(), self._timed)):
+                    self.check_time(job)
                 letters = list(self._letters)
                 if not letters and not self._open:
                     self._is_watched = False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import traceback
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Protocol
@@ -22,7 +23,6 @@ class Holder(Protocol):
 
     def decide(self, job: Job, outcome: Outcome, reason: str) -> None: ...
     def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None: ...
-    def time_out(self, job: Job) -> None: ...
 
 
 class Job(Connected):
@@ -51,7 +51,7 @@ class Job(Connected):
     """
 
     def __init__(
-        self, record: Record, delivery_count: int, receipt: Receipt, holder: Holder, deadline: float
+        self, record: Record, delivery_count: int, receipt: Receipt, holder: Holder
     ) -> None:
         # Copies, because a record keeps its whole batch in memory.
         self.topic: str = record.topic
@@ -67,7 +67,7 @@ class Job(Connected):
         self._as_sent = (self.key, self.value, tuple(self.headers))
         self._receipt = receipt
         self._holder = holder
-        self._deadline = deadline  # When `job_timeout` ends, by `monotonic`.
+        self._deadline = math.inf  # When `job_timeout` ends, by `monotonic`.
         self._outcome: Outcome | None = None  # The caller's decision.
         self._lapse: str | None = None  # Why the queue has taken the job back.
 
@@ -89,6 +89,17 @@ class Job(Connected):
         """Give the job up without another try. It becomes a dead letter with this reason."""
         self._holder.decide(self, "rejected", text(reason, "reason"))
 
+    def fail(self, reason: str) -> None:
+        """Log a warning and release the job, as an exception in ``with job:`` does.
+
+        It has no effect on a job that is decided, or has exceeded ``job_timeout``.
+        """
+        self._holder.fail(self, text(reason, "reason"))
+
+    def time_left(self) -> float:
+        """Return the seconds until ``job_timeout`` ends; infinity if there is no limit."""
+        return time_until(self._deadline)
+
     def __enter__(self) -> Self:
         return self
 
@@ -104,9 +115,6 @@ class Job(Connected):
         elif self._outcome is None:
             self.accept()
         return isinstance(error, Exception)
-
-    def _time_left(self) -> float:
-        return time_until(self._deadline)
 
     def _name(self) -> str:
         return f"job {self.topic}-{self.partition} at offset {self.offset}"

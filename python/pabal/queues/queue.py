@@ -77,7 +77,8 @@ class Queue(Connected):
     def __iter__(self) -> Iterator[Job]:
         """Yield jobs one by one, until the queue is stopped or closed.
 
-        A job that is undecided when the loop asks for the next one is released.
+        A job that is undecided when the loop asks for the next one is released. Leaving the loop
+        decides nothing, so that ``next(iter(queue))`` returns a job that is still held.
 
         Examples
         --------
@@ -91,7 +92,7 @@ class Queue(Connected):
         """
         self._client.check_open()
         while not self._client.is_stopped:
-            for job in self._client.poll(POLL_SECONDS, 1):
+            for job in self._client.poll_one(POLL_SECONDS):
                 yield job
                 self._client.jobs.take_back(job, UNDECIDED)
 
@@ -135,7 +136,8 @@ class Queue(Connected):
             Returning accepts the job, and an exception releases it, unless it has decided itself.
             A thread that exceeds ``job_timeout`` cannot be ended, but no longer counts.
         concurrency : int
-            How many jobs run at a time. The queue takes no more than that.
+            How many jobs run at a time. The queue takes no more than that. A job on its last try
+            runs alone.
         until_empty : bool
             Whether to return when the group has finished every job, including those that other
             workers hold and those that wait for their ``retry_delay``.
@@ -152,8 +154,13 @@ class Queue(Connected):
         """
         run_in_threads(self._client, function, concurrency, until_empty)
 
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the queue was stopped or closed, after which `poll` returns nothing, at once."""
+        return self._client.is_stopped
+
     def stop(self) -> None:
-        """Take no more jobs, which ends loops and `run`. A signal handler may call it too."""
+        """Take no more jobs, for good, which ends loops and `run`. A signal handler may call it."""
         self._client.is_stopped = True
 
     def flush(self, timeout: Duration | None = None) -> bool:

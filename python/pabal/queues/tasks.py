@@ -4,89 +4,151 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import math
 from collections.abc import Awaitable, Callable
 from contextlib import closing
+from functools import partial
 
 from pabal.queues.backlog import Backlog
 from pabal.queues.client import QueueClient
+from pabal.queues.daemon_threads import DaemonThreads
 from pabal.queues.job import Job
-from pabal.queues.threads import POLL_SECONDS
+from pabal.queues.schedule import Schedule
+from pabal.queues.threads import POLL_SECONDS, check_result
+
+# A blocking call for jobs. It ends early when its argument returns False.
+Poll = Callable[[Callable[[], bool]], list[Job]]
+
+_CANCELLED = "its task was cancelled"
+
+
+def check_awaited(function: object) -> None:
+    """Refuse a plain function, which would hold up the event loop and so every other job."""
+    if not any(map(inspect.iscoroutinefunction, (function, type(function).__call__))):
+        raise TypeError(
+            "function must be a coroutine function: define it with async def, and bind further "
+            "arguments with functools.partial, or use pabal.Queue"
+        )
 
 
 async def run_in_tasks(
     queue: QueueClient,
-    poll: Callable[[float, int], Awaitable[list[Job]]],
-    function: Callable[[Job], object],
+    polled: Callable[[Poll], Awaitable[list[Job]]],
+    function: Callable[[Job], Awaitable[object]],
     concurrency: int,
     until_empty: bool,
 ) -> None:
     """See `pabal.aio.Queue.run`."""
-    tasks = _Tasks(queue, function)
-    try:
-        with closing(Backlog(queue)) as backlog:
+    with closing(_Tasks(queue, function, concurrency)) as tasks, closing(Backlog(queue)) as backlog:
+
+        def take(count: int, is_awaited: Callable[[], bool]) -> list[Job]:
+            timeout = backlog.wait() if until_empty else POLL_SECONDS
+            return queue.take(timeout, count, lambda: is_awaited() and tasks.goes_on())
+
+        try:
             try:
-                while not queue.is_stopped:
-                    free = concurrency - await tasks.fewer_than(concurrency)
-                    if queue.is_stopped:
-                        break
-                    jobs = await poll(backlog.wait() if until_empty else POLL_SECONDS, free)
-                    for job in jobs:
-                        tasks.start(job)
-                    is_idle = not jobs and tasks.is_idle()
+                while (count := await tasks.room()) and tasks.goes_on():
+                    tasks.add(jobs := await polled(partial(take, count)))
+                    is_idle = not jobs and tasks.is_idle() and tasks.goes_on()
                     if until_empty and is_idle and await asyncio.to_thread(backlog.is_empty):
                         break
             except Exception:
-                await tasks.fewer_than(1)
+                await tasks.finish()
                 raise
-            await tasks.fewer_than(1)
-    except asyncio.CancelledError:
-        tasks.cancel()
-        await tasks.fewer_than(1)
-        raise
+            await tasks.finish()
+        except asyncio.CancelledError:
+            tasks.cancel()
+            await tasks.finish()
+            raise
+    if tasks.endings:
+        raise tasks.endings[0]
 
 
 class _Tasks:
     """The tasks of the jobs that run within their time."""
 
-    def __init__(self, queue: QueueClient, function: Callable[[Job], object]) -> None:
-        self._jobs = queue.jobs
+    def __init__(
+        self, queue: QueueClient, function: Callable[[Job], Awaitable[object]], concurrency: int
+    ) -> None:
+        self.endings: list[BaseException] = []
+        self._queue = queue
         self._function = function
-        self._running: dict[Job, asyncio.Task[None]] = {}
+        self._schedule = Schedule(queue.jobs, concurrency)
+        self._threads = DaemonThreads()  # For deserializers.
+        self._tasks: dict[Job, asyncio.Task[None]] = {}
+        self._timers: dict[Job, asyncio.TimerHandle] = {}
         self._ended = asyncio.Event()
 
-    def start(self, job: Job) -> None:
-        task = self._running[job] = asyncio.create_task(self._work(job))
-        task.add_done_callback(lambda _: self._end(job))
-        if (left := job._time_left()) != math.inf:
-            timer = asyncio.get_running_loop().call_later(left, self._time_out, job)
-            task.add_done_callback(lambda _: timer.cancel())
+    def goes_on(self) -> bool:
+        return not (self._queue.is_stopped or self.endings)
+
+    def add(self, jobs: list[Job]) -> None:
+        for job in self._schedule.add(jobs):
+            self._start(job)
 
     def is_idle(self) -> bool:
-        return not self._running
+        return not self._tasks
 
-    async def fewer_than(self, limit: int) -> int:
-        while len(self._running) >= limit:
-            self._ended.clear()
-            await self._ended.wait()
-        return len(self._running)
+    async def room(self) -> int:
+        await self._until(self._schedule.wanted_count)
+        return self._schedule.wanted_count()
+
+    async def finish(self) -> None:
+        await self._until(self.is_idle)
 
     def cancel(self) -> None:
-        for task in self._running.values():
+        self._queue.hand_back(self._schedule.abandon())
+        for task in self._tasks.values():
             task.cancel()
+
+    def close(self) -> None:
+        self._threads.close()
+
+    async def _until(self, condition: Callable[[], object]) -> None:
+        while not condition():
+            self._ended.clear()
+            await self._ended.wait()
+
+    def _start(self, job: Job) -> None:
+        task = self._tasks[job] = asyncio.create_task(self._work(job))
+        task.add_done_callback(partial(self._done, job))
+        self._set_timer(job)
 
     async def _work(self, job: Job) -> None:
-        with job:
-            if inspect.isawaitable(result := self._function(job)):
-                await result
+        prepare = partial(self._queue.prepare, job, lambda: self.goes_on() and job in self._tasks)
+        in_thread = self._queue.deserializes
+        if await asyncio.wrap_future(self._threads.submit(prepare)) if in_thread else prepare():
+            with job:
+                try:
+                    self.endings += check_result(job, await self._function(job))
+                except asyncio.CancelledError:
+                    job.fail(_CANCELLED)
+                    raise
 
-    def _time_out(self, job: Job) -> None:
-        self._jobs.time_out(job)
-        if (task := self._running.get(job)) is not None:
-            task.cancel()
-        self._end(job)
+    def _set_timer(self, job: Job) -> None:
+        """The job's time may pause and begin anew meanwhile, which only moves its end back."""
+        wait = min(job.time_left(), self._queue.jobs.job_timeout)
+        self._timers[job] = asyncio.get_running_loop().call_later(wait, self._check_time, job)
+
+    def _check_time(self, job: Job) -> None:
+        if self._queue.jobs.check_time(job):
+            self._set_timer(job)
+        else:
+            self._tasks[job].cancel()
+            self._end(job)
+
+    def _done(self, job: Job, task: asyncio.Task[None]) -> None:
+        if task.cancelled():
+            self._queue.jobs.take_back(job, _CANCELLED)
+        elif (error := task.exception()) is not None:
+            self.endings.append(error)
+        if job in self._tasks:
+            self._end(job)
 
     def _end(self, job: Job) -> None:
-        self._jobs.take_back(job, "its task was cancelled before it began")
-        self._running.pop(job, None)
+        del self._tasks[job]
+        self._timers.pop(job).cancel()
+        if self.endings:
+            self._queue.hand_back(self._schedule.abandon())
+        for following in self._schedule.end(job):
+            self._start(following)
         self._ended.set()

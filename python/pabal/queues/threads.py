@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import inspect
+import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
-from itertools import takewhile
-from queue import SimpleQueue
+from functools import partial
 
 from pabal.arguments import INT32, flag, whole
 from pabal.queues.backlog import Backlog
 from pabal.queues.client import QueueClient
+from pabal.queues.daemon_threads import DaemonThreads
 from pabal.queues.job import Job
+from pabal.queues.schedule import Schedule
+from pabal.real_time import monotonic, time_until
 
 POLL_SECONDS = 1.0
 
@@ -31,6 +34,19 @@ def check_run(function: object, concurrency: int, until_empty: bool) -> None:
     flag(until_empty, "until_empty")
 
 
+def check_result(job: Job, result: object) -> list[TypeError]:
+    """Release a job whose function only returned its work, and return the error that ends a run."""
+    if inspect.iscoroutine(result):
+        result.close()
+        problem = "a coroutine, which did not run: await it in a function for pabal.aio.Queue"
+    elif inspect.isgenerator(result) or inspect.isasyncgen(result):
+        problem = "a generator, which did not run: iterate over it in the function"
+    else:
+        return []
+    job.fail(f"its function returned {problem}")
+    return [TypeError(f"function returned {problem}")]
+
+
 def run_in_threads(
     queue: QueueClient, function: Callable[[Job], object], concurrency: int, until_empty: bool
 ) -> None:
@@ -41,20 +57,16 @@ def run_in_threads(
     queue.check_open()
     with (
         _noted_signals() as signals,
-        closing(_Threads(function)) as threads,
+        closing(_Threads(queue, function, concurrency, signals)) as threads,
         closing(Backlog(queue)) as backlog,
     ):
-
-        def goes_on() -> bool:
-            return not (queue.is_stopped or signals or threads.endings)
-
+        goes_on = threads.goes_on
         try:
             while goes_on():
-                if not (free := concurrency - threads.await_fewer_than(concurrency)):
+                if not (count := threads.await_room()):
                     continue
-                jobs = queue.poll(backlog.wait() if until_empty else POLL_SECONDS, free, goes_on)
-                for job in jobs:
-                    threads.start(job)
+                jobs = queue.take(backlog.wait() if until_empty else POLL_SECONDS, count, goes_on)
+                threads.add(jobs)
                 is_idle = not jobs and threads.is_idle()
                 if until_empty and is_idle and goes_on() and backlog.is_empty():
                     break
@@ -72,11 +84,14 @@ def run_in_threads(
 def _noted_signals() -> Iterator[list[int]]:
     """The first Ctrl-C or SIGTERM is only noted. The handlers of the program stay as they are."""
     noted: list[int] = []
+    pid = os.getpid()
     with ExitStack() as restore:
 
         def note(number: int, _frame: object) -> None:
             noted.append(number)
             restore.close()
+            if os.getpid() != pid:  # The child of a fork has no run that would end.
+                signal.raise_signal(number)
 
         if threading.current_thread() is threading.main_thread():
             for number, default in _DEFAULT_HANDLERS.items():
@@ -86,63 +101,75 @@ def _noted_signals() -> Iterator[list[int]]:
 
 
 class _Threads:
-    """Threads for jobs. Python cannot end one that hangs, so another one takes its place.
+    """Threads for jobs. Python cannot end one that hangs, so another one takes its place."""
 
-    They are daemons, unlike those of `concurrent.futures`, which would keep the program alive.
-    """
-
-    def __init__(self, function: Callable[[Job], object]) -> None:
+    def __init__(
+        self,
+        queue: QueueClient,
+        function: Callable[[Job], object],
+        concurrency: int,
+        signals: list[int],
+    ) -> None:
         self.endings: list[BaseException] = []  # Such as SystemExit, for the calling thread.
+        self._queue = queue
         self._function = function
+        self._signals = signals
         self._changed = threading.Condition()
-        self._running: dict[Job, None] = {}  # In the order of their deadlines.
-        self._inbox: SimpleQueue[Job | None] = SimpleQueue()
-        self._count = 0
-        self._idle_count = 0
+        self._schedule = Schedule(queue.jobs, concurrency)
+        self._threads = DaemonThreads()
+        self._next_check = 0.0  # For jobs that have exceeded their time.
 
-    def start(self, job: Job) -> None:
+    def goes_on(self) -> bool:
+        return not (self._queue.is_stopped or self._signals or self.endings)
+
+    def add(self, jobs: list[Job]) -> None:
         with self._changed:
-            if self._idle_count:
-                self._idle_count -= 1
-            else:
-                threading.Thread(target=self._work, name="pabal-job", daemon=True).start()
-                self._count += 1
-            self._running[job] = None
-        self._inbox.put(job)
+            self._start(self._schedule.add(jobs))
 
     def is_idle(self) -> bool:
-        return not self._running
-
-    def await_fewer_than(self, limit: int) -> int:
-        """Waits briefly for that, and returns the number of jobs that run within their time."""
         with self._changed:
-            self._changed.wait_for(lambda: len(self._running) < limit, _SLICE_SECONDS)
-            for job in list(takewhile(lambda job: not job._time_left(), self._running)):
-                job._holder.time_out(job)
-                del self._running[job]
-            return len(self._running)
+            return not self._schedule.running
+
+    def await_room(self) -> int:
+        """Waits briefly for that, and returns how many jobs to take."""
+        with self._changed:
+            self._await(self._schedule.wanted_count)
+            return self._schedule.wanted_count()
 
     def finish(self) -> None:
-        while self.await_fewer_than(1):
-            pass
+        with self._changed:
+            while not self.is_idle():
+                self._await(self.is_idle)
 
     def close(self) -> None:
-        for _ in range(self._count):
-            self._inbox.put(None)
+        with self._changed:
+            self._queue.hand_back(self._schedule.abandon())
+            self._threads.close()
 
-    def _work(self) -> None:
-        while (job := self._inbox.get()) is not None:
-            try:
+    def _await(self, condition: Callable[[], object]) -> None:
+        self._changed.wait_for(condition, _SLICE_SECONDS)
+        if not time_until(self._next_check):
+            self._next_check = monotonic() + _SLICE_SECONDS
+            for job in list(self._schedule.running):
+                if not self._queue.jobs.check_time(job):
+                    self._end(job)
+
+    def _start(self, jobs: list[Job]) -> None:
+        for job in jobs:
+            self._threads.submit(partial(self._work, job))
+
+    def _work(self, job: Job) -> None:
+        try:
+            if self._queue.prepare(job, self.goes_on):
                 with job:
-                    if inspect.iscoroutine(result := self._function(job)):
-                        result.close()
-                        self.endings.append(
-                            TypeError("function returned a coroutine: use pabal.aio.Queue")
-                        )
-                        job.release("its function was not awaited")
-            except BaseException as ending:
-                self.endings.append(ending)
-            with self._changed:
-                self._running.pop(job, None)
-                self._idle_count += 1
-                self._changed.notify()
+                    self.endings += check_result(job, self._function(job))
+        except BaseException as ending:
+            self.endings.append(ending)
+        self._end(job)
+
+    def _end(self, job: Job) -> None:
+        with self._changed:
+            if self.endings:
+                self._queue.hand_back(self._schedule.abandon())
+            self._start(self._schedule.end(job))
+            self._changed.notify()
