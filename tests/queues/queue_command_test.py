@@ -49,13 +49,14 @@ def test_the_exit_status_decides_on_a_job(office):
     assert json.loads(run(office, "redrive", office.group, "--json").stdout) == {"sent": 0}
 
 
-def test_sigterm_lets_the_command_finish(own_office, tmp_path):
+@pytest.mark.parametrize("sent", [signal.SIGTERM, signal.SIGHUP], ids=["term", "hup"])
+def test_a_signal_lets_the_command_finish(own_office, tmp_path, sent):
     own_office.send("first", "second")
     script = f"echo begun; until [ -e {tmp_path}/end ]; do sleep 0.01; done"
     words = ("work", own_office.topic, "-g", own_office.group, "--json", "--", "sh", "-c", script)
     with subprocess.Popen(command_line(own_office, *words), stdout=subprocess.PIPE) as worker:
         assert worker.stdout.readline() == b"begun\n"
-        worker.send_signal(signal.SIGTERM)
+        worker.send_signal(sent)
         with pytest.raises(subprocess.TimeoutExpired):
             worker.wait(0.2)
         (tmp_path / "end").touch()
@@ -77,3 +78,30 @@ def test_mistakes_cost_no_job(own_office, tmp_path):
         done = run(own_office, *words)
         assert (done.returncode, message in done.stderr) == (1, True), done.stderr
     assert drain(own_office.queue()) == [("tea", 1)]
+
+
+@pytest.mark.parametrize(
+    ("content", "message", "tries"),
+    [
+        (b"echo hello\n", "lacks a first line such as #!/bin/sh", 1),
+        (b"#!/bin/sh\r\necho hello\r\n", r"interpreter '/bin/sh\r' is not found", 1),
+        (b"\0no program", "Exec format error", 2),
+    ],
+)
+def test_a_command_that_cannot_start_stops_the_worker(
+    own_office, tmp_path, content, message, tries
+):
+    own_office.send("first", "second")
+    (program := tmp_path / "send").write_bytes(content)
+    program.chmod(0o755)
+    words = ("work", own_office.topic, "-g", own_office.group, "--until-empty", "--", str(program))
+    done = run(own_office, *words)
+    assert (done.returncode, message in done.stderr) == (1, True), done.stderr
+    assert drain(own_office.queue()) == [("first", tries), ("second", 1)]
+
+
+def test_a_key_that_is_left_out_is_not_inherited(own_office, monkeypatch):
+    monkeypatch.setenv("PABAL_JOB_KEY", "stale")
+    own_office.producer.send(own_office.topic, b"tea", key=b"\0").result()
+    words = ("work", own_office.topic, "-g", own_office.group, "--until-empty", "--")
+    assert run(own_office, *words, "sh", "-c", "echo ${PABAL_JOB_KEY-none}").stdout == "none\n"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import sys
 from argparse import Namespace
@@ -19,7 +18,7 @@ from pabal.command.connection import (
     servers_of,
     user_errors,
 )
-from pabal.command.job_commands import JobCommands
+from pabal.command.job_commands import JobCommands, check_program
 from pabal.command.parser import CommandParser, seconds, whole
 from pabal.command.terminal import print_json
 from pabal.errors import InvalidConfigError, PabalError
@@ -84,11 +83,15 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _work(options: Namespace) -> int:
-    if shutil.which(options.command[0]) is None:  # Every job would use up its tries.
-        raise PabalError(f"cannot run {options.command[0]}: it is not found, or not executable")
-    with _open_queue(options) as queue, closing(JobCommands(options.command)) as commands:
+    check_program(options.command[0])
+    with (
+        _open_queue(options) as queue,
+        closing(JobCommands(options.command, queue.stop)) as commands,
+    ):
         _stop_on_signals(queue)
         queue.run(commands, concurrency=options.concurrency, until_empty=options.until_empty)
+    if commands.error is not None:
+        raise PabalError(commands.error)
     if options.json:
         return print_json({"accepted": commands.accepted_count, "failed": commands.failed_count})
     failures = counted(commands.failed_count, "failure")
@@ -117,13 +120,15 @@ def _open_queue(options: Namespace) -> Queue:
 
 def _stop_on_signals(queue: Queue) -> None:
     """The first signal lets the running commands finish, and the second one kills them."""
+    is_under_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+    numbers = _SIGNALS if is_under_nohup else (*_SIGNALS, signal.SIGHUP)
 
     def stop(_number: int, _frame: object) -> None:
         queue.stop()
-        for number in _SIGNALS:
+        for number in numbers:
             signal.signal(number, signal.default_int_handler)
 
-    for number in _SIGNALS:
+    for number in numbers:
         signal.signal(number, stop)
 
 
