@@ -31,6 +31,10 @@ auto next_producer_id(BrokerShard* first, Instant deadline) {
     return first->context->producer_ids->next(deadline);
 }
 
+auto catch_up_with_controller(BrokerShard* first) {
+    return first->context->link->catch_up();
+}
+
 auto create_own_topic(BrokerShard* first, broker::TopicCreation::Topic topic) {
     return first->context->topic_creation->create_own(std::move(topic));
 }
@@ -67,7 +71,8 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
         &ports, config, partitions.get(), groups.get(), peers.get(), log,
         [this](broker::TopicCreation::Topic topic) {
             return siblings.call(io::first_shard, &create_own_topic, std::move(topic));
-        });
+        },
+        [this] { return siblings.call(io::first_shard, &catch_up_with_controller); });
     share_sessions = std::make_unique<broker::ShareSessions>(
         static_cast<std::size_t>(config->integer("group.share.max.share.sessions")),
         [this](const broker::ShareSession& ended) {

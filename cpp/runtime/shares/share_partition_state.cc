@@ -87,6 +87,11 @@ io::Task<Status> SharePartition::read() {
                          state.finished_count == known_.finished_count;
     if (!is_same) drop_deliveries();
 
+    // A client that has just set share.auto.offset.reset may be faster than the metadata.
+    if (state.start == share::no_start_offset) {
+        co_await context_->learn_settings();
+        if (!is_current()) co_return Status();
+    }
     // The first start offset is stored at once. Otherwise the next leader would choose a later one.
     while (state.start == share::no_start_offset) {
         const Result<Offset> start = first_start();

@@ -20,8 +20,9 @@ struct Shares {
     // All arguments outlive this object.
     Shares(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* logs,
            GroupCoordinator* groups, Peers* peers, const Logger* log,
-           decltype(ShareContext::create_topic) create_topic)
-        : context{ports, config, logs, peers, log, std::move(create_topic)},
+           decltype(ShareContext::create_topic) create_topic,
+           decltype(ShareContext::catch_up) catch_up)
+        : context{ports, config, logs, peers, log, std::move(create_topic), std::move(catch_up)},
           coordinator(ports, config, logs, log),
           states(&context, &coordinator),
           offsets(&context, groups, &states),
