@@ -102,11 +102,13 @@ function(pabal_link_map target)
     endif()
 endfunction()
 
-# pabal_folder(NAME [NO_EXCEPTIONS] [LINKS other folders] [USES external targets] [COLD files]): the
-# sources of cpp/NAME. NO_EXCEPTIONS is for the code of a broker's threads, where an exception
-# ends the process: it leaves out the code that would clean up after one.
+# pabal_folder(NAME [NO_EXCEPTIONS [NO_UNWINDING]] [LINKS other folders] [USES external targets]
+# [COLD files]): the sources of cpp/NAME. NO_EXCEPTIONS is for the code of a broker's threads, where
+# an exception ends the process: it leaves out the code that would clean up after one. NO_UNWINDING
+# is for folders that no other thread enters: an installation also leaves out the tables with which
+# an exception would pass them. Debuggers and profilers follow the frame pointers.
 function(pabal_folder name)
-    cmake_parse_arguments(arg "NO_EXCEPTIONS" "" "LINKS;USES;COLD" ${ARGN})
+    cmake_parse_arguments(arg "NO_EXCEPTIONS;NO_UNWINDING" "" "LINKS;USES;COLD" ${ARGN})
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
     set(targets pabal_${name})
     if(arg_COLD)
@@ -123,6 +125,10 @@ function(pabal_folder name)
         target_link_libraries(${target} PUBLIC pabal_flags ${arg_USES} ${arg_LINKS})
         if(arg_NO_EXCEPTIONS)
             target_compile_options(${target} PRIVATE -fno-exceptions)
+        endif()
+        if(arg_NO_UNWINDING AND PABAL_SHARED)
+            target_compile_options(${target} PRIVATE
+                "$<$<CONFIG:Release>:-fno-asynchronous-unwind-tables;-fno-unwind-tables>")
         endif()
     endforeach()
 

@@ -12,6 +12,9 @@ if(PABAL_SIMULATOR)
     add_executable(pabal-sim pabal_sim.cc json_text.cc)
     target_compile_definitions(pabal-sim PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
     target_link_libraries(pabal-sim PRIVATE pabal_sim_node)
+    if(PABAL_SHARED AND NOT APPLE)
+        target_link_options(pabal-sim PRIVATE -no-pie)  # The wheel then needs no relocations for it.
+    endif()
 endif()
 
 set_target_properties(${programs} PROPERTIES

@@ -1,11 +1,13 @@
-pabal_folder(broker NO_EXCEPTIONS
+pabal_folder(broker NO_EXCEPTIONS NO_UNWINDING
     LINKS runtime rpc log io metadata controller group share replication record wire security base
     COLD
         internal_replicas.cc listener_security.cc metrics_endpoint.cc refusals.cc security.cc
         telemetry/client_telemetry.cc telemetry/client_values.cc telemetry/otlp.cc
         handlers/34_alter_replica_log_dirs.cc handlers/71_get_telemetry_subscriptions.cc
         handlers/72_push_telemetry.cc
-        topic_creation.cc faults/subjects.cc handlers/19_create_topics.cc
+        topic_creation.cc faults/subjects.cc handlers/10_find_coordinator.cc
+        handlers/15_describe_groups.cc handlers/16_list_groups.cc handlers/17_sasl_handshake.cc
+        handlers/18_api_versions.cc handlers/19_create_topics.cc
         handlers/20_delete_topics.cc handlers/21_delete_records.cc handlers/29_describe_acls.cc
         handlers/30_create_acls.cc handlers/31_delete_acls.cc handlers/32_describe_configs.cc
         handlers/33_alter_configs.cc handlers/35_describe_log_dirs.cc
@@ -30,7 +32,8 @@ pabal_folder(broker NO_EXCEPTIONS
         handlers/80_add_raft_voter.cc handlers/81_remove_raft_voter.cc
         handlers/82_update_raft_voter.cc handlers/83_initialize_share_group_state.cc
         handlers/84_read_share_group_state.cc handlers/86_delete_share_group_state.cc
-        handlers/87_read_share_group_state_summary.cc handlers/89_streams_group_describe.cc
+        handlers/87_read_share_group_state_summary.cc handlers/88_streams_group_heartbeat.cc
+        handlers/89_streams_group_describe.cc
         handlers/90_describe_share_group_offsets.cc handlers/91_alter_share_group_offsets.cc
         handlers/92_delete_share_group_offsets.cc
         handlers/93_streams_group_topology_description_update.cc

@@ -1,1 +1,6 @@
-pabal_folder(group NO_EXCEPTIONS LINKS metadata record wire base USES pabal_xxhash)
+pabal_folder(group NO_EXCEPTIONS NO_UNWINDING
+    LINKS metadata record wire base USES pabal_xxhash
+    COLD
+        shard_shares.cc shard_streams.cc share/assignor.cc share/group.cc share/group_records.cc
+        share/group_state.cc streams/assignor.cc streams/group.cc streams/group_describe.cc
+        streams/group_records.cc streams/topology.cc)

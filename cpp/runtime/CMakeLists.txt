@@ -1,4 +1,4 @@
-pabal_folder(runtime NO_EXCEPTIONS
+pabal_folder(runtime NO_EXCEPTIONS NO_UNWINDING
     LINKS rpc log io raft metadata controller group share transaction replication record wire
         security base
     COLD
@@ -6,7 +6,7 @@ pabal_folder(runtime NO_EXCEPTIONS
         membership/broker_lifecycle.cc membership/controller_link.cc
         membership/controller_registration.cc membership/directory_assignments.cc
         membership/isr_changes.cc partitions/directory_moves.cc
-        partitions/partitions_directories.cc quorum/follower.cc quorum/image_store.cc quorum/messages.cc
-        quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
+        partitions/partitions_directories.cc quorum/follower.cc quorum/image_store.cc
+        quorum/messages.cc quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
         quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc
         shares/end_offsets.cc shares/share_offsets.cc)

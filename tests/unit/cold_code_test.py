@@ -20,7 +20,7 @@ EXTENSION = BUILD / "cpp" / "bindings" / "_core.map"
 
 # The functions that handle records, besides the handlers of the APIs that carry some.
 HOT = re.compile(
-    r"pabal::(columns::|log::|record::|replication::|streams::\w*(Task|Stage|State)::"
+    r"pabal::(columns::|log::(?!LogCopy)|record::|replication::|streams::\w*(Task|Stage|State)::"
     r"|broker::(Access|Connection|Dispatch::run_row|Usage)\b|runtime::(Fetcher|Partition)::"
     r"|client::(Consumer|FetchedRecords|Producer|RecordAccumulator)::|application::Worker::"
     r"|broker::shard_of_|wire::(de|en)code\(.*(Produce|Fetch)Re)"
@@ -31,6 +31,8 @@ ALLOWED = re.compile(
     r"|security::(ClientRenewal::refresh|expiry_of)"  # The same, for their files and tokens.
     r"|broker::Security::want_new_keys"  # A login with an unknown key.
     r"|controller::Electable::"  # A follower joins the in-sync replicas.
+    r"|group::check_share_member_id"  # A share session begins.
+    r"|group::ShareGroup::time_to_reconnect"  # A connection ends.
     r"|metadata::TopicLink::refusal"  # The error for a write to a copy.
     r"|runtime::ControllerLink::catch_up"  # Before a request to the controller.
     r"|runtime::Quorum::fetch)"  # A Fetch of the metadata log.
