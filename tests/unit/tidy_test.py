@@ -97,6 +97,7 @@ SUBPACKAGES: dict[str, set[str]] = {
     "faults": set(),
     "files": set(),
     "fixtures": {"cluster", "faults"},
+    "health": set(),
     "http": set(),
     "internal_topics": set(),
     "links": set(),

@@ -1,0 +1,161 @@
+"""The brokers of a cluster, and where the replicas of its partitions are."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from pabal import errors, real_time
+from pabal.descriptions import (
+    BrokerNode,
+    ClusterDescription,
+    PartitionState,
+    QuorumDescription,
+    Reassignment,
+    TopicDescription,
+    TopicPartition,
+)
+
+if TYPE_CHECKING:
+    from pabal.admin import Admin
+
+__all__ = ["Layout", "read_layout"]
+
+_FIRST_WAIT_SECONDS = 0.4
+_CONTROLLER_WAIT_SECONDS = 1.0
+
+# Most partitions of a large cluster look alike, and few change between two readings.
+_state = lru_cache(maxsize=2**14)(PartitionState)
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The brokers and topics of a cluster at one moment.
+
+    Attributes
+    ----------
+    cluster_id : str
+        The cluster's id.
+    controller : int or None
+        Id of the active controller; None if it is unknown.
+    brokers : tuple of BrokerNode
+        By id, including fenced ones. A broker that only replica lists name is fenced and has no
+        host.
+    topics : dict of str to TopicDescription
+        By name, including internal ones.
+    moves : dict of TopicPartition to Reassignment
+        The reassignments in progress.
+    quorum : QuorumDescription or None
+        None with ZooKeeper, or if it is unknown.
+    unknown : dict of str to str
+        Why ``"quorum"`` or ``"moves"`` could not be read.
+    """
+
+    cluster_id: str
+    controller: int | None
+    brokers: tuple[BrokerNode, ...]
+    topics: dict[str, TopicDescription]
+    moves: dict[TopicPartition, Reassignment]
+    quorum: QuorumDescription | None = field(default=None, compare=False)  # It never rests.
+    unknown: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def running(self) -> list[int]:
+        """The ids of the brokers that are not fenced."""
+        return [broker.id for broker in self.brokers if not broker.is_fenced]
+
+
+def read_layout(admin: Admin, timeout: float) -> Layout:
+    """Ask any broker that answers.
+
+    Raises
+    ------
+    pabal.errors.KafkaError
+        If no broker answers within ``timeout`` seconds.
+
+    Examples
+    --------
+    >>> admin.create_topic("orders")
+    >>> layout = read_layout(admin, 5)
+    >>> layout.controller, layout.running, list(layout.topics)
+    (0, [0], ['orders'])
+    """
+    deadline = real_time.monotonic() + timeout
+
+    def left() -> float:
+        return max(deadline - real_time.monotonic(), _FIRST_WAIT_SECONDS)
+
+    cluster = _reach(admin, deadline)
+    unknown: dict[str, str] = {}
+    controller, quorum, moves = None, None, {}
+    # Brokers forward both requests to the controller, which may be away. Topics are read last, so
+    # that they are fresh even then.
+    try:
+        quorum = admin.describe_quorum(timeout=min(left() / 2, _CONTROLLER_WAIT_SECONDS))
+        controller = quorum.leader
+    except errors.UnsupportedVersionError:
+        controller = cluster.controller  # With ZooKeeper, metadata names the real one.
+    except errors.KafkaError as error:
+        unknown["quorum"] = unknown["moves"] = str(error)
+    if not unknown:
+        try:
+            limit = min(left() / 2, _CONTROLLER_WAIT_SECONDS)
+            moves = admin.list_partition_reassignments(timeout=limit)
+        except errors.KafkaError as error:
+            unknown["moves"] = str(error)
+    if unknown:
+        cluster = _reach(admin, real_time.monotonic() + left())
+    try:
+        cluster = admin.describe_cluster(fenced=True, timeout=left())
+    except (errors.UnsupportedVersionError, errors.ClusterAuthorizationFailedError):
+        pass  # The replica lists name the fenced brokers that matter.
+    topics = _topics(admin, left())
+    brokers = {broker.id: broker for broker in cluster.brokers}
+    lists = {one.replicas for topic in topics.values() for one in topic.partitions}
+    for absent in {broker for replicas in lists for broker in replicas} - brokers.keys():
+        brokers[absent] = BrokerNode(absent, "", -1, None, is_fenced=True)
+    return Layout(
+        cluster.cluster_id,
+        None if controller is None or controller < 0 else controller,
+        tuple(brokers[one] for one in sorted(brokers)),
+        topics,
+        moves,
+        quorum,
+        unknown,
+    )
+
+
+def _reach(admin: Admin, deadline: float) -> ClusterDescription:
+    """Leaves the client connected to a broker that answers.
+
+    A client stays with its broker until a request times out, so the first waits are short.
+    """
+    wait = _FIRST_WAIT_SECONDS
+    while True:
+        left = deadline - real_time.monotonic()
+        is_last = left < 2 * wait
+        began = real_time.monotonic()
+        try:
+            return admin.describe_cluster(timeout=max(left, 0.001) if is_last else wait)
+        except (errors.RequestTimedOutError, errors.BrokerNotAvailableError):
+            was_refused = real_time.monotonic() - began < wait / 4
+            if is_last or was_refused:
+                raise
+        wait *= 2
+
+
+def _topics(admin: Admin, timeout: float) -> dict[str, TopicDescription]:
+    described = {topic.name: topic for topic in admin._core.describe_topics(timeout)}
+    return {
+        name: TopicDescription(
+            name,
+            topic.id,
+            topic.internal,
+            tuple(
+                _state(index, leader, epoch, tuple(replicas), tuple(isr))
+                for index, leader, epoch, replicas, isr in topic.partitions
+            ),
+        )
+        for name, topic in sorted(described.items())
+    }
