@@ -104,6 +104,7 @@ SUBPACKAGES: dict[str, set[str]] = {
     "queues": {"internal_topics"},
     "registry": {"internal_topics"},
     "rows": {"internal_topics"},
+    "search": {"rows", "streams"},
     "streams": {"internal_topics", "rows"},
 }
 SHARED = {"http", "links"}

@@ -1,0 +1,227 @@
+"""`Search`: finds records in a topic of pabal or Apache Kafka."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Any, Literal
+
+from pabal.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
+from pabal.duration import Duration, seconds
+from pabal.real_time import monotonic, since_1970
+from pabal.records import Record
+from pabal.search.merging import Merge, Room, size_of
+from pabal.search.reader import ENDLESS, Reader, Window
+from pabal.search.report import Ending, Found, Report
+from pabal.search.sieve import Sieve
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from pabal.settings import AdminSettings
+
+__all__ = ["Search", "newest"]
+
+Order = Literal["newest", "oldest", "live"]
+Start = int | datetime | timedelta | Mapping[int, int] | None
+IsolationLevel = Literal["read_uncommitted", "read_committed"]
+
+_REPORT_INTERVAL = 0.1  # Seconds.
+_METADATA_INTERVAL = 2.0  # Seconds between two looks for new partitions and lost leaders.
+
+
+class Search:
+    """A search that yields its records while it reads."""
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str],
+        topic: str,
+        *,
+        limit: int | None = 20,
+        order: Order = "newest",
+        start: Start = None,
+        partitions: Iterable[int] | None = None,
+        isolation_level: IsolationLevel = "read_uncommitted",
+        max_bytes: int | None = 256 << 20,
+        timeout: Duration = 10.0,
+        **settings: Unpack[AdminSettings],
+    ) -> None:
+        if order not in ("newest", "oldest", "live"):
+            raise ValueError(f"order must be 'newest', 'oldest' or 'live', not {order!r}")
+        self.report = Report()
+        self._topic = topic_name(topic)
+        self._order = order
+        self._start = _checked_start(start)
+        self._chosen = None
+        if partitions is not None:
+            given = items(partitions, "partitions")
+            self._chosen = {whole(one, "a partition's number", 0, INT32) for one in given}
+        self._room = Room(
+            math.inf if limit is None else whole(limit, "limit", 1),
+            math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
+        )
+        self._sieve = Sieve()
+        patience = seconds(timeout, "timeout")
+        self._reader = Reader(
+            bootstrap_servers, self._topic, self._sieve, isolation_level, patience, settings
+        )
+        self._merge: Merge | None = None
+        self._match_count = 0
+        self._is_started = False
+        self._is_cancelled = False
+
+    def cancel(self) -> None:
+        """End the iteration. Any thread may call this."""
+        self._is_cancelled = True
+
+    def __iter__(self) -> Iterator[Record]:
+        if self._is_started:
+            raise RuntimeError("a search runs only once: create a new one")
+        self._is_started = True
+        ending: Ending = "cancelled"
+        with self._reader, closing(self._records()) as records:
+            try:
+                due = 0.0
+                for record in records:
+                    if record is not None:
+                        self._match_count += 1
+                        yield record
+                    if self._is_cancelled:
+                        return
+                    if monotonic() >= due:
+                        self._publish(None)
+                        due = monotonic() + _REPORT_INTERVAL
+                ending = "limit" if self._room.count <= 0 else "max_bytes"
+                has_more = self._merge and self._merge.rest().keys() - self._reader.problems.keys()
+                if not has_more and not (self._order == "live" and self._room.is_full()):
+                    ending = "end"
+            finally:
+                self._publish(ending)
+
+    def _records(self) -> Generator[Record | None, None, None]:
+        self._reader.connect()
+        existing = self._reader.partitions()
+        chosen = set(existing) if self._chosen is None else self._chosen
+        named = self._start.keys() if isinstance(self._start, dict) else set()
+        if missing := (chosen | named) - set(existing):
+            count = len(existing)
+            raise ValueError(f"{self._topic} has no partition {min(missing)}; it has {count}")
+        if isinstance(self._start, dict):
+            chosen = chosen & named
+        ends = self._reader.ends(chosen)
+        if self._order != "live" or self._start is not None:
+            backwards = self._order == "newest"
+            self._merge = Merge(self._reader, self._ranges(ends), self._room, backwards=backwards)
+            yield from self._merge
+        if self._order == "live" and not self._room.is_full():
+            yield from self._follow(chosen, ends, len(existing))
+
+    def _ranges(self, ends: Mapping[int, int]) -> dict[int, range]:
+        """Return the offsets to read, without the partitions that have a problem."""
+        starts = self._reader.offsets(ends, LOG_START)
+        backwards = self._order == "newest"
+        if isinstance(self._start, datetime):
+            found = self._reader.offsets(starts, timestamp(self._start) + backwards)
+            bounds = {one: ends[one] if at < 0 else at for one, at in found.items()}
+        else:
+            bounds = {one: self._first_offset(one) + backwards for one in starts}
+        return {
+            one: range(starts[one], min(bound, ends[one]))
+            if backwards
+            else range(max(bound, starts[one]), ends[one])
+            for one, bound in bounds.items()
+        }
+
+    def _first_offset(self, partition: int) -> int:
+        if isinstance(self._start, dict):
+            return self._start[partition]
+        if isinstance(self._start, int):
+            return self._start
+        return INT64 if self._order == "newest" else 0
+
+    def _follow(
+        self, chosen: set[int], ends: Mapping[int, int], partition_count: int
+    ) -> Iterator[Record | None]:
+        """Yield new matches as they arrive, also those of new partitions."""
+        reader = self._reader
+        reader.set_fetch_wait(500)
+        windows = {one: Window(one, end, ENDLESS) for one, end in ends.items()}
+        due = monotonic() + _METADATA_INTERVAL
+        while True:
+            readable = [window for one, window in windows.items() if one not in reader.problems]
+            if not readable:
+                return
+            with closing(reader.read(readable)) as polls:
+                for sifted, _ in polls:
+                    for record in (one for run in sifted for one in run.records):
+                        self._room.take(size_of(record))
+                        yield record
+                        if self._room.is_full():
+                            return
+                    yield None
+                    if monotonic() >= due:
+                        due = monotonic() + _METADATA_INTERVAL
+                        if len(reader.partitions()) > partition_count and self._chosen is None:
+                            break
+            for one in reader.partitions()[partition_count:]:
+                windows[one] = Window(one, 0, ENDLESS)
+                partition_count += 1
+
+    def _publish(self, ending: Ending | None) -> None:
+        sieve, problems = self._sieve, dict(self._reader.problems)
+        rest = self._merge.rest() if self._merge else {}
+        if self._merge and not isinstance(self._start, datetime):
+            rest = {one: self._first_offset(one) for one in problems} | rest
+        self.report = Report(
+            match_count=self._match_count,
+            read_count=sieve.read_count,
+            read_bytes=sieve.read_bytes,
+            undecoded_count=sieve.undecoded_count,
+            incomparable_count=sieve.incomparable_count,
+            fraction=self._merge.fraction() if self._merge else 0.0,
+            ending=ending,
+            rest=rest,
+            problems=problems,
+            notes=(*self._reader.notes(), *sieve.notes()),
+        )
+
+
+def _checked_start(start: Start) -> int | datetime | dict[int, int] | None:
+    if isinstance(start, timedelta):
+        start = datetime.fromtimestamp(max(0.0, since_1970() - start.total_seconds())).astimezone()
+    if isinstance(start, datetime):
+        timestamp(start, "start")
+        return start
+    if isinstance(start, Mapping):
+        return {whole(one, "a partition's number"): whole(start[one], "an offset") for one in start}
+    return None if start is None else whole(start, "start")
+
+
+def newest(
+    bootstrap_servers: str | Sequence[str],
+    topic: str,
+    count: int,
+    *,
+    partitions: Iterable[int] | None = None,
+    max_bytes: int = 32 << 20,
+    **options: Any,
+) -> Found:
+    """Return the newest records of a topic, the newest first.
+
+    It stops at ``count`` records or ``max_bytes``. Partitions that cannot be read are listed in
+    ``report.problems``. The other options are those of `Search`.
+
+    Examples
+    --------
+    >>> producer.send_many("orders", [b"tea", b"coffee", b"milk"]).result()
+    3
+    >>> [record.value for record in newest(cluster.bootstrap_servers, "orders", 2)]
+    [b'milk', b'coffee']
+    """
+    search = Search(
+        bootstrap_servers, topic, limit=count, partitions=partitions, max_bytes=max_bytes, **options
+    )
+    return Found(list(search), search.report)

@@ -1,0 +1,201 @@
+"""Reads ranges of offsets of one topic. It joins no group, commits nothing and creates no topic."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterable, Mapping, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
+from typing import Any
+
+from pabal.admin import Admin
+from pabal.arguments import INT64, LOG_END, LOG_START
+from pabal.consumer import Consumer
+from pabal.errors import KafkaError, OffsetOutOfRangeError
+from pabal.plurals import counted
+from pabal.real_time import monotonic
+from pabal.search.sieve import Sieve, Sifted
+
+ENDLESS = INT64  # The stop of a window that waits for new records.
+
+# The consumer fetches about three responses ahead in each partition, so these bound the memory.
+_PARTITIONS_AT_ONCE = 16
+_FETCH_SIZES = {"max_partition_fetch_bytes": 512 << 10, "fetch_max_bytes": 4 << 20}
+
+
+@dataclass
+class Window:
+    """The offsets from ``position`` up to ``stop`` that are still to be read in a partition."""
+
+    partition: int
+    position: int
+    stop: int
+    moved_at: float = 0.0
+
+
+_Poll = tuple[list[Sifted], list[Window]]
+
+
+class Reader(ExitStack):
+    """The clients of one search. A partition that cannot be read ends up in `problems`."""
+
+    def __init__(
+        self,
+        servers: str | Sequence[str],
+        topic: str,
+        sieve: Sieve,
+        isolation_level: str,
+        timeout: float,
+        settings: Mapping[str, Any],
+    ) -> None:
+        super().__init__()
+        self.problems: dict[int, str] = {}
+        self.log_starts: dict[int, int] = {}  # Of partitions in which retention overtook a window.
+        self._topic = topic
+        self._sieve = sieve
+        self._timeout = timeout
+        self._servers = servers
+        self._settings: dict[str, Any] = {"client_id": "pabal-search", **settings}
+        self._isolation_level = isolation_level
+        self._leaders: dict[int, int] = {}
+        self._hidden_count = 0
+
+    def connect(self) -> None:
+        """Create the clients."""
+        self._admin = self.enter_context(Admin(self._servers, **self._settings))
+        # A fetch that waits at the end of a log delays the next window on the same broker.
+        self.set_fetch_wait(2)
+
+    def set_fetch_wait(self, milliseconds: int) -> None:
+        """Continue with a consumer whose requests wait this long for new records."""
+        settings: dict[str, Any] = _FETCH_SIZES | self._settings
+        settings.update(
+            isolation_level=self._isolation_level,
+            auto_offset_reset="none",
+            allow_auto_create_topics=False,
+            fetch_max_wait_ms=milliseconds,
+        )
+        self._consumer = self.enter_context(Consumer(bootstrap_servers=self._servers, **settings))
+
+    def partitions(self) -> list[int]:
+        """Return the topic's partitions, and note their leaders."""
+        described = self._admin._core.describe_topic(self._topic, self._timeout)
+        self._leaders = {index: leader for index, leader, *_ in described.partitions}
+        return sorted(self._leaders)
+
+    def has_leader(self, partition: int) -> bool:
+        """Return whether `partitions` found a leader; if not, that is the partition's problem."""
+        if self._leaders[partition] < 0:
+            self.problems[partition] = "no leader"
+        return self._leaders[partition] >= 0
+
+    def offsets(self, partitions: Iterable[int], timestamp: int) -> dict[int, int]:
+        """Look up offsets, broker by broker, so that one that is down fails only its partitions."""
+        by_leader: dict[int, list[int]] = {}
+        for partition in partitions:
+            if partition not in self.problems and self.has_leader(partition):
+                by_leader.setdefault(self._leaders[partition], []).append(partition)
+        found: dict[int, int] = {}
+        for led in by_leader.values():
+            queries = [(self._topic, partition, timestamp) for partition in led]
+            try:
+                offsets = self._consumer._core.list_offsets(queries, self._timeout)
+                found.update(zip(led, offsets, strict=True))
+            except (KafkaError, TimeoutError) as error:
+                if isinstance(error, KafkaError) and not error.retriable:
+                    raise
+                self.problems.update(dict.fromkeys(led, str(error)))
+        return found
+
+    def ends(self, partitions: Iterable[int]) -> dict[int, int]:
+        """Look up the offsets after the last readable records."""
+        ends = self.offsets(partitions, LOG_END)
+        if self._isolation_level == "read_committed" and ends:
+            marks = self._admin._core.list_offsets(self._topic, LOG_END, self._timeout, list(ends))
+            stable = self.offsets(ends, LOG_END)  # Again, or new records would count as hidden.
+            self._hidden_count = sum(max(0, mark - stable.get(one, mark)) for one, mark in marks)
+        return ends
+
+    def read(self, windows: Iterable[Window]) -> Generator[_Poll, None, None]:
+        """Yield the matches of each poll, and the windows that it has ended.
+
+        A window ends by position, because markers and compaction leave offsets without records.
+        """
+        waiting = list(windows)[::-1]
+        at_once = len(waiting) if waiting and waiting[0].stop == ENDLESS else _PARTITIONS_AT_ONCE
+        active: dict[int, Window] = {}
+        try:
+            while waiting or active:
+                added = [waiting.pop() for _ in range(min(len(waiting), at_once - len(active)))]
+                active.update((window.partition, window) for window in added)
+                self._consumer.assign([(self._topic, partition) for partition in active])
+                for window in added:
+                    self._consumer.seek((self._topic, window.partition), window.position)
+                    window.moved_at = monotonic()
+                stops = {partition: window.stop for partition, window in active.items()}
+                ended: list[Window] = []
+                while not ended:
+                    sifted = self._poll(active, stops)
+                    ended = [
+                        window
+                        for window in active.values()
+                        if window.position >= window.stop or window.partition in self.problems
+                    ]
+                    yield sifted, ended
+                for window in ended:
+                    del active[window.partition]
+        finally:
+            self._consumer.assign([])
+
+    def _poll(self, active: Mapping[int, Window], stops: Mapping[int, int]) -> list[Sifted]:
+        # Markers move a position without ending a poll, so a window near its end polls briefly.
+        wait = 0.2 if ENDLESS in stops.values() else 0.005
+        replacement_count = self._consumer._core.replacement_count()
+        try:
+            sifted = self._sieve.poll(self._consumer, wait, stops)
+        except OffsetOutOfRangeError:
+            for window in active.values():
+                if self._consumer._core.state((self._topic, window.partition))[0] < 0:
+                    self._catch_up(window)
+            return []
+        if self._consumer._core.replacement_count() != replacement_count:
+            self.problems.update(dict.fromkeys(active, "the topic was deleted and created again"))
+            return []
+        now = monotonic()
+        for _, partition, position, _ in self._consumer._core.positions():
+            window = active[partition]
+            if position > window.position:
+                window.position, window.moved_at = min(position, window.stop), now
+            elif not sifted and window.stop != ENDLESS and now - window.moved_at > self._timeout:
+                late = f"no records arrived within {self._timeout:g} s"
+                self.problems[partition] = self._consumer._core.outages.explain(late)
+        return sifted
+
+    def _catch_up(self, window: Window) -> None:
+        """Continue a window whose position is no longer in the log."""
+        partition = window.partition
+        log_start = self.offsets([partition], LOG_START).get(partition, -1)
+        if log_start <= window.position:
+            self.problems.setdefault(partition, "the log was truncated during the search")
+            return
+        self.log_starts[partition] = log_start
+        window.position, window.moved_at = min(log_start, window.stop), monotonic()
+        self._consumer.seek((self._topic, partition), log_start)
+
+    def notes(self) -> list[str]:
+        """Return a sentence for each reason why records were not read."""
+        by_reason: dict[str, list[int]] = {}
+        for partition, reason in self.problems.items():
+            by_reason.setdefault(reason, []).append(partition)
+        notes = [f"Cannot read {_named(some)}: {reason}." for reason, some in by_reason.items()]
+        if self.log_starts:
+            notes.append(f"Records of {_named(self.log_starts)} were deleted during the search.")
+        if self._hidden_count:
+            hidden = counted(self._hidden_count, "record", commas=True)
+            notes.append(f"Open transactions hide at most {hidden} from read_committed.")
+        return notes
+
+
+def _named(partitions: Iterable[int]) -> str:
+    numbers = sorted(partitions)
+    more = f" and {len(numbers) - 8:,} more" if len(numbers) > 8 else ""
+    return f"partition{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers[:8]))}{more}"
