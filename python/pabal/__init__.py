@@ -26,6 +26,7 @@ if TYPE_CHECKING:
         queues,
         registry,
         schemas,
+        search,
         serializers,
         simulation,
         streams,
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Rack, Security, Topic
+    from pabal.console import Console
     from pabal.consumer import Consumer
     from pabal.faults import Fault
     from pabal.group import Group
@@ -51,6 +53,7 @@ __all__ = [
     "Broker",
     "Clock",
     "Cluster",
+    "Console",
     "Consumer",
     "Fault",
     "Group",
@@ -80,6 +83,7 @@ __all__ = [
     "queues",
     "registry",
     "schemas",
+    "search",
     "serializers",
     "simulation",
     "streams",
@@ -94,6 +98,7 @@ _ORIGINS = {
     "Broker": "pabal.cluster",
     "Clock": "pabal.cluster",
     "Cluster": "pabal.cluster",
+    "Console": "pabal.console",
     "Consumer": "pabal.consumer",
     "Fault": "pabal.faults",
     "Group": "pabal.group",

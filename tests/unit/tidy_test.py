@@ -87,17 +87,18 @@ BORDERS = {
 # ones in SHARED count as top-level modules.
 SUBPACKAGES: dict[str, set[str]] = {
     "balancing": set(),
-    "cluster": {"balancing", "connect", "faults", "files", "queues", "registry"},
+    "cluster": {"balancing", "connect", "console", "faults", "files", "queues", "registry"},
     "command": {
-        *("balancing", "cluster", "connect", "faults"),
+        *("balancing", "cluster", "connect", "console", "faults"),
         *("files", "internal_topics", "queues", "registry", "rows", "streams"),
     },
     "connect": {"internal_topics", "rows"},
+    "console": {"connect", "explore", "health", "search", "streams"},
     "explore": set(),
     "faults": set(),
     "files": set(),
     "fixtures": {"cluster", "faults"},
-    "health": set(),
+    "health": {"balancing", "files"},
     "http": set(),
     "internal_topics": set(),
     "links": set(),

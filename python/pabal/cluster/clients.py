@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
     from pabal.admin import Admin
     from pabal.connect.worker import Worker
+    from pabal.console import Console
     from pabal.consumer import Consumer
     from pabal.producer import Producer
     from pabal.queues import Queue
@@ -147,6 +148,21 @@ class ClusterClients(ClusterLogins):
         registry = Registry(**self._arguments(user, options))
         self._services.append(registry.close)
         return registry
+
+    def console(self, *, user: str | None = None, **options: Any) -> Console:
+        """A `pabal.Console` with these options and buttons for faults. It ends with the cluster.
+
+        Examples
+        --------
+        >>> cluster.console()
+        <pabal.Console at http://127.0.0.1:...>
+        """
+        from pabal.console import Console
+
+        self._check_open()
+        console = Console(**self._arguments(user, {"cluster": self, **options}))
+        self._services.append(console.close)
+        return console
 
     def _close_services(self, keep: Container[object] = ()) -> None:
         """End workers, registries and stream programs, the latest first, even if one fails."""

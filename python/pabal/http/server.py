@@ -59,10 +59,14 @@ class HttpError(PabalError):
 
 @dataclass(frozen=True)
 class Request:
-    """The query and body of a request. Its methods raise `HttpError` for malformed input."""
+    """The query, body and headers of a request. Its methods raise `HttpError` for malformed input.
+
+    The names of the headers are in lower case.
+    """
 
     query: Mapping[str, list[str]]
     body: bytes
+    headers: Mapping[str, str] = field(default_factory=dict)
 
     def parameter(self, name: str, default: str = "") -> str:
         """Return a parameter of the query."""
@@ -136,6 +140,8 @@ class HttpServer:
         Checked `HttpSettings`.
     is_public : bool
         The routes are meant for everyone, so a port without a login gets no warning.
+    start_page : str, optional
+        The path that links on other sites may lead to. It must reveal and change nothing.
     content_type : str
         The type of responses that do not name another.
 
@@ -155,6 +161,7 @@ class HttpServer:
         allowed_hosts: Iterable[str] = (),
         settings: Mapping[str, Any] | None = None,
         is_public: bool = False,
+        start_page: str | None = None,
         content_type: str = "application/json",
     ) -> None:
         settings = settings or {}
@@ -164,6 +171,7 @@ class HttpServer:
             names = [ANY_HOST]  # A rebinding page has neither the login nor the certificate's name.
         self._names = {text(name, "a host").lower() for name in ("localhost", host, *names)}
         self._routes = list(routes)
+        self._start_page = start_page
         self._content_type = content_type
         self._listener = _listen(host, whole(port, "port", 0, 65535))
         self.port: int = self._listener.getsockname()[1]
@@ -260,7 +268,7 @@ class HttpServer:
             raise
         return secured
 
-    def _dispatch(self, method: str, target: str, body: bytes) -> Response:
+    def _dispatch(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Response:
         path, _, query = target.partition("?")
         try:
             segments = [unquote(segment, errors="strict") for segment in _segments(path)]
@@ -271,7 +279,7 @@ class HttpServer:
             if (arguments := route.match(segments)) is None:
                 continue
             if route.method == method:
-                result = route.handler(Request(parse_qs(query), body), **arguments)
+                result = route.handler(Request(parse_qs(query), body, headers), **arguments)
                 return result if isinstance(result, Response) else Response(result)
             methods.append(route.method)
         # These start with the words of Java's servers, which some clients look for.
@@ -306,8 +314,9 @@ class _Connection(BaseHTTPRequestHandler):
             _discard_input(self.connection)
             return
         method = "GET" if self.command == "HEAD" else self.command
+        headers = {name.lower(): value for name, value in self.headers.items()}
         try:
-            response = self._owner._dispatch(method, self.path, body)
+            response = self._owner._dispatch(method, self.path, body, headers)
         except HttpError as error:
             response = _refusal(error)
         except Exception:
@@ -326,6 +335,8 @@ class _Connection(BaseHTTPRequestHandler):
             raise HttpError(
                 403, f"unknown host name {name!r}: use an IP address, or add it to allowed hosts"
             )
+        if (self.command, self.path) == ("GET", self._owner._start_page):
+            return
         own_origin = f"{self._owner._scheme}://{host}"
         origin = self.headers.get("Origin", own_origin).lower()
         site = self.headers.get("Sec-Fetch-Site", "none")

@@ -1,0 +1,17 @@
+"""The table of everything that a page can make the console do."""
+
+from pabal.console.actions import faults
+from pabal.console.actions.action import Action
+
+__all__ = ["ACTIONS"]
+
+_MODULES = [
+    faults,
+]
+
+ACTIONS = {
+    value.name: value
+    for module in _MODULES
+    for value in vars(module).values()
+    if isinstance(value, Action)
+}

@@ -1,0 +1,127 @@
+"""The faults of a cluster in the console's own process."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from pabal.console.actions.action import Action, Outcome, action
+from pabal.console.clicks import Clicks
+from pabal.console.source import Source
+
+if TYPE_CHECKING:
+    from pabal.console.local_cluster import LocalCluster
+
+__all__ = [
+    "add_broker",
+    "advance_clock",
+    "cut",
+    "delay",
+    "forget_clicks",
+    "heal",
+    "kill",
+    "pause",
+    "resume_broker",
+    "start",
+    "stop",
+]
+
+
+@contextmanager
+def _clicked(source: Source, what: Action, **arguments: object) -> Iterator[LocalCluster]:
+    assert source.cluster is not None
+    with source.kept(Clicks).recording(what.python(arguments)):
+        yield source.cluster
+
+
+@action("cluster.broker({broker}).kill()", is_fault=True)
+def kill(source: Source, broker: int) -> str:
+    """End a broker as SIGKILL does."""
+    with _clicked(source, kill, broker=broker) as cluster:
+        cluster.broker(broker).kill()
+    return f"Killed broker {broker}."
+
+
+@action("cluster.broker({broker}).stop()", is_fault=True)
+def stop(source: Source, broker: int) -> str:
+    """Shut a broker down cleanly."""
+    with _clicked(source, stop, broker=broker) as cluster:
+        cluster.broker(broker).stop()
+    return f"Stopped broker {broker}."
+
+
+@action("cluster.broker({broker}).start()", is_fault=True)
+def start(source: Source, broker: int) -> str:
+    """Start a broker again."""
+    with _clicked(source, start, broker=broker) as cluster:
+        cluster.broker(broker).start()
+    return f"Started broker {broker}."
+
+
+@action("cluster.broker({broker}).pause()", is_fault=True)
+def pause(source: Source, broker: int) -> str:
+    """Suspend a broker as SIGSTOP does."""
+    with _clicked(source, pause, broker=broker) as cluster:
+        cluster.broker(broker).pause()
+    return f"Paused broker {broker}. The others notice that when its session ends."
+
+
+@action("cluster.broker({broker}).resume()", is_fault=True)
+def resume_broker(source: Source, broker: int) -> str:
+    """Let a paused broker continue."""
+    with _clicked(source, resume_broker, broker=broker) as cluster:
+        cluster.broker(broker).resume()
+    return f"Resumed broker {broker}."
+
+
+@action("cluster.partition([{broker}], {others})", is_fault=True)
+def cut(source: Source, broker: int) -> Outcome:
+    """Cut the network between a broker and all others."""
+    assert source.cluster is not None
+    others = [one.id for one in source.cluster.brokers if one.id != broker]
+    with _clicked(source, cut, broker=broker, others=others) as cluster:
+        cluster.partition([broker], others)
+        source.kept(Clicks).cut_off.add(broker)
+    python = cut.python({"broker": broker, "others": others})
+    return Outcome(f"Cut broker {broker} off from the others. Clients still reach it.", python)
+
+
+@action("cluster.delay({seconds})", is_fault=True)
+def delay(source: Source, seconds: float) -> str:
+    """Delay the traffic between all brokers."""
+    with _clicked(source, delay, seconds=seconds) as cluster:
+        cluster.delay(seconds)
+    return f"Traffic between brokers now takes {seconds:g} s longer."
+
+
+@action("cluster.heal()", is_fault=True)
+def heal(source: Source) -> str:
+    """End all cuts, delays and faults of requests."""
+    with _clicked(source, heal) as cluster:
+        cluster.heal()
+        source.kept(Clicks).cut_off.clear()
+    return "Ended all cuts and delays."
+
+
+@action("cluster.clock.advance(minutes={minutes})", is_fault=True)
+def advance_clock(source: Source, minutes: float) -> str:
+    """Move the brokers' clock forward."""
+    with _clicked(source, advance_clock, minutes=minutes) as cluster:
+        cluster.clock.advance(minutes=minutes)
+    return f"The brokers' clock has jumped by {minutes:g} min."
+
+
+@action("cluster.add_broker(rack={rack})", is_fault=True)
+def add_broker(source: Source, rack: str | None = None) -> str:
+    """Start another broker."""
+    with _clicked(source, add_broker, rack=rack) as cluster:
+        added = cluster.add_broker(rack=rack)
+    return f"Added broker {added.id}. cluster.balance() gives it replicas."
+
+
+@action("", is_fault=True)
+def forget_clicks(source: Source) -> str:
+    """Begin a new test."""
+    source.kept(Clicks).forget()
+    return "The test begins anew with the next click."

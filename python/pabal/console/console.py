@@ -1,0 +1,110 @@
+"""The console as an object."""
+
+from __future__ import annotations
+
+import atexit
+import webbrowser
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from pabal import ending
+from pabal.arguments import Connected, flag, text
+from pabal.console.server import Server
+from pabal.console.site import Site
+from pabal.console.source import Source
+from pabal.registry_client import RegistryClient
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+    from pabal.console.local_cluster import LocalCluster
+    from pabal.settings import AdminSettings
+
+__all__ = ["Console"]
+
+
+class Console(Connected):
+    """Shows a cluster of pabal or Apache Kafka in a browser or a notebook, until it is closed.
+
+    Parameters
+    ----------
+    bootstrap_servers : str or list of str
+        Addresses of brokers, as ``host:port``.
+    read_only : bool
+        Refuse everything that would change the cluster.
+    registry : str or pabal.registry_client.RegistryClient, optional
+        The schema registry, for its subjects and to decode records.
+    host, port : str, int
+        Where the console listens; port 0 picks a free one.
+    cluster : Cluster, optional
+        The brokers, if they belong to this process. The console then has buttons for faults.
+    **config
+        The settings of `Admin`. The console has the rights of this user.
+
+    Examples
+    --------
+    >>> with pabal.Console(cluster.bootstrap_servers, read_only=True) as console:
+    ...     console.url
+    'http://127.0.0.1:.../#token=...'
+    """
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        *,
+        read_only: bool = False,
+        registry: str | RegistryClient | None = None,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        cluster: LocalCluster | None = None,
+        **config: Unpack[AdminSettings],
+    ) -> None:
+        if registry is not None and not isinstance(registry, RegistryClient):
+            registry = RegistryClient(text(registry, "registry"), timeout=5)
+        source = Source(
+            {"bootstrap_servers": bootstrap_servers, **config},
+            cluster=cluster,
+            registry=registry,
+            read_only=flag(read_only, "read_only"),
+        )
+        self._site = Site(source)
+        try:
+            self._server = Server(self._site, text(host, "host"), port)
+        except BaseException:
+            self._site.close()
+            raise
+        _open_consoles.add(self)
+
+    @property
+    def url(self) -> str:
+        """The address for a browser. It contains the token, which is all that a viewer needs."""
+        return self._server.url
+
+    def open(self) -> bool:
+        """Show the console in the default browser, and return whether there is one."""
+        return webbrowser.open(self._server.url_for_one_use())
+
+    def close(self) -> None:
+        """Stop serving, and close the connections. Closing again has no effect."""
+        _open_consoles.discard(self)
+        self._site.close()
+        self._server.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<pabal.Console at {self._server.origin}>"
+
+
+_open_consoles: set[Console] = set()
+
+
+@atexit.register
+def _close_open_consoles() -> None:
+    ending.begin()
+    for console in list(_open_consoles):
+        console.close()

@@ -1,0 +1,85 @@
+"""The buttons and panels for faults, if the cluster belongs to the console's process."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pabal.console import subjects
+from pabal.console.actions import faults
+from pabal.console.clicks import Clicks
+from pabal.console.markup.elements import Child, tag
+from pabal.console.markup.forms import button, choice, copy_button, field, folded, form
+from pabal.console.markup.parts import badge, empty
+from pabal.console.visit import Visit
+
+__all__ = ["broker_buttons", "fault_panels", "outages"]
+
+
+def outages(visit: Visit) -> dict[int, str]:
+    """Return the brokers that this process knows to be out, sooner than the cluster can."""
+    cluster = visit.source.cluster
+    return {
+        broker.id: "paused" if broker.is_paused else "down"
+        for broker in (cluster.brokers if cluster else ())
+        if broker.is_paused or not broker.is_running
+    }
+
+
+def broker_buttons(visit: Visit, broker: int) -> Child:
+    """Return what can be done to a broker in its present state."""
+    cluster = visit.source.cluster
+    if cluster is None or not faults.kill.is_allowed(visit.source):
+        return None
+    actions = {
+        None: {"Kill": faults.kill, "Stop": faults.stop, "Pause": faults.pause},
+        "paused": {"Resume": faults.resume_broker, "Kill": faults.kill},
+        "down": {"Start": faults.start},
+    }[outages(visit).get(broker)]
+    if "Pause" in actions and len(cluster.brokers) > 1:
+        actions["Cut"] = faults.cut
+    buttons = (button(visit, label, action, broker=broker) for label, action in actions.items())
+    return tag("div", buttons, class_="controls", role="group", aria_label=f"Broker {broker}")
+
+
+def fault_panels(visit: Visit) -> Child:
+    """Return the faults of the whole cluster, and the test that the clicks have written."""
+    if not faults.kill.is_allowed(visit.source):
+        return None
+    return [
+        visit.panel("Faults", lambda: _faults(visit), kind="half"),
+        visit.panel("Your clicks as a test", lambda: _test(visit), kind="half"),
+    ]
+
+
+def _faults(visit: Visit) -> Child:
+    cluster = visit.source.cluster
+    assert cluster is not None
+    active = [badge("warn", str(fault)) for fault in cluster.faults()]
+    racks = {name: name for name in cluster.racks}
+    number: dict[str, Any] = {"type": "number", "min": 0, "step": "any", "required": True}
+    return [
+        tag("div", button(visit, "Heal", faults.heal), active, class_="row")
+        if active
+        else empty("The network is whole."),
+        folded(
+            "Delay the network",
+            form(visit, "Delay", faults.delay, field("Seconds", "seconds", 0.2, **number)),
+        ),
+        folded(
+            "Advance the clock",
+            form(visit, "Advance", faults.advance_clock, field("Minutes", "minutes", 60, **number)),
+        ),
+        folded(
+            "Add a broker",
+            form(visit, "Add", faults.add_broker, choice("Rack", "rack", racks) if racks else None),
+        ),
+    ]
+
+
+def _test(visit: Visit) -> Child:
+    seen = visit.peek(subjects.layout)
+    test = visit.source.kept(Clicks).test(None if seen.error else seen.value)
+    if not test:
+        return empty("Kill, pause or cut a broker. A pytest function that does it appears here.")
+    buttons = copy_button("Copy as test", test), button(visit, "Begin anew", faults.forget_clicks)
+    return [tag("div", buttons, class_="row"), tag("pre", test, class_="test", tabindex=0)]

@@ -1,0 +1,116 @@
+"""Serves a site to browsers that have its token.
+
+The token is sent as a header, never as a cookie, which other ports of the host would receive too.
+"""
+
+from __future__ import annotations
+
+import hmac
+import logging
+import secrets
+from collections.abc import Callable
+from typing import Any
+
+from pabal.console.assets import static_file, style_sheet
+from pabal.console.site import Site
+from pabal.http.server import (
+    ANY_HOST,
+    HttpError,
+    HttpServer,
+    Request,
+    Response,
+    Route,
+    is_loopback,
+)
+
+__all__ = ["Server"]
+
+_HEADERS = {
+    "Content-Security-Policy": (
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+        "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    ),
+    "Cache-Control": "no-store",
+    "Referrer-Policy": "no-referrer",
+}
+
+_log = logging.getLogger("pabal.console")
+
+
+class Server:
+    """The console's HTTP port. Its files are open to all; they hold nothing of the cluster."""
+
+    def __init__(self, site: Site, host: str, port: int) -> None:
+        self._site = site
+        self._token = secrets.token_urlsafe(24)
+        self._codes: set[str] = set()
+        files = {
+            "/": (static_file("index.html"), "text/html"),
+            "/browser.js": (static_file("browser.js"), "text/javascript"),
+            "/page.js": (static_file("page.js"), "text/javascript"),
+            "/icon.svg": (static_file("icon.svg"), "image/svg+xml"),
+            "/style.css": (style_sheet(), "text/css"),
+        }
+        routes = [
+            *(Route("GET", path, _file(*content)) for path, content in files.items()),
+            Route("POST", "/token", self._redeem),
+            Route("POST", "/page", self._page),
+            Route("POST", "/action", self._action),
+        ]
+        names = [] if is_loopback(host) else [ANY_HOST]  # A rebinding page lacks the token.
+        self._http = HttpServer(
+            routes, host=host, port=port, allowed_hosts=names, is_public=True, start_page="/"
+        )
+        self.origin = self._http.url
+        self.url = f"{self.origin}/#token={self._token}"
+        if names:
+            _log.warning(
+                "%s has no TLS, so its token and records cross the network unencrypted; "
+                "prefer an SSH tunnel to the loopback address",
+                self.origin,
+            )
+
+    def url_for_one_use(self) -> str:
+        """Return an address that may stand in a command line, which other users can read."""
+        code = secrets.token_urlsafe(24)
+        self._codes.add(code)
+        return f"{self.origin}/#code={code}"
+
+    def close(self) -> None:
+        """Stop listening."""
+        self._http.close()
+
+    def _redeem(self, request: Request) -> dict[str, str]:
+        try:
+            self._codes.remove(_text(request.json(), "code"))
+        except KeyError:
+            raise HttpError(403, "this address was for one use; open the console's url") from None
+        return {"token": self._token}
+
+    def _page(self, request: Request) -> dict[str, Any]:
+        message = self._admitted(request)
+        return self._site.page_message(_text(message, "address"), _text(message, "version"))
+
+    def _action(self, request: Request) -> dict[str, Any]:
+        message = self._admitted(request)
+        fields = message.get("fields")
+        if not isinstance(fields, dict):
+            raise HttpError(400, "fields must be a JSON object")
+        return self._site.act(_text(message, "name"), {key: _text(fields, key) for key in fields})
+
+    def _admitted(self, request: Request) -> dict[str, Any]:
+        given = request.headers.get("authorization", "").encode(errors="replace")
+        if not hmac.compare_digest(given, f"Bearer {self._token}".encode()):
+            raise HttpError(403, "open the whole address that the console printed, with its token")
+        return request.json()
+
+
+def _file(text: str, content_type: str) -> Callable[[Request], Response]:
+    headers = {"Content-Type": f"{content_type}; charset=utf-8", **_HEADERS}
+    return lambda _: Response(text.encode(), headers=headers)
+
+
+def _text(message: dict[str, Any], name: str) -> str:
+    if not isinstance(value := message.get(name), str):
+        raise HttpError(400, f"{name} must be a string")
+    return value

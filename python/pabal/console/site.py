@@ -1,0 +1,112 @@
+"""Answers the two questions of the script: what a page looks like, and what an action did.
+
+The server and the notebook's widget only carry these messages.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import logging
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from pabal.console.actions import ACTIONS
+from pabal.console.actions.action import Outcome
+from pabal.console.markup.elements import Element, html_of, tag
+from pabal.console.markup.parts import empty, link
+from pabal.console.pages import ROUTES
+from pabal.console.pages.frame import Page, framed
+from pabal.console.source import Source
+from pabal.console.visit import Visit, address
+from pabal.console.watch import EXPECTED, Watch
+from pabal.http.server import Route
+
+__all__ = ["Rendered", "Site"]
+
+_PATIENCE = 0.15  # A first reading that is this quick spares the viewer an empty panel.
+_QUICK_INTERVAL = 0.1
+
+_log = logging.getLogger("pabal.console")
+
+
+class Rendered(NamedTuple):
+    """A page at one moment."""
+
+    title: str
+    tree: Element
+    is_complete: bool
+    interval: float  # Seconds until it is worth rendering again.
+
+
+class Site:
+    """The pages and actions of one console."""
+
+    def __init__(self, source: Source) -> None:
+        self.source = source
+        self._watch = Watch(source)
+        self._routes = [Route("GET", path, page) for path, page in ROUTES.items()]
+
+    def render(self, place: str, patience: float = _PATIENCE) -> Rendered:
+        """Return the page at an address, from the last readings."""
+        visit = Visit(place, self.source, self._watch, patience)
+        page = self._page(visit)
+        is_quick = self._watch.is_hurried or not visit.is_complete
+        interval = _QUICK_INTERVAL if is_quick else visit.interval
+        return Rendered(page.title, framed(visit, page), visit.is_complete, interval)
+
+    def page_message(self, place: str, known_version: str) -> dict[str, Any]:
+        """Return a page for the script, without its HTML if the script has that."""
+        title, tree, _, interval = self.render(place)
+        html = html_of(tree)
+        version = hashlib.blake2b(html.encode(errors="replace"), digest_size=12).hexdigest()
+        message = {"title": title, "version": version, "interval": interval}
+        return message if version == known_version else {**message, "html": html}
+
+    def act(self, name: str, texts: Mapping[str, str]) -> dict[str, Any]:
+        """Run an action with the fields of a form, and return its outcome for the script."""
+        try:
+            outcome = self._run(name, texts)
+        except Exception as error:
+            if not isinstance(error, (*EXPECTED, RuntimeError)):
+                _log.exception("the action %r has failed", name)
+            text = str(error) or type(error).__name__
+            return {"ok": False, "html": html_of(tag("div", tag("p", text), class_="bad"))}
+        shown = tag("p", outcome.message), outcome.python and tag("code", outcome.python)
+        message = {"ok": True, "html": html_of(tag("div", shown, class_="good")), "go": outcome.go}
+        if outcome.file:
+            file_name, content = outcome.file
+            return {**message, "file": file_name, "base64": base64.b64encode(content).decode()}
+        return message
+
+    def close(self) -> None:
+        """Stop reading, and close the clients."""
+        self._watch.close()
+
+    def _page(self, visit: Visit) -> Page:
+        for route in self._routes:
+            if (arguments := route.match(visit.segments)) is not None:
+                page = route.handler(visit, **arguments)
+                assert isinstance(page, Page)
+                return page
+        way_out = empty("There is no such page. ", link("Go to the overview.", address()))
+        return Page("Not found", [visit.panel("", lambda: way_out)])
+
+    def _run(self, name: str, texts: Mapping[str, str]) -> Outcome:
+        if (action := ACTIONS.get(name)) is None:
+            raise ValueError(f"there is no action {name!r}")
+        if not action.is_allowed(self.source):
+            raise PermissionError(
+                "this console is read-only"
+                if self.source.read_only
+                else "faults need a cluster in the console's own process"
+            )
+        arguments = action.arguments(texts)
+        try:
+            result = action.run(self.source, **arguments)
+        finally:
+            if action.writes:
+                self._watch.hurry()
+        outcome = Outcome(result) if isinstance(result, str) else result
+        python = action.python(arguments) if outcome.python is None else outcome.python
+        return Outcome(outcome.message, python, outcome.go, outcome.file)

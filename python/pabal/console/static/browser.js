@@ -1,0 +1,74 @@
+// The console in a browser's tab. It polls, because a held connection for each tab would use up
+// the six that a browser allows, and it rests while the tab is hidden.
+
+import { View } from "./page.js";
+
+const TOKEN = "pabal-token";
+const RETRY_SECONDS = 2;
+
+let shown = { address: "", version: "" };
+let turn = 0; // Counts the refreshes, so that an answer that was overtaken is ignored.
+let timer = 0;
+
+/**
+ * @param {string} path
+ * @param {object} message
+ */
+async function post(path, message) {
+  const headers = { Authorization: `Bearer ${localStorage.getItem(TOKEN)}` };
+  const response = await fetch(path, { method: "POST", headers, body: JSON.stringify(message) })
+    .catch(() => Promise.reject(new Error("the console does not answer; is it still running?")));
+  const answer = await response.json();
+  if (!response.ok) throw new Error(answer.message);
+  return answer;
+}
+
+/** Moves a token from the address to the origin's storage, where the history does not have it. */
+async function logIn() {
+  const [, kind, secret] = /^#(token|code)=([\w-]+)$/.exec(location.hash) ?? [];
+  if (!kind) return;
+  history.replaceState(null, "", "#/");
+  const token = kind === "token" ? secret : (await post("token", { code: secret })).token;
+  localStorage.setItem(TOKEN, token);
+}
+
+async function refresh() {
+  clearTimeout(timer);
+  const mine = ++turn;
+  let interval = RETRY_SECONDS;
+  try {
+    await logIn();
+    const address = location.hash || "#/";
+    const version = address === shown.address ? shown.version : "";
+    const page = await post("page", { address, version });
+    if (mine !== turn) return;
+    if (page.html) view.show(address, page.html);
+    view.warn("");
+    document.title = `${page.title} · pabal`;
+    shown = { address, version: page.version };
+    interval = page.interval;
+  } catch (error) {
+    if (mine !== turn) return;
+    view.warn(`Not live: ${error instanceof Error ? error.message : error}`);
+  }
+  if (!document.hidden) timer = setTimeout(refresh, 1000 * interval);
+}
+
+const view = new View(document.body, {
+  go(address, replace) {
+    if (replace) history.replaceState(null, "", address);
+    else if (address !== location.hash) history.pushState(null, "", address);
+    refresh();
+  },
+  async act(name, fields) {
+    try {
+      return await post("action", { name, fields });
+    } finally {
+      refresh();
+    }
+  },
+});
+
+addEventListener("hashchange", refresh);
+document.addEventListener("visibilitychange", () => document.hidden || refresh());
+refresh();

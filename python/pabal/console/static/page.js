@@ -1,0 +1,221 @@
+// Shows the HTML that Python renders, and reports what the viewer does. It knows no page, and
+// never parses a record. `browser.js` and `widget.js` carry its messages.
+
+/**
+ * @typedef {{ok: boolean, html: string, go?: string, file?: string, base64?: string}} Outcome
+ * @typedef {object} Carrier
+ * @property {(address: string, replace: boolean) => void} go Asks for another page.
+ * @property {(name: string, fields: Record<string, string>) => Promise<Outcome>} act
+ */
+
+const OUTCOME_MS = 8000;
+const TYPING_MS = 200;
+
+/** @param {string} html */
+function parsed(html) {
+  const template = document.createElement("template");
+  template.innerHTML = html;
+  return /** @type {Element} */ (template.content.firstElementChild);
+}
+
+/** What makes a node the same one in the next rendering. @param {Node} node */
+function identity(node) {
+  if (!(node instanceof Element)) return node.nodeName;
+  const names = ["data-key", "data-action", "data-arguments", "name"];
+  return JSON.stringify([node.nodeName, ...names.map((name) => node.getAttribute(name))]);
+}
+
+/**
+ * Changes a node in place, so that focus, selection, typed text and scrolling stay.
+ * @param {Node} old
+ * @param {Node} fresh
+ */
+function patch(old, fresh) {
+  if (old.isEqualNode(fresh)) return;
+  if (!(old instanceof Element && fresh instanceof Element)) {
+    old.nodeValue = fresh.nodeValue;
+    return;
+  }
+  for (const name of old.getAttributeNames()) {
+    const isViewers = name === "open" || name === "aria-busy";
+    if (!isViewers && !fresh.hasAttribute(name)) old.removeAttribute(name);
+  }
+  for (const { name, value } of fresh.attributes) {
+    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  }
+  /** @type {Map<string, ChildNode[]>} */
+  const spare = new Map();
+  for (const child of [...old.childNodes].reverse()) {
+    const alike = spare.get(identity(child)) ?? [];
+    alike.push(child);
+    spare.set(identity(child), alike);
+  }
+  const children = [...fresh.childNodes].map((child) => {
+    const kept = spare.get(identity(child))?.pop();
+    if (kept) patch(kept, child);
+    return kept ?? child;
+  });
+  for (const child of [...spare.values()].flat()) child.remove();
+  let next = old.firstChild;
+  for (const child of children) {
+    if (child === next) next = child.nextSibling;
+    else old.insertBefore(child, next);
+  }
+}
+
+/** @param {HTMLFormElement} form */
+function fieldsOf(form) {
+  return Object.fromEntries([...new FormData(form)].map(([name, text]) => [name, String(text)]));
+}
+
+/** @param {HTMLFormElement} form */
+function addressOf(form) {
+  const [path, query] = (form.dataset.go ?? "").split("?");
+  const parameters = new URLSearchParams(query);
+  for (const [name, text] of Object.entries(fieldsOf(form))) {
+    if (text) parameters.set(name, text);
+    else parameters.delete(name);
+  }
+  return parameters.size ? `${path}?${parameters}` : path;
+}
+
+/**
+ * @param {string} name
+ * @param {string} base64
+ */
+function download(name, base64) {
+  const bytes = Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }));
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), OUTCOME_MS);
+}
+
+export class View {
+  #page = document.createElement("div");
+  #trouble = parsed('<p class="trouble" role="alert"></p>');
+  #outcome = parsed('<div class="outcome" role="status"></div>');
+  #address = "";
+  #outcomeTimer = 0;
+  #typingTimer = 0;
+  #carrier;
+
+  /**
+   * @param {HTMLElement} root
+   * @param {Carrier} carrier
+   */
+  constructor(root, carrier) {
+    this.#carrier = carrier;
+    root.replaceChildren(this.#trouble, this.#page, this.#outcome);
+    root.addEventListener("click", (event) => this.#clicked(event));
+    root.addEventListener("submit", (event) => this.#submitted(event));
+    root.addEventListener("input", (event) => this.#typed(event));
+    root.addEventListener("keydown", (event) => {
+      if (event.key === "Escape") this.#outcome.replaceChildren();
+    });
+  }
+
+  /**
+   * @param {string} address
+   * @param {string} html
+   */
+  show(address, html) {
+    const [before, old] = [this.#address, this.#page.firstChild];
+    this.#address = address;
+    if (!old || before.split("?")[0] !== address.split("?")[0]) {
+      const hadFocus = this.#page.contains(document.activeElement);
+      this.#page.replaceChildren(parsed(html));
+      if (hadFocus) this.#page.querySelector("h1")?.focus();
+      return;
+    }
+    patch(old, parsed(html));
+    if (before === address) return;
+    for (const form of this.#page.querySelectorAll("form")) {
+      const isInUse = "live" in form.dataset && form.contains(document.activeElement);
+      if (form.dataset.go && !isInUse) form.reset();
+    }
+  }
+
+  /** Says why the page is not live; an empty text when it is again. @param {string} text */
+  warn(text) {
+    if (this.#trouble.textContent !== text) this.#trouble.textContent = text;
+  }
+
+  /** @param {MouseEvent} event */
+  #clicked(event) {
+    const target = /** @type {Element} */ (event.target);
+    const address = target.closest('a[href^="#/"]')?.getAttribute("href");
+    if (address && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
+      event.preventDefault();
+      this.#carrier.go(address, false);
+    }
+    const text = target.closest("[data-copy]")?.getAttribute("data-copy");
+    if (text) this.#copy(JSON.parse(text));
+  }
+
+  /** @param {string} text */
+  async #copy(text) {
+    try {
+      await navigator.clipboard.writeText(text);
+      this.#say(true, "Copied.");
+    } catch {
+      this.#say(false, "The browser does not allow copying here; select the text instead.");
+    }
+  }
+
+  /** @param {Event} event */
+  #typed(event) {
+    const form = /** @type {HTMLInputElement} */ (event.target).form;
+    if (!form || !("live" in form.dataset)) return;
+    clearTimeout(this.#typingTimer);
+    const go = () => form.isConnected && this.#carrier.go(addressOf(form), true);
+    this.#typingTimer = setTimeout(go, TYPING_MS);
+  }
+
+  /** @param {SubmitEvent} event */
+  async #submitted(event) {
+    event.preventDefault();
+    const form = /** @type {HTMLFormElement} */ (event.target);
+    const name = form.dataset.action;
+    if (!name) return this.#carrier.go(addressOf(form), false);
+    if (form.ariaBusy) return;
+    form.ariaBusy = "true";
+    try {
+      const given = JSON.parse(form.dataset.arguments ?? "{}");
+      const outcome = await this.#carrier.act(name, { ...fieldsOf(form), ...given });
+      this.#tell(outcome.ok, parsed(outcome.html));
+      if (outcome.file) download(outcome.file, outcome.base64 ?? "");
+      if (outcome.go) this.#carrier.go(outcome.go, false);
+    } catch (error) {
+      this.#say(false, error instanceof Error ? error.message : String(error));
+    } finally {
+      form.ariaBusy = null;
+    }
+  }
+
+  /**
+   * @param {boolean} isGood
+   * @param {string} text
+   */
+  #say(isGood, text) {
+    const box = parsed(`<div class="${isGood ? "good" : "bad"}"></div>`);
+    box.appendChild(document.createElement("p")).textContent = text;
+    this.#tell(isGood, box);
+  }
+
+  /**
+   * Good news fades; an error stays until it is closed.
+   * @param {boolean} isGood
+   * @param {Element} box
+   */
+  #tell(isGood, box) {
+    const clear = () => this.#outcome.replaceChildren();
+    const close = parsed('<button type="button" aria-label="Close">×</button>');
+    close.addEventListener("click", clear);
+    box.append(close);
+    this.#outcome.replaceChildren(box);
+    clearTimeout(this.#outcomeTimer);
+    if (isGood) this.#outcomeTimer = setTimeout(clear, OUTCOME_MS);
+  }
+}

@@ -1,0 +1,201 @@
+"""Reads the cluster in the background, so that no page waits for a broker.
+
+Each subject has a thread for as long as a page shows it. A console without a viewer is idle.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Generator, Hashable
+from contextlib import closing
+from dataclasses import dataclass, replace
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+
+from pabal import errors, real_time
+from pabal.console.source import TIMEOUT, Source
+
+__all__ = ["EXPECTED", "Reading", "Seen", "Subject", "Watch", "progressive", "subject"]
+
+P = ParamSpec("P")
+Q = ParamSpec("Q")
+T = TypeVar("T")
+U = TypeVar("U")
+
+# Errors that say what is wrong with the cluster or the input. Any other is a bug.
+EXPECTED = (errors.PabalError, OSError, ValueError, ImportError)
+
+_UNWATCHED_SECONDS = 4.0
+_HURRY_SECONDS = 2.0
+_HURRIED_INTERVAL = 0.1
+_REST_PER_WORK = 20  # A subject takes at most a twentieth of a core.
+_MOST_SUBJECTS = 64
+_OUTAGES = (errors.RequestTimedOutError, errors.NetworkError, OSError)
+
+_log = logging.getLogger("pabal.console")
+
+
+@dataclass(frozen=True)
+class Subject(Generic[P, T]):
+    """Something that pages show, and how often it is read; only once if ``every`` is None."""
+
+    read: Callable[..., Generator[T, None, None]]
+    every: float | None
+
+
+def subject(
+    *, every: float | None
+) -> Callable[[Callable[Concatenate[Reading, P], T]], Subject[P, T]]:
+    """Make a subject of a function that returns an immutable value."""
+
+    def decorate(read: Callable[Concatenate[Reading, P], T]) -> Subject[P, T]:
+        def once(
+            reading: Reading, /, *args: P.args, **kwargs: P.kwargs
+        ) -> Generator[T, None, None]:
+            yield read(reading, *args, **kwargs)
+
+        return Subject(once, every)
+
+    return decorate
+
+
+def progressive(
+    read: Callable[Concatenate[Reading, P], Generator[T, None, None]],
+) -> Subject[P, T]:
+    """Make a subject of a generator of results so far, which is closed when its page is."""
+    return Subject(read, None)
+
+
+@dataclass(frozen=True)
+class Seen(Generic[T]):
+    """The last reading of a subject. A value outlasts an outage, but no other error."""
+
+    value: T | None = None
+    read_at: float | None = None  # By `real_time.monotonic`; None without a value.
+    error: Exception | None = None
+    is_overdue: bool = False  # The next reading should have ended by now.
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether the first reading has not ended."""
+        return self.read_at is None and self.error is None
+
+
+@dataclass(frozen=True)
+class Reading:
+    """What the function of a subject works with."""
+
+    source: Source
+    _watch: Watch
+
+    def need(self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:
+        """Return the last value of another subject, or wait for its first; or raise its error."""
+        seen = self._watch.look(other, args, TIMEOUT + 1)
+        if seen.read_at is None:
+            raise seen.error or errors.RequestTimedOutError("the cluster does not answer")
+        return cast("U", seen.value)
+
+
+class _Entry:
+    def __init__(self) -> None:
+        self.seen: Seen[Any] = Seen()
+        self.wanted_at = self.due_at = real_time.monotonic()
+        self.wake = threading.Event()
+        self.has_ended_once = threading.Event()
+        self.thread: threading.Thread
+
+
+class Watch:
+    """The subjects that are being watched, with their last readings."""
+
+    def __init__(self, source: Source) -> None:
+        self._reading = Reading(source, self)
+        self._lock = threading.Lock()  # Guards _entries and _is_closed.
+        self._entries: dict[Hashable, _Entry] = {}
+        self._is_closed = False
+        self._hurry_until = 0.0
+
+    @property
+    def is_hurried(self) -> bool:
+        """Whether an action was so recent that its effects may still be spreading."""
+        return real_time.monotonic() < self._hurry_until
+
+    def look(self, what: Subject[..., T], args: tuple[object, ...], patience: float) -> Seen[T]:
+        """Return the last reading. Only the first one is waited for, up to ``patience``."""
+        with self._lock:
+            entry = self._entries.get((what, args))
+            if self._is_closed:
+                return Seen(error=errors.PabalError("the console is closed"))
+            if entry is None:
+                if len(self._entries) >= _MOST_SUBJECTS:
+                    return Seen(error=errors.PabalError("too many pages are open; close some"))
+                entry = self._entries[what, args] = _Entry()
+                entry.thread = threading.Thread(
+                    target=self._follow, args=(what, args, entry), name="pabal-console", daemon=True
+                )
+                entry.thread.start()
+            entry.wanted_at = real_time.monotonic() + patience
+        entry.has_ended_once.wait(patience)
+        entry.wanted_at = now = real_time.monotonic()
+        is_overdue = what.every is not None and now > entry.due_at + _UNWATCHED_SECONDS
+        return replace(entry.seen, is_overdue=is_overdue)
+
+    def hurry(self) -> None:
+        """Read everything again now, and the quick subjects often for a moment."""
+        self._hurry_until = real_time.monotonic() + _HURRY_SECONDS
+        with self._lock:
+            for entry in self._entries.values():
+                entry.wake.set()
+
+    def close(self) -> None:
+        """End all threads, and close the source."""
+        with self._lock:
+            self._is_closed = True
+            entries = list(self._entries.values())
+        self.hurry()
+        self._reading.source.close()
+        for entry in entries:
+            entry.thread.join()
+
+    def _is_wanted(self, entry: _Entry) -> bool:
+        unwatched = real_time.monotonic() - entry.wanted_at
+        return not self._is_closed and unwatched < _UNWATCHED_SECONDS
+
+    def _follow(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
+        try:
+            while self._is_wanted(entry):
+                entry.wake.clear()
+                began = time.thread_time()
+                self._read(what, args, entry)
+                self._rest(what.every, time.thread_time() - began, entry)
+        finally:
+            with self._lock:
+                del self._entries[what, args]
+
+    def _read(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
+        try:
+            with closing(what.read(self._reading, *args)) as values:
+                for value in values:
+                    entry.seen = Seen(value, real_time.monotonic())
+                    entry.has_ended_once.set()
+                    if not self._is_wanted(entry):
+                        return
+        except Exception as error:
+            if not isinstance(error, EXPECTED) and not self._is_closed:
+                _log.exception("reading the cluster has failed")
+            entry.seen = replace(entry.seen if isinstance(error, _OUTAGES) else Seen(), error=error)
+        entry.has_ended_once.set()
+
+    def _rest(self, every: float | None, work: float, entry: _Entry) -> None:
+        """Return when the next reading is due, or when nobody looks any more."""
+        if every is None:
+            every = float("inf")
+        elif self.is_hurried and every <= 1:
+            every = _HURRIED_INTERVAL
+        entry.due_at = real_time.monotonic() + max(every, work * _REST_PER_WORK)
+        while self._is_wanted(entry) and (left := real_time.time_until(entry.due_at)):
+            if entry.wake.wait(min(left, _UNWATCHED_SECONDS)):
+                entry.wake.clear()
+                if every < float("inf"):
+                    return
