@@ -67,9 +67,14 @@ def bars(
     *,
     hot: Container[str] = (),
     text: Callable[[float], str] = _number,
+    at_least: float = 0,
+    mark: float | None = None,
 ) -> Element:
-    """Return a bar for each name; those in ``hot`` stand out."""
-    top, step = _round_up(max(values.values(), default=0)), 100 / max(len(values), 1)
+    """Return a bar for each name; those in ``hot`` stand out, and ``mark`` is a dashed line.
+
+    The axis reaches ``at_least``, so that charts can have the same scale.
+    """
+    top, step = _round_up(max([at_least, *values.values()])), 100 / max(len(values), 1)
     drawn: list[Child] = []
     for index, (name, value) in enumerate(values.items()):
         height = 100 * value / top
@@ -87,6 +92,9 @@ def bars(
         if index % math.ceil(len(values) / _MOST_LABELS) == 0:
             middle = f"{(index + 0.5) * step:.3f}%"
             drawn.append(tag("text", name, x=middle, y="100%", dy=16, text_anchor="middle"))
+    if mark is not None:
+        y = f"{100 - 100 * mark / top:.2f}%"
+        drawn.append(tag("line", x1=0, x2="100%", y1=y, y2=y, class_="mark"))
     return _figure(title, _plot(title, top, text, drawn))
 
 
