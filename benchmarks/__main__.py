@@ -18,7 +18,12 @@ TABLES = (
     *("security", "lake", "change_capture", "verify", "faults", "balancing"),
 )
 # Modules with a function run(options) that prints a table.
-TABLES_WITH_OPTIONS = {"links": "links", "queues": "queues", "streams": "streams.rows"}
+TABLES_WITH_OPTIONS = {
+    "links": "links",
+    "queues": "queues",
+    "search": "search",
+    "streams": "streams.rows",
+}
 NAMES = (*page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "page")
 
 
@@ -53,8 +58,8 @@ def parse_arguments() -> argparse.Namespace:
         "--records",
         type=int,
         metavar="N",
-        help="offsets in offsets, partitions in large_image, or each input of streams, links and "
-        "queues",
+        help="offsets in offsets, partitions in large_image, or each input of streams, links, "
+        "queues and search",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

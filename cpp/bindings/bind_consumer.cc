@@ -11,6 +11,7 @@
 #include "bindings/module.h"
 #include "bindings/options.h"
 #include "bindings/record_object.h"
+#include "bindings/record_sieve.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/consumer.h"
@@ -130,6 +131,9 @@ public:
             records_->put_back(records_->lock(), slices, 0);
             throw;
         }
+    }
+    py::list sift(double timeout, std::size_t most, RecordSieve& sieve, const py::dict& stops) {
+        return sieve.sift(await_records(timeout, most), stops);
     }
 
     // With a timeout, new partitions start at the group's committed offsets. Nothing changes if
@@ -420,12 +424,15 @@ private:
 void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
+    py::class_<RecordSieve>(module, "RecordSieve").def(py::init<>());
     py::class_<Consumer>(module, "Consumer")
         .def(py::init<const std::string&, const py::dict&, py::object, py::object>(),
              py::arg("bootstrap_servers"), py::arg("options"), py::arg("key_deserializer"),
              py::arg("value_deserializer"))
         .def("poll", &Consumer::poll, py::arg("timeout"), py::arg("most"))
         .def("poll_arrow", &Consumer::poll_arrow, py::arg("timeout"), py::arg("most"))
+        .def("sift", &Consumer::sift, py::arg("timeout"), py::arg("most"), py::arg("sieve"),
+             py::arg("stops"))
         .def("assign", &Consumer::assign, py::arg("partitions"), py::arg("timeout") = py::none())
         .def("assignment", &Consumer::assignment)
         .def("subscribe", &Consumer::subscribe, py::arg("topics"), py::arg("pattern"))

@@ -36,6 +36,7 @@ PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
     pabal::bindings::bind_producer(module);
 #if PABAL_STREAMS
     pabal::bindings::bind_expressions(module);
+    pabal::bindings::bind_filter(module);
     pabal::bindings::bind_frame(module);
     pabal::bindings::bind_plan(module);
     pabal::bindings::bind_driver(module);

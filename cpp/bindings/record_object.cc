@@ -165,6 +165,11 @@ void append_records(const client::FetchedSlice& slice, const Deserializers& dese
     }
 }
 
+std::pair<const FetchedBatch*, RecordParts> record_parts(py::handle record) {
+    if (Py_TYPE(record.ptr()) != record_type) throw py::type_error("expected a pabal.Record");
+    return {as_record(record.ptr())->batch.get(), as_record(record.ptr())->parts};
+}
+
 void bind_record(py::module_& module) {
     static PyGetSetDef members[] = {
         {"topic", record_topic, nullptr, "The topic's name.", nullptr},

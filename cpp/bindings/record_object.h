@@ -4,9 +4,10 @@
 
 #include <pybind11/pybind11.h>
 
+#include <utility>
 #include <vector>
 
-#include "client/fetched_records.h"
+#include "client/record_cursor.h"
 
 namespace pabal::bindings {
 
@@ -20,5 +21,8 @@ struct Deserializers {
 };
 void append_records(const client::FetchedSlice& slice, const Deserializers& deserializers,
                     PyObject* list);
+
+// Returns the content of a record object, which must outlive it. Raises TypeError for another one.
+std::pair<const client::FetchedBatch*, client::RecordParts> record_parts(pybind11::handle record);
 
 }  // namespace pabal::bindings

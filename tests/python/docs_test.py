@@ -61,7 +61,7 @@ def test_every_public_name_is_documented(name: str) -> None:
 
 PAGES = "".join(
     (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
-    for name in ("clients", "clusters", "data-centres", "formats", "queues")
+    for name in ("clients", "clusters", "data-centres", "formats", "queues", "search")
 )
 EXAMPLES = re.findall(r"```python\n(.*?)```", README + PAGES, re.DOTALL)
 

@@ -87,10 +87,13 @@ BORDERS = {
 # ones in SHARED count as top-level modules.
 SUBPACKAGES: dict[str, set[str]] = {
     "balancing": set(),
-    "cluster": {"balancing", "connect", "console", "faults", "files", "queues", "registry"},
+    "cluster": {
+        *("balancing", "connect", "console", "faults"),
+        *("files", "queues", "registry", "search"),
+    },
     "command": {
-        *("balancing", "cluster", "connect", "console", "faults"),
-        *("files", "internal_topics", "queues", "registry", "rows", "streams"),
+        *("balancing", "cluster", "connect", "console", "faults", "search"),
+        *("files", "health", "internal_topics", "queues", "registry", "rows", "streams"),
     },
     "connect": {"internal_topics", "rows"},
     "console": {"connect", "explore", "health", "search", "streams"},

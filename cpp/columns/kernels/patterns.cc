@@ -1,5 +1,7 @@
 // The functions of texts that take a regular expression. It is compiled when the term is checked.
 
+#include "columns/kernels/patterns.h"
+
 #include <re2/re2.h>
 
 #include <algorithm>
@@ -134,22 +136,29 @@ private:
     const char* previous_end_ = nullptr;
 };
 
-// Compiles the second argument, and keeps the result in the term.
-Result<CompiledPattern*> compile_pattern(Term* term) {
-    const auto* written = term->arguments[1].literal<std::string>();
-    if (written == nullptr) return refusal("the pattern must be a constant str");
+Result<std::shared_ptr<CompiledPattern>> compiled_pattern(std::string_view written,
+                                                          bool is_literal) {
     RE2::Options options;
     options.set_log_errors(false);
     options.set_max_mem(pattern_memory_bytes);
-    options.set_literal(term->option("literal", false));
+    options.set_literal(is_literal);
     PABAL_TRY_ASSIGN(const std::string pattern,
-                     options.literal() ? Result<std::string>(*written) : pattern_for_re2(*written));
-    const auto compiled = std::make_shared<CompiledPattern>(pattern, options);
+                     is_literal ? std::string(written) : pattern_for_re2(written));
+    auto compiled = std::make_shared<CompiledPattern>(pattern, options);
     if (!compiled->regex.ok()) {
         // The rest of the message quotes the rewritten pattern.
         const std::string& error = compiled->regex.error();
         return refusal("invalid pattern: " + error.substr(0, error.find(": ")));
     }
+    return compiled;
+}
+
+// Compiles the second argument, and keeps the result in the term.
+Result<CompiledPattern*> compile_pattern(Term* term) {
+    const auto* written = term->arguments[1].literal<std::string>();
+    if (written == nullptr) return refusal("the pattern must be a constant str");
+    PABAL_TRY_ASSIGN(const auto compiled,
+                     compiled_pattern(*written, term->option("literal", false)));
     term->prepared = compiled;
     return compiled.get();
 }
@@ -295,6 +304,13 @@ ColumnPtr replace_matches(Call& call) {
 }
 
 }  // namespace
+
+Result<std::function<bool(std::string_view)>> pattern_test(std::string_view pattern) {
+    PABAL_TRY_ASSIGN(const auto compiled, compiled_pattern(pattern, false));
+    return std::function<bool(std::string_view)>([compiled](std::string_view text) {
+        return RE2::PartialMatch({text.data(), text.size()}, compiled->regex);
+    });
+}
 
 std::span<const Operation> pattern_operations() {
     using enum Kind;

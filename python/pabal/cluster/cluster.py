@@ -634,7 +634,9 @@ class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
         return {name: self._topic(name, topic_id) for name, topic_id in listing}
 
     def _topic(self, name: str, topic_id: str) -> Topic:
-        return Topic(self._admin, self.broker, name, topic_id)
+        return Topic(
+            self._admin, self.broker, name, topic_id, lambda given: self._arguments(None, given)
+        )
 
     def close(self) -> None:
         """Stop all brokers, and remove the directory if it is temporary.

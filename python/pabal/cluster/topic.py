@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from pabal.arguments import INT32, LOG_END, LOG_START, Connected, whole
 from pabal.descriptions import PartitionState
@@ -14,6 +14,8 @@ from pabal.duration import Duration, seconds
 if TYPE_CHECKING:
     from pabal import _core
     from pabal.cluster.broker import Broker
+    from pabal.search import Found
+    from pabal.streams import Expr
 
 __all__ = ["PartitionState", "Topic"]
 
@@ -34,7 +36,9 @@ class Topic(Connected):
         broker: Callable[[int], Broker],
         name: str,
         topic_id: str,
+        login: Callable[[dict[str, Any]], dict[str, Any]] = dict,
     ) -> None:
+        self._login = login
         self._admin = admin
         self._broker = broker
         self._name = name
@@ -110,6 +114,24 @@ class Topic(Connected):
         starts = admin.list_offsets(self._name, LOG_START, limit)
         ends = admin.list_offsets(self._name, LOG_END, limit)
         return tuple((start, end) for (_, start), (_, end) in zip(starts, ends, strict=True))
+
+    def search(
+        self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
+    ) -> Found:
+        """The newest records that match a filter, as a list with a ``report``.
+
+        `pabal.search.Search` lists the other options, such as ``order``, ``start`` and ``key``.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", [b'{"amount": 80}', b'{"amount": 120}']).result()
+        2
+        >>> [record.value for record in cluster.topic("orders").search("amount > 100")]
+        [b'{"amount": 120}']
+        """
+        from pabal.search import search
+
+        return search(topic=self._name, where=where, limit=limit, **self._login(options))
 
     def add_partitions(self, total: int, *, timeout: Duration = 30.0) -> None:
         """Raise the number of partitions to ``total``, and return when each has a leader.

@@ -9,6 +9,7 @@ from argparse import Namespace
 from collections.abc import Callable
 
 from pabal.command.clients import add_consumer_options, open_consumer
+from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
 from pabal.command.records import json_of_record
 from pabal.command.terminal import Progress
@@ -16,6 +17,7 @@ from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.real_time import monotonic
 from pabal.records import Record
+from pabal.search.sieve import Sieve
 
 __all__ = ["add_options"]
 
@@ -44,19 +46,48 @@ def add_options(parser: CommandParser) -> None:
         metavar="TEMPLATE",
         help='json, or a template like "{partition}:{offset} {key}\\t{value}"',
     )
+    parser.add_argument(
+        "--where",
+        metavar="FILTER",
+        help="print only matching records, e.g. 'amount > 100 and \"tea\" in value'",
+    )
+    parser.add_argument(
+        "--registry", metavar="URL", help="a schema registry, for --where on Avro and Protobuf"
+    )
     add_consumer_options(parser)
 
 
 def _consume(options: Namespace) -> int:
+    if options.registry is not None and options.where is None:
+        raise PabalError("--registry is used only by --where: records are printed as they are")
+    with user_errors():
+        sieve = Sieve(options.where, registry=options.registry)
+    try:
+        _print_records(options, sieve)
+    finally:  # Also after Ctrl-C, which ends --follow.
+        for note in sieve.findings()[2]:
+            print(f"pabal: warning: {note}", file=sys.stderr)
+    return 0
+
+
+def _print_records(options: Namespace, sieve: Sieve) -> None:
     line_of = _formatter(options)
     out = sys.stdout.buffer
     count = 0
-    progress = Progress(lambda: f"{counted(count, 'record')} read", beside=[sys.stdout])
+    progress = Progress(lambda: f"{counted(sieve.read_count, 'record')} read", beside=[sys.stdout])
     with open_consumer(options) as (consumer, end):
         last_records = monotonic()
         while options.count is None or count < options.count:
-            most = _MOST if options.count is None else min(_MOST, options.count - count)
-            records = consumer.poll(timeout=_WAIT, max_records=most)
+            wanted = None if options.count is None else options.count - count
+            read_before = sieve.read_count
+            if options.where is not None and options.group is None:
+                runs = sieve.poll(consumer, _WAIT, {})
+                records = [record for run in runs for record in run.records][:wanted]
+            else:  # A group must not read beyond the last record that is printed.
+                records = consumer.poll(timeout=_WAIT, max_records=min(_MOST, wanted or _MOST))
+                sieve.read_count += len(records)
+                if options.where is not None:
+                    records = list(filter(sieve.matches, records))
             out.writelines(line_of(record) + b"\n" for record in records)
             out.flush()
             count += len(records)
@@ -65,7 +96,7 @@ def _consume(options: Namespace) -> int:
                 continue
             if end.is_reached():
                 break
-            if records:
+            if sieve.read_count > read_before:
                 last_records = monotonic()
             elif monotonic() - last_records > options.timeout:
                 late = (
@@ -74,7 +105,6 @@ def _consume(options: Namespace) -> int:
                 )
                 raise TimeoutError(consumer._core.outages.explain(late))
         progress.clear()
-    return 0
 
 
 def _formatter(options: Namespace) -> Callable[[Record], bytes]:

@@ -1,6 +1,7 @@
 """Finds records in a topic: the newest or oldest ones, or those that match a filter."""
 
-from pabal.search.finding import Search, newest
+from pabal.search.finding import Search, newest, search
 from pabal.search.report import Found, Report
+from pabal.search.terms import FilterError
 
-__all__ = ["Found", "Report", "Search", "newest"]
+__all__ = ["FilterError", "Found", "Report", "Search", "newest", "search"]

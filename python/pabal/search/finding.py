@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
@@ -12,39 +13,99 @@ from pabal.arguments import INT32, INT64, LOG_START, items, timestamp, topic_nam
 from pabal.duration import Duration, seconds
 from pabal.real_time import monotonic, since_1970
 from pabal.records import Record
-from pabal.search.merging import Merge, Room, size_of
-from pabal.search.reader import ENDLESS, Reader, Window
+from pabal.search.following import follow
+from pabal.search.merging import Merge, Room
+from pabal.search.reader import Reader
 from pabal.search.report import Ending, Found, Report
 from pabal.search.sieve import Sieve
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
+    from pabal.registry_client import RegistryClient
     from pabal.settings import AdminSettings
+    from pabal.streams import Expr
 
-__all__ = ["Search", "newest"]
+__all__ = ["Search", "newest", "search"]
 
 Order = Literal["newest", "oldest", "live"]
 Start = int | datetime | timedelta | Mapping[int, int] | None
 IsolationLevel = Literal["read_uncommitted", "read_committed"]
 
 _REPORT_INTERVAL = 0.1  # Seconds.
-_METADATA_INTERVAL = 2.0  # Seconds between two looks for new partitions and lost leaders.
 
 
 class Search:
-    """A search that yields its records while it reads."""
+    """A search that yields its records while it reads. `search` returns them as a list.
+
+    It joins no group, commits nothing and creates no topic. docs/search.md describes the filters.
+
+    Parameters
+    ----------
+    bootstrap_servers : str or list of str
+        ``host:port`` of some brokers of the cluster.
+    topic : str
+        The topic to read.
+    where : str or Expr, optional
+        A filter such as ``'amount > 100 and customer.country == "KR"'``, or a Streams expression.
+    limit : int or None
+        The most records to return.
+    order : "newest", "oldest" or "live"
+        Partitions are read by offset, and merged by timestamp. ``"live"`` waits for new records.
+    start : int, datetime, timedelta or mapping, optional
+        The first offset to read in each partition, a time, a duration before now, or the
+        ``report.rest`` of an earlier search. ``"newest"`` goes back from there.
+    partitions : iterable of int, optional
+        By default all.
+    key : str or bytes, optional
+        Only records with this key.
+    isolation_level : "read_uncommitted" or "read_committed"
+        The first also finds the records of aborted and open transactions.
+    registry : str or RegistryClient, optional
+        The schema registry, to filter by the fields of Avro, Protobuf and JSON Schema.
+    max_bytes : int or None
+        The search stops when its records have this size.
+    timeout : timedelta or float
+        How long to wait for a partition before it is reported as a problem, in seconds.
+    **settings
+        The settings of `pabal.Admin`, such as those for TLS and SASL.
+
+    Attributes
+    ----------
+    report : Report
+        How far it has come. Any thread may read this.
+
+    Raises
+    ------
+    FilterError
+        If ``where`` is not understood.
+    pabal.errors.KafkaError
+        In the iteration, if the topic does not exist or the user may not read it.
+
+    Examples
+    --------
+    >>> producer.send_many("orders", [b'{"cups": 1}', b'{"cups": 3}']).result()
+    2
+    >>> running = Search(cluster.bootstrap_servers, "orders", "cups > 2", order="live", start=0)
+    >>> for record in running:
+    ...     running.cancel()
+    >>> print(record.value, running.report)
+    b'{"cups": 3}' 1 match in 2 records; cancelled
+    """
 
     def __init__(
         self,
         bootstrap_servers: str | Sequence[str],
         topic: str,
+        where: str | Expr | None = None,
         *,
         limit: int | None = 20,
         order: Order = "newest",
         start: Start = None,
         partitions: Iterable[int] | None = None,
+        key: str | bytes | None = None,
         isolation_level: IsolationLevel = "read_uncommitted",
+        registry: str | RegistryClient | None = None,
         max_bytes: int | None = 256 << 20,
         timeout: Duration = 10.0,
         **settings: Unpack[AdminSettings],
@@ -63,7 +124,7 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
         )
-        self._sieve = Sieve()
+        self._sieve = Sieve(where, key, registry)
         patience = seconds(timeout, "timeout")
         self._reader = Reader(
             bootstrap_servers, self._topic, self._sieve, isolation_level, patience, settings
@@ -78,6 +139,11 @@ class Search:
         self._is_cancelled = True
 
     def __iter__(self) -> Iterator[Record]:
+        with closing(self.steps()) as steps:
+            yield from (record for record in steps if record is not None)
+
+    def steps(self) -> Generator[Record | None, None, None]:
+        """Yield the records, and None several times a second while there is no match."""
         if self._is_started:
             raise RuntimeError("a search runs only once: create a new one")
         self._is_started = True
@@ -86,9 +152,8 @@ class Search:
             try:
                 due = 0.0
                 for record in records:
-                    if record is not None:
-                        self._match_count += 1
-                        yield record
+                    self._match_count += record is not None
+                    yield record
                     if self._is_cancelled:
                         return
                     if monotonic() >= due:
@@ -117,7 +182,8 @@ class Search:
             self._merge = Merge(self._reader, self._ranges(ends), self._room, backwards=backwards)
             yield from self._merge
         if self._order == "live" and not self._room.is_full():
-            yield from self._follow(chosen, ends, len(existing))
+            takes_new = self._chosen is None and not named
+            yield from follow(self._reader, ends, self._room, takes_new_partitions=takes_new)
 
     def _ranges(self, ends: Mapping[int, int]) -> dict[int, range]:
         """Return the offsets to read, without the partitions that have a problem."""
@@ -142,36 +208,9 @@ class Search:
             return self._start
         return INT64 if self._order == "newest" else 0
 
-    def _follow(
-        self, chosen: set[int], ends: Mapping[int, int], partition_count: int
-    ) -> Iterator[Record | None]:
-        """Yield new matches as they arrive, also those of new partitions."""
-        reader = self._reader
-        reader.set_fetch_wait(500)
-        windows = {one: Window(one, end, ENDLESS) for one, end in ends.items()}
-        due = monotonic() + _METADATA_INTERVAL
-        while True:
-            readable = [window for one, window in windows.items() if one not in reader.problems]
-            if not readable:
-                return
-            with closing(reader.read(readable)) as polls:
-                for sifted, _ in polls:
-                    for record in (one for run in sifted for one in run.records):
-                        self._room.take(size_of(record))
-                        yield record
-                        if self._room.is_full():
-                            return
-                    yield None
-                    if monotonic() >= due:
-                        due = monotonic() + _METADATA_INTERVAL
-                        if len(reader.partitions()) > partition_count and self._chosen is None:
-                            break
-            for one in reader.partitions()[partition_count:]:
-                windows[one] = Window(one, 0, ENDLESS)
-                partition_count += 1
-
     def _publish(self, ending: Ending | None) -> None:
         sieve, problems = self._sieve, dict(self._reader.problems)
+        undecoded_count, incomparable_count, notes = sieve.findings()
         rest = self._merge.rest() if self._merge else {}
         if self._merge and not isinstance(self._start, datetime):
             rest = {one: self._first_offset(one) for one in problems} | rest
@@ -179,13 +218,13 @@ class Search:
             match_count=self._match_count,
             read_count=sieve.read_count,
             read_bytes=sieve.read_bytes,
-            undecoded_count=sieve.undecoded_count,
-            incomparable_count=sieve.incomparable_count,
+            undecoded_count=undecoded_count,
+            incomparable_count=incomparable_count,
             fraction=self._merge.fraction() if self._merge else 0.0,
             ending=ending,
             rest=rest,
             problems=problems,
-            notes=(*self._reader.notes(), *sieve.notes()),
+            notes=(*self._reader.notes(), *notes),
         )
 
 
@@ -198,6 +237,33 @@ def _checked_start(start: Start) -> int | datetime | dict[int, int] | None:
     if isinstance(start, Mapping):
         return {whole(one, "a partition's number"): whole(start[one], "an offset") for one in start}
     return None if start is None else whole(start, "start")
+
+
+def search(
+    bootstrap_servers: str | Sequence[str],
+    topic: str,
+    where: str | Expr | None = None,
+    **options: Any,
+) -> Found:
+    """Return the records that match a filter; by default the newest 20. See `Search` for options.
+
+    Whatever may have hidden a match is in ``report.notes``, and is a warning of the logger
+    ``pabal``.
+
+    Examples
+    --------
+    >>> producer.send_many("orders", [b'{"cups": 1}', b'{"cups": 3}']).result()
+    2
+    >>> found = search(cluster.bootstrap_servers, "orders", "cups > 2")
+    >>> print([record.value for record in found], found.report)
+    [b'{"cups": 3}'] 1 match in 2 records; complete
+    """
+    running = Search(bootstrap_servers, topic, where, **options)
+    found = Found(list(running), running.report)
+    stop = ["It stopped at max_bytes."] if found.report.ending == "max_bytes" else []
+    for note in (*found.report.notes, *stop):
+        logging.getLogger("pabal").warning("search in %s: %s", topic, note)
+    return found
 
 
 def newest(
@@ -221,7 +287,7 @@ def newest(
     >>> [record.value for record in newest(cluster.bootstrap_servers, "orders", 2)]
     [b'milk', b'coffee']
     """
-    search = Search(
+    running = Search(
         bootstrap_servers, topic, limit=count, partitions=partitions, max_bytes=max_bytes, **options
     )
-    return Found(list(search), search.report)
+    return Found(list(running), running.report)

@@ -8,14 +8,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal.admin import Admin
-from pabal.arguments import INT64, LOG_END, LOG_START
+from pabal.arguments import LOG_END, LOG_START
 from pabal.consumer import Consumer
-from pabal.errors import KafkaError, OffsetOutOfRangeError
+from pabal.errors import KafkaError, OffsetOutOfRangeError, UnknownTopicOrPartitionError
 from pabal.plurals import counted
 from pabal.real_time import monotonic
 from pabal.search.sieve import Sieve, Sifted
-
-ENDLESS = INT64  # The stop of a window that waits for new records.
 
 # The consumer fetches about three responses ahead in each partition, so these bound the memory.
 _PARTITIONS_AT_ONCE = 16
@@ -58,21 +56,28 @@ class Reader(ExitStack):
         self._isolation_level = isolation_level
         self._leaders: dict[int, int] = {}
         self._hidden_count = 0
+        self._outage = ""
+        self._is_following = False
 
     def connect(self) -> None:
         """Create the clients."""
         self._admin = self.enter_context(Admin(self._servers, **self._settings))
         # A fetch that waits at the end of a log delays the next window on the same broker.
-        self.set_fetch_wait(2)
+        self._open_consumer(2)
 
-    def set_fetch_wait(self, milliseconds: int) -> None:
-        """Continue with a consumer whose requests wait this long for new records."""
+    def begin_following(self) -> list[int]:
+        """Continue with a consumer whose requests wait for new records. Return all partitions."""
+        self._is_following = True
+        self._open_consumer(500)
+        return sorted(self._leaders)
+
+    def _open_consumer(self, wait_ms: int) -> None:
         settings: dict[str, Any] = _FETCH_SIZES | self._settings
         settings.update(
             isolation_level=self._isolation_level,
             auto_offset_reset="none",
             allow_auto_create_topics=False,
-            fetch_max_wait_ms=milliseconds,
+            fetch_max_wait_ms=wait_ms,
         )
         self._consumer = self.enter_context(Consumer(bootstrap_servers=self._servers, **settings))
 
@@ -80,6 +85,17 @@ class Reader(ExitStack):
         """Return the topic's partitions, and note their leaders."""
         described = self._admin._core.describe_topic(self._topic, self._timeout)
         self._leaders = {index: leader for index, leader, *_ in described.partitions}
+        return sorted(self._leaders)
+
+    def partitions_if_known(self) -> list[int]:
+        """Return the same, or those of the last call while no broker answers."""
+        try:
+            self.partitions()
+            self._outage = ""
+        except (KafkaError, TimeoutError) as error:
+            if not _may_pass(error):
+                raise
+            self._outage = str(error)
         return sorted(self._leaders)
 
     def has_leader(self, partition: int) -> bool:
@@ -101,7 +117,7 @@ class Reader(ExitStack):
                 offsets = self._consumer._core.list_offsets(queries, self._timeout)
                 found.update(zip(led, offsets, strict=True))
             except (KafkaError, TimeoutError) as error:
-                if isinstance(error, KafkaError) and not error.retriable:
+                if not _may_pass(error):
                     raise
                 self.problems.update(dict.fromkeys(led, str(error)))
         return found
@@ -121,7 +137,7 @@ class Reader(ExitStack):
         A window ends by position, because markers and compaction leave offsets without records.
         """
         waiting = list(windows)[::-1]
-        at_once = len(waiting) if waiting and waiting[0].stop == ENDLESS else _PARTITIONS_AT_ONCE
+        at_once = len(waiting) if self._is_following else _PARTITIONS_AT_ONCE
         active: dict[int, Window] = {}
         try:
             while waiting or active:
@@ -146,9 +162,9 @@ class Reader(ExitStack):
         finally:
             self._consumer.assign([])
 
-    def _poll(self, active: Mapping[int, Window], stops: Mapping[int, int]) -> list[Sifted]:
+    def _poll(self, active: Mapping[int, Window], stops: dict[int, int]) -> list[Sifted]:
         # Markers move a position without ending a poll, so a window near its end polls briefly.
-        wait = 0.2 if ENDLESS in stops.values() else 0.005
+        wait = 0.2 if self._is_following else 0.005
         replacement_count = self._consumer._core.replacement_count()
         try:
             sifted = self._sieve.poll(self._consumer, wait, stops)
@@ -165,7 +181,7 @@ class Reader(ExitStack):
             window = active[partition]
             if position > window.position:
                 window.position, window.moved_at = min(position, window.stop), now
-            elif not sifted and window.stop != ENDLESS and now - window.moved_at > self._timeout:
+            elif not sifted and not self._is_following and now - window.moved_at > self._timeout:
                 late = f"no records arrived within {self._timeout:g} s"
                 self.problems[partition] = self._consumer._core.outages.explain(late)
         return sifted
@@ -187,12 +203,23 @@ class Reader(ExitStack):
         for partition, reason in self.problems.items():
             by_reason.setdefault(reason, []).append(partition)
         notes = [f"Cannot read {_named(some)}: {reason}." for reason, some in by_reason.items()]
+        if self._outage:
+            notes.append(f"Waiting for the brokers: {self._outage}.")
+        if self._is_following:
+            lost = {one for one, leader in self._leaders.items() if leader < 0}
+            if lost := lost - self.problems.keys():
+                notes.append(f"Waiting for a leader of {_named(lost)}.")
         if self.log_starts:
             notes.append(f"Records of {_named(self.log_starts)} were deleted during the search.")
         if self._hidden_count:
             hidden = counted(self._hidden_count, "record", commas=True)
             notes.append(f"Open transactions hide at most {hidden} from read_committed.")
         return notes
+
+
+def _may_pass(error: KafkaError | TimeoutError) -> bool:
+    is_final = isinstance(error, KafkaError) and not error.retriable
+    return not is_final and not isinstance(error, UnknownTopicOrPartitionError)
 
 
 def _named(partitions: Iterable[int]) -> str:

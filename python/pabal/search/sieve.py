@@ -1,13 +1,24 @@
-"""Polls a consumer and keeps the records that match."""
+"""Polls a consumer, keeps the records that match, and counts what could not be judged."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from itertools import groupby
-from typing import NamedTuple
+from difflib import get_close_matches
+from typing import TYPE_CHECKING, NamedTuple
 
+from pabal import _core
 from pabal.consumer import Consumer
+from pabal.plurals import counted
 from pabal.records import Record
+from pabal.search.terms import KEY, FilterError, Term, call, constant
+
+if TYPE_CHECKING:
+    from pabal.registry_client import RegistryClient
+    from pabal.search.decoding import Decoder, Part
+    from pabal.streams import Expr
+
+# Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
+_MOST = 50_000
+_MOST_DECODED = 5000
 
 
 class Sifted(NamedTuple):
@@ -20,25 +31,119 @@ class Sifted(NamedTuple):
 
 
 class Sieve:
-    """Counts what it reads."""
+    """A filter with its counts, for one thread."""
 
-    def __init__(self) -> None:
+    def __init__(
+        self,
+        where: str | Expr | None = None,
+        key: str | bytes | None = None,
+        registry: str | RegistryClient | None = None,
+    ) -> None:
         self.read_count = 0
         self.read_bytes = 0
-        self.undecoded_count = 0
-        self.incomparable_count = 0
+        self._filter: _core.FilteringSieve | None = None
+        self._decoder: Decoder | None = None
+        self._failure_count = 0
+        self._failure = ""
+        if where is None and key is None:
+            return
+        if not hasattr(_core, "FilteringSieve"):
+            raise FilterError(
+                "make demo installs pabal without filters: run make build to add them"
+            )
+        condition = _condition(where, key)
+        try:
+            self._filter = _core.FilteringSieve(condition, registry is not None)
+        except ValueError as error:
+            raise FilterError(str(error)) from None
+        if registry is not None:
+            self._parts = _decoded_parts(condition)
+            from pabal.search import decoding
 
-    def poll(self, consumer: Consumer, timeout: float, stops: Mapping[int, int]) -> list[Sifted]:
-        """Return the next matches below the offsets in ``stops``."""
+            self._decoder = decoding.Decoder(registry)
+
+    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
+        """Return the next matches below the offsets in ``stops``. The consumer has no group."""
+        most = _MOST if self._decoder is None else _MOST_DECODED
+        runs = consumer._core.sift(timeout, most, self._filter or _core.RecordSieve(), stops)
         found = []
-        for partition, run in groupby(consumer.poll(timeout, 10_000), lambda one: one.partition):
-            if records := [one for one in run if one.offset < stops[partition]]:
-                self.read_count += len(records)
-                self.read_bytes += sum(len(one.value or b"") for one in records)
-                first, last = records[0].timestamp, records[-1].timestamp
-                found.append(Sifted(partition, first, last, records))
+        for partition, count, size, first_timestamp, last_timestamp, taken in runs:
+            self.read_count += count
+            self.read_bytes += size
+            records = taken if self._decoder is None else [*filter(self.matches, taken)]
+            found.append(Sifted(partition, first_timestamp, last_timestamp, records))
         return found
 
-    def notes(self) -> list[str]:
-        """Return a sentence for everything that may have hidden a match."""
-        return []
+    def matches(self, record: Record) -> bool:
+        """Return whether a record matches."""
+        return self._filter is None or self._filter.matches(
+            record, self._decoded(record, "key"), self._decoded(record, "value")
+        )
+
+    def _decoded(self, record: Record, part: Part) -> bytes | None:
+        if self._decoder is None or part not in self._parts:
+            return None
+        try:
+            if decoded := self._decoder.decode(record, part):
+                return decoded.json
+        except ValueError as error:
+            self._failure_count += 1
+            self._failure = self._failure or str(error)
+        data: bytes | None = getattr(record, part)
+        return data
+
+    def findings(self) -> tuple[int, int, list[str]]:
+        """Return the numbers of undecoded and incomparable records, and sentences about them."""
+        if self._filter is None:
+            return 0, 0, []
+        incomparable_count, undecoded_count, unseen = self._filter.findings()
+        notes = []
+        if undecoded_count:
+            hint = "" if self._decoder else " Avro and Protobuf need a schema registry."
+            notes.append(f"Skipped {_records(undecoded_count)} without valid JSON.{hint}")
+        if self._failure_count:
+            parts = counted(self._failure_count, "key or value", "keys or values", commas=True)
+            notes.append(f"Cannot decode {parts}; the first: {self._failure}")
+        if incomparable_count:
+            notes.append(
+                f"Skipped {_records(incomparable_count)} in which the filter met an unexpected "
+                "type, such as text where it needs a number."
+            )
+        for is_header, name, others in unseen:
+            sought = name.decode(errors="replace")
+            known = {one.decode(errors="replace").lower(): one for one in others}
+            near = get_close_matches(sought.lower(), known, 1)
+            hint = f"; did you mean {known[near[0]].decode(errors='replace')!r}?" if near else "."
+            kind = "header" if is_header else "field"
+            notes.append(f"No record that was read has the {kind} {sought!r}{hint}")
+        return undecoded_count, incomparable_count, list(dict.fromkeys(notes))
+
+
+def _records(count: int) -> str:
+    return counted(count, "record", commas=True)
+
+
+def _condition(where: str | Expr | None, key: str | bytes | None) -> Term:
+    from pabal.search import expressions, language, terms
+
+    conditions = []
+    if isinstance(key, str):
+        conditions.append(terms.compare("equal", KEY, constant(key)))
+    elif isinstance(key, bytes):
+        conditions.append(call("equal", KEY, constant(key)))
+    elif key is not None:
+        raise TypeError(f"key must be a str or bytes, not {type(key).__name__}")
+    if isinstance(where, str):
+        conditions.append(language.parse(where))
+    elif where is not None:
+        if not hasattr(where, "_function"):
+            kind = type(where).__name__
+            raise TypeError(f"where must be a str like 'amount > 100' or an expression, not {kind}")
+        conditions.append(expressions.translate(where))
+    return call("all", *conditions)
+
+
+def _decoded_parts(term: Term) -> set[str]:
+    if term._function.startswith("decoded_"):
+        return {term._function.removeprefix("decoded_")}
+    return {part for operand in term._arguments for part in _decoded_parts(operand)}

@@ -1,0 +1,294 @@
+#include "columns/record_filter.h"
+
+#include <algorithm>
+#include <functional>
+#include <ranges>
+
+#include "columns/json_value.h"
+#include "columns/kernels/characters.h"
+#include "columns/kernels/patterns.h"
+#include "columns/numbers.h"
+#include "wire/utf8.h"
+
+namespace pabal::columns {
+namespace {
+
+// The functions in the order of `filter_functions`: without an operand, with one, and with two.
+// clang-format off
+enum class FilterFunction {
+    null, boolean, number, text, topic, partition, offset, timestamp, key, value, decoded_key,
+    decoded_value, header, has_header, all, any,
+    is_null, json, plain, member, item, negation, length, size, lower, upper, matches,
+    fill_null, equal, not_equal, less, less_equal, contains, starts_with, ends_with, calculate
+};
+constexpr std::string_view filter_functions =
+    " null boolean number text topic partition offset timestamp key value decoded_key "
+    "decoded_value header has_header all any "
+    "is_null json plain member item not length size lower upper matches "
+    "fill_null equal not_equal less less_equal contains starts_with ends_with calculate ";
+// clang-format on
+
+// A name that the condition looks for.
+struct SoughtName {
+    void met(std::string_view other) {
+        if (others.size() < 200 && other.size() < 200 && std::ranges::count(others, other) == 0)
+            others.push_back(std::string(other));
+    }
+
+    std::string name;
+    bool is_header = false;
+    bool is_seen = false;
+    std::uint64_t miss_count = 0;
+    std::vector<std::string> others;
+};
+
+struct FilterTerm {
+    FilterFunction function;
+    std::string text;
+    std::vector<FilterTerm> operands;
+    std::size_t sought = 0;  // Index of a `SoughtName`.
+    std::function<bool(std::string_view)> test;
+};
+
+class DynamicFilter final : public RecordFilter {
+public:
+    explicit DynamicFilter(bool has_registry) : has_registry_(has_registry) {}
+
+    Status compile(const Expression& from) { return compile(from, &root_); }
+
+    Verdict judge(const FilteredRecord& record) override {
+        record_ = &record;
+        document_ = {};
+        arena_.clear();
+        const JsonValue result = evaluate(root_);
+        if (result.kind == JsonValue::undecodable) return Verdict::undecodable;
+        if (result.kind == JsonValue::encoded) return Verdict::encoded;
+        if (result.kind == JsonValue::null || result.is(false)) return Verdict::no;
+        return result.is(true) ? Verdict::yes : Verdict::incomparable;
+    }
+
+    std::vector<Unseen> unseen(bool of_headers) const override {
+        std::vector<Unseen> found;
+        for (const SoughtName& one : sought_) {
+            if (one.is_header == of_headers && !one.is_seen && one.miss_count > 0)
+                found.emplace_back(one.name, one.others);
+        }
+        return found;
+    }
+
+private:
+    using enum FilterFunction;
+    static constexpr JsonValue mismatch{JsonValue::incomparable, {}};
+
+    [[gnu::cold]] Status compile(const Expression& from, FilterTerm* term) {
+        const std::size_t at = filter_functions.find(" " + from.function + " ");
+        const auto function =
+            FilterFunction(std::ranges::count(filter_functions.substr(0, at), ' '));
+        const std::size_t operand_count = (function >= is_null) + (function >= fill_null);
+        const auto* written = std::get_if<std::string>(&from.value);
+        ASSERT(function <= calculate && written != nullptr, "Python builds known terms");
+        ASSERT(from.arguments.size() == operand_count || function == all || function == any,
+               "Python gives a term its operands");
+        term->function = function;
+        term->text = *written;
+        if (function == matches) {
+            PABAL_TRY_ASSIGN(term->test, pattern_test(term->text));
+        } else if (function == member || function == header || function == has_header) {
+            term->sought = sought_.size();
+            sought_.emplace_back().name = term->text;
+            sought_.back().is_header = function != member;
+            ++unseen_count_;
+        }
+        for (const Expression& argument : from.arguments)
+            PABAL_TRY(compile(argument, &term->operands.emplace_back()));
+        return {};
+    }
+
+    JsonValue evaluate(const FilterTerm& term) {
+        if (term.function < is_null) return start(term);
+        const JsonValue left = evaluate(term.operands[0]);
+        if (term.function == is_null && left.kind <= JsonValue::null)
+            return JsonValue::of(left.kind == JsonValue::null);
+        if (term.function < fill_null)
+            return left.kind < JsonValue::null ? apply(term, left) : left;
+        const JsonValue right = evaluate(term.operands[1]);
+        if (term.function == fill_null) return left.kind == JsonValue::null ? right : left;
+        if (const auto worse = std::max(left.kind, right.kind); worse >= JsonValue::null)
+            return {worse, {}};
+        if (term.function == contains) return columns::contains(left, right, &arena_);
+        if (term.function == calculate)
+            return columns::calculate(term.text[0], left, right, &arena_);
+        if (term.function >= starts_with) {
+            if (std::max(left.kind, right.kind) > JsonValue::text) return mismatch;
+            return JsonValue::of(term.function == starts_with
+                                     ? left.content.starts_with(right.content)
+                                     : left.content.ends_with(right.content));
+        }
+        const std::partial_ordering order = order_of(left, right);
+        if (term.function == not_equal && std::min(left.kind, right.kind) <= JsonValue::text)
+            return JsonValue::of(order != 0);
+        if (order == std::partial_ordering::unordered) return mismatch;
+        return JsonValue::of(order == 0 ? term.function != less
+                                        : order < 0 && term.function != equal);
+    }
+
+    JsonValue start(const FilterTerm& term) {
+        switch (term.function) {
+            case boolean: return {JsonValue::boolean, term.text};
+            case number: return {JsonValue::number, term.text};
+            case text: return {JsonValue::text, term.text};
+            case topic: return {JsonValue::text, record_->topic};
+            case partition: return JsonValue::of(record_->partition, &arena_);
+            case offset: return JsonValue::of(record_->offset, &arena_);
+            case timestamp: return JsonValue::of(record_->timestamp, &arena_);
+            case key: return as_text(record_->key);
+            case value: return as_text(record_->value);
+            case decoded_key: return decoded(record_->key, record_->decoded_key, "__key_schema_id");
+            case decoded_value:
+                return decoded(record_->value, record_->decoded_value, "__value_schema_id");
+            case header: return as_text(look_up(term, record_->headers).value_or(std::nullopt));
+            case has_header: return JsonValue::of(look_up(term, record_->headers).has_value());
+            case all:
+            case any: return connect(term, term.function == any);
+            default: return {};
+        }
+    }
+
+    JsonValue connect(const FilterTerm& term, bool decisive) {
+        JsonValue result = JsonValue::of(!decisive);
+        bool is_decided = false;
+        for (const FilterTerm& operand : term.operands) {
+            JsonValue one = evaluate(operand);
+            is_decided |= one.is(decisive);
+            // To say that no record had a field, it must be looked for in all of them.
+            if (is_decided && unseen_count_ == 0) break;
+            if (one.kind != JsonValue::boolean && one.kind < JsonValue::null) one = mismatch;
+            if (one.kind > result.kind) result = one;
+        }
+        return is_decided ? JsonValue::of(decisive) : result;
+    }
+
+    JsonValue apply(const FilterTerm& term, JsonValue operand) {
+        const std::string_view content = operand.content;
+        switch (term.function) {
+            case json: return parse(content);
+            case plain: {
+                if (!content.starts_with('"') && content.find('\\') == content.npos) return operand;
+                const JsonValue parsed = parse(content);
+                if (parsed.kind == JsonValue::undecodable) return operand;
+                if (parsed.kind == JsonValue::text) return parsed;
+                return {JsonValue::text, JsonString{content, true}.text(&arena_)};
+            }
+            case member: {
+                if (operand.kind != JsonValue::object) return mismatch;
+                if (content.data() == document_.content.data())
+                    return look_up(term, std::span<const Member>(members_)).value_or(JsonValue());
+                read_members(content, &inner_members_);
+                return look_up(term, std::span<const Member>(inner_members_)).value_or(JsonValue());
+            }
+            case item:
+            case length: return count_to(term, operand);
+            case negation:
+                return operand.kind == JsonValue::boolean ? JsonValue::of(operand.is(false))
+                                                          : mismatch;
+            case size: return JsonValue::of(std::ssize(content), &arena_);
+            default: break;
+        }
+        if (operand.kind > JsonValue::text) return mismatch;
+        if (term.function == matches) return JsonValue::of(term.test(content));
+        if (!wire::is_utf8(content)) return mismatch;
+        changed_.clear();
+        (term.function == lower ? append_lowercase : append_uppercase)(content, &changed_);
+        return {JsonValue::text, arena_.copy(changed_)};
+    }
+
+    // Returns the length of a value, or an item of a list.
+    JsonValue count_to(const FilterTerm& term, JsonValue operand) {
+        auto count = static_cast<std::int64_t>(character_count(operand.content));
+        if (term.function == item && operand.kind != JsonValue::list) return mismatch;
+        if (operand.kind <= JsonValue::text) return JsonValue::of(count, &arena_);
+        std::int64_t index = parse_integer(term.text).value_or(0);
+        JsonValue found;
+        for (int pass = index < 0 ? 2 : 1; pass > 0; --pass, index += count) {
+            count = 0;
+            for_each_part(operand.content, &arena_, [&](std::string_view, JsonValue one) {
+                if (count++ == index) found = one;
+            });
+            if (index >= 0) break;
+        }
+        return term.function == item ? found : JsonValue::of(count, &arena_);
+    }
+
+    using Member = std::pair<std::string_view, JsonValue>;
+
+    bool read_members(std::string_view object, std::vector<Member>* members) {
+        members->clear();
+        return for_each_part(object, &arena_, [&](std::string_view name, JsonValue one) {
+            members->emplace_back(name, one);
+        });
+    }
+
+    // Keeps the members of the last object, since most conditions read several fields of one.
+    JsonValue parse(std::string_view content) {
+        if (document_.kind != JsonValue::null && content.data() == document_.content.data())
+            return document_;
+        JsonCursor cursor(content);
+        if (cursor.peek() == '{') {
+            const bool is_valid = read_members(content, &members_);
+            return document_ = {is_valid ? JsonValue::object : JsonValue::undecodable, content};
+        }
+        const JsonValue parsed = read_json_value(&cursor, &arena_);
+        return cursor.finish() ? parsed : JsonValue{JsonValue::undecodable, {}};
+    }
+
+    // Returns the last entry with the term's name.
+    template <class T>
+    std::optional<T> look_up(const FilterTerm& term,
+                             std::span<const std::pair<std::string_view, T>> entries) {
+        SoughtName& sought = sought_[term.sought];
+        for (const auto& [name, entry] : entries | std::views::reverse) {
+            if (name != term.text) continue;
+            unseen_count_ -= !std::exchange(sought.is_seen, true);
+            return std::make_optional(entry);
+        }
+        if (!sought.is_seen && ++sought.miss_count <= 100) {
+            for (const auto& entry : entries) sought.met(entry.first);
+        }
+        return std::nullopt;
+    }
+
+    static JsonValue as_text(FilteredRecord::Part part) {
+        return part ? JsonValue{JsonValue::text, *part} : JsonValue();
+    }
+
+    JsonValue decoded(FilteredRecord::Part raw, FilteredRecord::Part given, std::string_view id) {
+        if (given || !raw || !has_registry_) return as_text(given ? given : raw);
+        const bool has_id = (raw->size() >= 5 && static_cast<std::uint8_t>((*raw)[0]) <= 1) ||
+                            std::ranges::any_of(record_->headers,
+                                                [&](const auto& one) { return one.first == id; });
+        return has_id ? JsonValue{JsonValue::encoded, {}} : as_text(raw);
+    }
+
+    const bool has_registry_;
+    FilterTerm root_;
+    std::vector<SoughtName> sought_;
+    std::size_t unseen_count_ = 0;
+
+    const FilteredRecord* record_ = nullptr;
+    Arena arena_;
+    JsonValue document_;
+    std::vector<Member> members_;  // Of `document_`.
+    std::vector<Member> inner_members_;
+    std::string changed_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<RecordFilter>> RecordFilter::of(const Expression& condition,
+                                                       bool has_registry) {
+    auto filter = std::make_unique<DynamicFilter>(has_registry);
+    PABAL_TRY(filter->compile(condition));
+    return std::unique_ptr<RecordFilter>(std::move(filter));
+}
+
+}  // namespace pabal::columns

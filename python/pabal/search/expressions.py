@@ -1,0 +1,110 @@
+"""Turns a Streams expression into a condition that needs no declared types."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import TYPE_CHECKING
+
+from pabal import _core
+from pabal.rows.column_types import hidden
+from pabal.search import terms
+from pabal.search.terms import VALUE, FilterError, Term, call, constant
+
+if TYPE_CHECKING:
+    from pabal.streams import Expr
+
+_PARTS = {hidden(name): Term(name) for name in ("key", "topic", "partition", "offset", "timestamp")}
+_COMPARED = {
+    **{name: name for name in ("equal", "not_equal", "less", "less_equal")},
+    **{name: name for name in ("greater", "greater_equal")},
+    "str.starts_with": "starts_with",
+    "str.ends_with": "ends_with",
+    "list.contains": "contains",
+}
+_OPERATORS = {"add": "+", "subtract": "-", "multiply": "*", "divide": "/", "modulo": "%"}
+_RENAMED = {
+    "and": "all",
+    "or": "any",
+    "not": "not",
+    "is_null": "is_null",
+    "fill_null": "fill_null",
+    "str.to_lowercase": "lower",
+    "str.to_uppercase": "upper",
+    "str.len_chars": "length",
+    "str.len_bytes": "size",
+    "list.len": "length",
+}
+
+
+def translate(expression: Expr) -> Term:
+    """Return the condition, or raise a `FilterError` that names a part that needs types."""
+    _core.expression_text(expression)  # Checks the depth and the size.
+    return _term(expression)
+
+
+def _term(node: Expr) -> Term:
+    function = node._function
+    given = [one for one in node._arguments if one._function != "option"]
+    options = {one._value for one in node._arguments if one._function == "option"}
+    if function == "col" and isinstance(node._value, str):
+        if node._value in _PARTS or not node._value.startswith(hidden("")):
+            return _PARTS.get(node._value) or terms.member(VALUE, node._value)
+    elif function == "lit":
+        return _constant(node)
+    elif function == "header" and isinstance(given[1]._value, str):
+        return call("header", value=given[1]._value)
+    elif function == "cast" and node._type is not None and node._type.kind == "text":
+        if terms.is_raw(term := _term(given[0])):
+            return term
+    elif function in _COMPARED:
+        return _compared(_COMPARED[function], *given)
+    elif function == "is_in":
+        return terms.any_of(_compared("equal", given[0], one) for one in given[1:])
+    elif function == "is_not_null":
+        return call("not", call("is_null", _term(given[0])))
+    elif function in _RENAMED:
+        operands = map(_term, given)
+        if function.startswith("str.to_"):
+            operands = map(terms.plain, operands)
+        return call(_RENAMED[function], *operands)
+    elif function in _OPERATORS:
+        return terms.calculate(_OPERATORS[function], *map(_term, given))
+    elif function == "negate":
+        return terms.calculate("-", constant(0), _term(given[0]))
+    elif function == "str.contains" and "literal" in options:
+        return _compared("contains", *given)
+    elif len(given) == 2 and given[1]._function == "lit":
+        match function, given[1]._value:
+            case "str.contains", str(pattern):
+                return terms.matches(_term(given[0]), pattern)
+            case "struct.field", str(name):
+                return terms.member(_term(given[0]), name)
+            case "list.get", int(index):
+                return terms.item(_term(given[0]), index)
+    raise _unsupported(node)
+
+
+def _compared(function: str, left: Expr, right: Expr) -> Term:
+    def operand(node: Expr, beside: Expr) -> Term:
+        is_time = node._function == "lit" and node._type and node._type.kind == "timestamp"
+        if is_time and beside._value == hidden("timestamp") and isinstance(node._value, int):
+            return constant(Decimal(f"{node._value}e-3"))  # From microseconds.
+        return _term(node)
+
+    return terms.compare(function, operand(left, right), operand(right, left))
+
+
+def _constant(node: Expr) -> Term:
+    kind = "text" if node._type is None else node._type.kind
+    if kind == "decimal":
+        return constant(Decimal(str(node._value)))
+    if kind not in ("boolean", "integer", "real", "text", "bytes"):
+        raise _unsupported(node)
+    return constant(node._value)
+
+
+def _unsupported(node: Expr) -> FilterError:
+    return FilterError(
+        f"a search cannot compute {node!r}, because its records have no declared types: "
+        "docs/search.md lists the functions that it has"
+    )

@@ -1,0 +1,236 @@
+"""Parses a filter such as ``amount > 100 and "tea" in value``. The text is never run as code."""
+
+from __future__ import annotations
+
+import ast
+import re
+import warnings
+from decimal import Decimal
+
+from pabal.arguments import timestamp
+from pabal.reset import parse_time
+from pabal.search import terms
+from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, call, constant
+
+MOST_CHARACTERS = 4096
+_MOST_DEPTH = 32
+_MOST_OPERANDS = 10_000
+_MOST_PATTERNS = 8  # A compiled pattern may take megabytes.
+
+_HEADERS = Term("headers")  # Stands for the name until a header is chosen.
+_NAMES = {
+    "key": KEY,
+    "value": VALUE,
+    "headers": _HEADERS,
+    "partition": Term("partition"),
+    "offset": Term("offset"),
+    "timestamp": Term("timestamp"),
+    "null": NULL,
+    "true": constant(True),
+    "false": constant(False),
+}
+_COMPARISONS: dict[type, str] = {
+    ast.Eq: "equal",
+    ast.NotEq: "not_equal",
+    ast.Is: "equal",
+    ast.IsNot: "not_equal",
+    ast.Lt: "less",
+    ast.LtE: "less_equal",
+    ast.Gt: "greater",
+    ast.GtE: "greater_equal",
+}
+_OPERATORS: dict[type, str] = {
+    ast.Add: "+",
+    ast.Sub: "-",
+    ast.Mult: "*",
+    ast.Div: "/",
+    ast.Mod: "%",
+}
+_TESTS = {"contains": "contains", "startswith": "starts_with", "endswith": "ends_with"}
+_CALLS = "len(x), x.contains(), x.startswith(), x.endswith(), x.matches(), x.lower() and x.upper()"
+_STRING = re.compile(r"""("(\\.|[^"\\])*"|'(\\.|[^'\\])*')""")
+_HINTS = {
+    r"===|!==|(?<![=!<>])=(?!=)|<>": "compare with == or !=",
+    r"&&|\|\||!(?!=)|\b(AND|OR|NOT|IN)\b": "write and, or, not and in, as in Python",
+    r"[\u2018-\u201d]": "use straight quotes",
+    r"\b(from|class|as|for|if|global|pass|return|with|async)\b|[$@]": (
+        'write a field with such a name as value["name"]'
+    ),
+    r"^[^<>=()\[\]]*$": 'to find a text, write "text" in value',
+}
+_EXAMPLE = 'expected a condition like amount > 100 or "tea" in value'
+
+
+def parse(text: str) -> Term:
+    """Return the condition that a text stands for, or raise a `FilterError`."""
+    if len(text) > MOST_CHARACTERS:
+        raise FilterError(f"it has {len(text):,} characters; the most is {MOST_CHARACTERS:,}")
+    if bad := re.search("[\0\ud800-\udfff]", text):
+        raise FilterError(r'write bytes that are not text like b"\x00"', bad.start())
+    line = re.sub("[\r\n]", " ", text)
+    indent = len(line) - len(line.lstrip())
+    line = line.strip()
+    code = _STRING.sub(lambda match: "_" * len(match[0]), line)
+    if "#" in code and not re.search("[\"']", code):  # Python would ignore the rest.
+        raise FilterError("# must be within quotes", indent + code.index("#"))
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # About escapes such as \d in a pattern.
+            tree = ast.parse(line, mode="eval")
+    except SyntaxError as error:
+        for pattern, hint in _HINTS.items():
+            if line and (found := re.search(pattern, code)):
+                raise FilterError(hint, indent + found.start()) from None
+        at = min((error.offset or len(line) + 1) - 1, len(line))
+        reason = _EXAMPLE if "syntax" in error.msg else re.sub(r" \(detected.*", "", error.msg)
+        raise FilterError(reason, indent + at) from None
+    except (MemoryError, RecursionError):
+        raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
+    return _Parser(line, indent).condition(tree.body)
+
+
+def _or_else(term: Term, truth: bool) -> Term:
+    """A missing field is None: it is unequal to all values, and neither more nor less."""
+    return call("fill_null", term, constant(truth))
+
+
+class _Parser:
+    def __init__(self, line: str, indent: int) -> None:
+        self._source = line.encode()  # Nodes count bytes.
+        self._indent = indent
+        self._depth = 0
+        self._operand_count = 0
+        self._pattern_count = 0
+
+    def condition(self, node: ast.expr) -> Term:
+        term = self._operand(node)
+        if term._function in ("member", "item", "boolean"):
+            return _or_else(term, False)
+        if term._function not in ("all", "any", "not", "fill_null"):
+            raise self._error(node, _EXAMPLE)
+        return term
+
+    def _error(self, node: ast.expr, reason: str) -> FilterError:
+        return FilterError(reason, self._indent + len(self._source[: node.col_offset].decode()))
+
+    def _text(self, node: ast.expr) -> str:
+        return self._source[node.col_offset : node.end_col_offset].decode()
+
+    def _operand(self, node: ast.expr, *, may_be_headers: bool = False) -> Term:
+        self._depth += 1
+        self._operand_count += 1
+        if self._operand_count > _MOST_OPERANDS:  # Chains and `in` repeat their operands.
+            raise self._error(node, "it has too many parts")
+        if self._depth > _MOST_DEPTH:
+            raise self._error(node, f"it is nested more than {_MOST_DEPTH} levels deep")
+        try:
+            term = self._term(node)
+        except UnicodeEncodeError:
+            raise self._error(node, "write the character itself, not its surrogates") from None
+        except FilterError:
+            raise
+        except (ArithmeticError, ValueError):
+            raise self._error(node, "the number is too large") from None
+        self._depth -= 1
+        if term is _HEADERS and not may_be_headers:
+            raise self._error(node, 'name a header, as in headers["id"] or "id" in headers')
+        return term
+
+    def _term(self, node: ast.expr) -> Term:
+        match node:
+            case ast.Constant(float()):  # By its digits, which a float would round.
+                return constant(Decimal(self._text(node)))
+            case ast.Constant(None | int() | str() | bytes() as value):
+                return constant(value)
+            case ast.Name():  # By its spelling, which Python would normalize.
+                return _NAMES.get(name := self._text(node)) or terms.member(VALUE, name)
+            case ast.Attribute(whole):
+                return self._part(whole, self._text(node).rpartition(".")[2].strip())
+            case ast.Subscript(whole, ast.Constant(str(name))):
+                return self._part(whole, name)
+            case ast.Subscript(whole, index) if re.fullmatch(r"-?\d{1,9}", self._text(index)):
+                return terms.item(self._operand(whole), int(self._text(index)))
+            case ast.BoolOp(operator, operands):
+                joint = "all" if isinstance(operator, ast.And) else "any"
+                return call(joint, *map(self.condition, operands))
+            case ast.UnaryOp(ast.Not(), operand):
+                return call("not", self.condition(operand))
+            case ast.UnaryOp(ast.USub(), operand):
+                term = self._operand(operand)
+                if term._function == "number":
+                    return constant(Decimal(str(term._value)).copy_negate())
+                return terms.calculate("-", constant(0), term)
+            case ast.BinOp(left, operator, right) if type(operator) in _OPERATORS:
+                symbol = _OPERATORS[type(operator)]
+                return terms.calculate(symbol, self._operand(left), self._operand(right))
+            case ast.BinOp(_, ast.BitAnd() | ast.BitOr()) | ast.UnaryOp(ast.Invert()):
+                raise self._error(node, "write and, or and not instead of &, | and ~")
+            case ast.Compare(first, operators, others):
+                return call("all", *map(self._compared, [first, *others], operators, others))
+            case ast.Call(ast.Name("len"), [argument], []):
+                term = self._operand(argument)
+                return call("size" if terms.is_raw(term) else "length", term)
+            case ast.Call(ast.Name("col"), [ast.Constant(str(name))], []):
+                return terms.member(VALUE, name)
+            case ast.Call(ast.Attribute(subject, method), arguments, []):
+                return self._method(node, self._operand(subject), method, arguments)
+            case ast.Call():
+                raise self._error(node, f"the functions are {_CALLS}")
+        raise self._error(node, f"{self._text(node)[:40]} cannot be used here")
+
+    def _part(self, whole: ast.expr, name: str) -> Term:
+        term = self._operand(whole, may_be_headers=True)
+        return call("header", value=name.encode()) if term is _HEADERS else terms.member(term, name)
+
+    def _compared(self, left: ast.expr, operator: ast.cmpop, right: ast.expr) -> Term:
+        if isinstance(operator, ast.In | ast.NotIn):
+            return self._membership(left, right, is_negated=isinstance(operator, ast.NotIn))
+        return self._comparison(_COMPARISONS[type(operator)], left, right)
+
+    def _comparison(self, function: str, left: ast.expr, right: ast.expr) -> Term:
+        one, other = self._operand(left), self._operand(right)
+        if NULL in (one, other):
+            if function not in ("equal", "not_equal"):
+                raise self._error(left, "compare with None by == or !=")
+            is_null = call("is_null", other if one is NULL else one)
+            return is_null if function == "equal" else call("not", is_null)
+        one, other = self._as_time(left, one, other), self._as_time(right, other, one)
+        return _or_else(terms.compare(function, one, other), function == "not_equal")
+
+    def _as_time(self, node: ast.expr, term: Term, beside: Term) -> Term:
+        if beside._function != "timestamp" or term._function != "text":
+            return term
+        try:
+            text = term._value.decode() if isinstance(term._value, bytes) else term._value
+            return constant(timestamp(parse_time(text)))
+        except ValueError as error:
+            raise self._error(node, str(error)) from None
+
+    def _membership(self, left: ast.expr, right: ast.expr, *, is_negated: bool) -> Term:
+        if isinstance(right, ast.Tuple | ast.List | ast.Set):
+            joint, function = ("all", "not_equal") if is_negated else ("any", "equal")
+            return call(joint, *(self._comparison(function, left, one) for one in right.elts))
+        whole, part = self._operand(right, may_be_headers=True), self._operand(left)
+        if whole is _HEADERS and part._function == "text":
+            found = call("has_header", value=part._value)
+        elif whole is _HEADERS or part is NULL:
+            raise self._error(left, "expected a text before in")
+        elif whole._function in ("text", "number"):  # Python would look for a part of it.
+            raise self._error(right, f"write a list as [{self._text(right)}]")
+        else:
+            found = _or_else(terms.compare("contains", whole, part), False)
+        return call("not", found) if is_negated else found
+
+    def _method(self, node: ast.expr, subject: Term, name: str, arguments: list[ast.expr]) -> Term:
+        match name, arguments:
+            case (("lower" | "upper"), []):
+                return call(name, terms.plain(subject))
+            case "matches", [ast.Constant(str(pattern))]:
+                self._pattern_count += 1
+                if self._pattern_count > _MOST_PATTERNS:
+                    raise self._error(node, f"it has more than {_MOST_PATTERNS} patterns")
+                return _or_else(terms.matches(subject, pattern), False)
+            case _, [argument] if name in _TESTS:
+                tested = terms.compare(_TESTS[name], subject, self._operand(argument))
+                return _or_else(tested, False)
+        raise self._error(node, f"cannot call {name} like this: the functions are {_CALLS}")

@@ -1,0 +1,129 @@
+"""The tree of a condition, which ``cpp/columns/record_filter.cc`` evaluates for each record.
+
+Functions without operands are constants and the parts of a record. ``json`` parses a text, and
+``plain`` removes its JSON escapes. ``member``, ``item``, ``header``, ``matches`` and ``calculate``
+have their name, index, pattern or operator as the term's value. As in Streams, null gives null.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from decimal import Decimal
+
+_SWAPPED = {"greater": "less", "greater_equal": "less_equal"}
+
+
+class FilterError(ValueError):
+    """A filter that is not understood.
+
+    Attributes
+    ----------
+    position : int or None
+        The index of the character at which the mistake begins.
+
+    Examples
+    --------
+    >>> print(FilterError("expected a field", 4))
+    invalid filter at character 5: expected a field
+    """
+
+    def __init__(self, reason: str, position: int | None = None) -> None:
+        super().__init__(reason, position)
+        self.position = position
+
+    def __str__(self) -> str:
+        where = "" if self.position is None else f" at character {self.position + 1}"
+        return f"invalid filter{where}: {self.args[0]}"
+
+
+@dataclass(frozen=True)
+class Term:
+    """A node. Its fields are named as in a Streams expression, so one binding reads both."""
+
+    _function: str
+    _arguments: tuple[Term, ...] = ()
+    _value: str | bytes = ""
+    _type: None = None
+
+
+NULL = Term("null")
+KEY = Term("key")
+VALUE = Term("value")
+
+
+def call(function: str, *operands: Term, value: str | bytes = "") -> Term:
+    """Return the term that applies a function."""
+    return Term(function, operands, value)
+
+
+def constant(value: bool | float | Decimal | str | bytes | None) -> Term:
+    """Return the term for a constant."""
+    if value is None:
+        return NULL
+    if isinstance(value, str | bytes):
+        return call("text", value=value if isinstance(value, bytes) else value.encode())
+    digits = str(value) if isinstance(value, Decimal) else json.dumps(value)
+    return call("boolean" if isinstance(value, bool) else "number", value=digits)
+
+
+def is_raw(term: Term) -> bool:
+    """Return whether a term is the bytes of a key, a value or a header."""
+    return term._function in ("key", "value", "header")
+
+
+def _decoded(term: Term) -> Term:
+    return term if term._function == "header" else call(f"decoded_{term._function}")
+
+
+def plain(term: Term) -> Term:
+    """Return a key, value or header as a person reads it: decoded, and without JSON's escapes."""
+    return call("plain", _decoded(term)) if is_raw(term) else term
+
+
+def parsed(term: Term) -> Term:
+    """Return the JSON in a key, value or header."""
+    return call("json", _decoded(term)) if is_raw(term) else term
+
+
+def member(term: Term, name: str) -> Term:
+    """Return a field of an object."""
+    return call("member", parsed(term), value=name.encode())
+
+
+def item(term: Term, index: int) -> Term:
+    """Return an item of a list; a negative index counts from the end."""
+    return call("item", parsed(term), value=str(index))
+
+
+def either_spelling(term: Term, test: Callable[[Term], Term], joint: str = "any") -> Term:
+    """Test the bytes as they are, and as `plain` text. So "é" finds both é and its escape."""
+    return call(joint, test(term), test(plain(term))) if is_raw(term) else test(term)
+
+
+def compare(function: str, left: Term, right: Term) -> Term:
+    """Return a comparison, or a test of a text such as ``starts_with``."""
+    if function in _SWAPPED:
+        function, left, right = _SWAPPED[function], right, left
+    if function in ("equal", "not_equal") and is_raw(right):
+        left, right = right, left
+    if function.startswith("less") or right._function in ("number", "boolean"):
+        return call(function, plain(left), plain(right))
+    joint = "all" if function == "not_equal" else "any"
+    return either_spelling(left, lambda one: call(function, one, plain(right)), joint)
+
+
+def matches(term: Term, pattern: str) -> Term:
+    """Return whether a regular expression matches a part of a text."""
+    return either_spelling(term, lambda one: call("matches", one, value=pattern))
+
+
+def calculate(operator: str, left: Term, right: Term) -> Term:
+    """Return the result of one of ``+ - * / %``."""
+    return call("calculate", plain(left), plain(right), value=operator)
+
+
+def any_of(terms: Iterable[Term]) -> Term:
+    """Return whether one of the terms is true."""
+    return call("any", *terms)
