@@ -19,6 +19,7 @@ __all__ = ["main"]
 # command is imported: most of the time that a command takes is the interpreter's start.
 _COMMANDS = {
     "demo": ("demo", "send a year of flights through a cluster and read them back"),
+    "console": ("console", "show a cluster in the browser until SIGTERM"),
     "broker": ("broker", "run a broker in the foreground until SIGTERM"),
     "topic": ("topics", "create, list, describe, alter and delete topics"),
     "produce": ("produce", "send lines as records"),

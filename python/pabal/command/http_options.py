@@ -19,14 +19,20 @@ _HELP = {
 }
 
 
-def add_http_options(parser: ArgumentParser) -> None:
-    """Add the options to a command that serves HTTP or sends requests."""
-    group = parser.add_argument_group(
-        "login and TLS for HTTP",
+def add_http_options(parser: ArgumentParser, *, client_of: str | None = None) -> None:
+    """Add the options to a command that serves HTTP or sends requests.
+
+    ``client_of`` names a foreign server, which does not get the secrets of the environment.
+    """
+    variables = (
         "Also read from $PABAL_HTTP_TOKEN_FILE and so on, as are $PABAL_HTTP_TOKEN, "
-        "$PABAL_HTTP_USERNAME, $PABAL_HTTP_PASSWORD and $PABAL_HTTP_KEY_PASSWORD.",
+        "$PABAL_HTTP_USERNAME, $PABAL_HTTP_PASSWORD and $PABAL_HTTP_KEY_PASSWORD."
     )
+    title = f"login and TLS for {client_of or 'HTTP'}"
+    group = parser.add_argument_group(title, None if client_of else variables)
     for name, text in _HELP.items():
+        if client_of and name == "http_client_auth":
+            continue
         option, choices = f"--{name.replace('_', '-')}", HTTP[name].choices or None
         group.add_argument(option, choices=choices, metavar=None if choices else "FILE", help=text)
 
