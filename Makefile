@@ -35,7 +35,7 @@ CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 # Without this, the sanitizers' reports show addresses instead of functions.
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
-.PHONY: demo build test quick lint format wheel wheels docs databases sanitize sanitize-build \
+.PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
     check-all check-compilers check-wheels check-aarch64 check-databases bench bench-short clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
@@ -44,7 +44,7 @@ demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VEN
 
 build: $(VENV)/.installed
 
-test: databases $(VENV)/.test build/.tests
+test: databases browser $(VENV)/.test build/.tests
 	$(CTEST) build/release
 	$(PYTEST) $(PYTEST_FLAGS)
 
@@ -128,7 +128,7 @@ build/.system: cmake/system_packages.sh
 	mkdir -p build && touch $@
 
 build/.system-clang: PACKAGES = clang-19 libclang-rt-19-dev
-build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19
+build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19 node-typescript
 build/.system-wheel: PACKAGES = advancecomp
 build/.system-streams build/.system-clang build/.system-lint build/.system-wheel: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
@@ -143,6 +143,10 @@ build/.system-aarch64: build/.system
 databases: build/.system
 	@sh cmake/system_packages.sh $(DATABASES) || \
 	    echo "pabal: going on; the tests that need PostgreSQL or MariaDB will be SKIPPED" >&2
+
+browser: build/.system
+	@sh cmake/system_packages.sh chromium || \
+	    echo "pabal: going on; the tests of the console that need Chromium will be SKIPPED" >&2
 
 # The folder's name is that of a package of conda-forge, followed by its version.
 $(SERVERS)/%:

@@ -50,7 +50,7 @@ def main() -> int:
     # These run one after the other, because with --fix they rewrite the same files.
     passed = [run(command) for command in quick_checks(python, cpp, fix=options.fix)]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        passed += pool.map(run, tidy_commands(root, cpp))
+        passed += pool.map(run, [*tidy_commands(root, cpp), *script_checks(files)])
     if all(passed):
         return 0
     print("The linters found faults; `make format` mends those of layout.")
@@ -64,6 +64,21 @@ def quick_checks(python: list[str], cpp: list[str], *, fix: bool) -> Iterator[Co
         yield [*ruff, "format", "--quiet", *([] if fix else ["--diff"]), "--", *python]
     if cpp:
         yield [f"clang-format-{CLANG}", "--Werror", "-i" if fix else "--dry-run", *cpp]
+
+
+def script_checks(files: list[str]) -> Iterator[Command]:
+    """The console's script has its types in comments, so that it needs no build."""
+    if scripts := [name for name in files if name.endswith(".js")]:
+        yield [
+            "tsc",
+            "--allowJs",
+            "--checkJs",
+            "--noEmit",
+            "--strict",
+            "--target",
+            "es2022",
+            *scripts,
+        ]
 
 
 def tidy_commands(root: Path, files: list[str]) -> Iterator[Command]:
