@@ -32,7 +32,7 @@ again.
 faults, and prints the shortest list of them that fails it.
 
 The report of a failed test shows the last records of its topics, the state of its groups, its
-faults, its last requests and the last log lines of the brokers.
+faults, its last requests and the last log lines of the brokers, and links to a picture.
 """
 
 from __future__ import annotations
@@ -225,9 +225,10 @@ def pytest_runtest_makereport(
                 clusters.insert(0, shared)
         if clusters:
             from pabal.cluster.autopsy import autopsy
+            from pabal.fixtures.pictures import save_pictures
 
-            text = "\n\n".join(autopsy(cluster, own=used.topics) for cluster in clusters)
-            report.sections.append(("pabal", text))
+            texts = [autopsy(cluster, own=used.topics) for cluster in clusters]
+            report.sections.append(("pabal", "\n\n".join(texts + save_pictures(item, clusters))))
 
 
 def _shared(config: pytest.Config) -> SharedClusters:

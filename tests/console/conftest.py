@@ -12,4 +12,4 @@ def cluster():
 
 @pytest.fixture
 def viewer(cluster):
-    return Viewer(cluster.console())
+    return Viewer(cluster.console(client_id="viewer"))  # So that cluster.requests() has them.

@@ -35,7 +35,7 @@ class Viewer:
             rendered = self.site.render(address)
             if rendered.is_complete and is_wanted(rendered.tree):
                 return rendered.tree
-            self.site._watch.hurry()
+            self.site.refresh()
         raise AssertionError(f"{address} stays: {text_of(rendered.tree)}")
 
     def press(self, tree, label, **typed):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal.cluster.logins import ClusterLogins
+from pabal.faults.target import OWN_CLIENT_ID
 from pabal.group import Group
 
 if TYPE_CHECKING:
@@ -160,7 +161,9 @@ class ClusterClients(ClusterLogins):
         from pabal.console import Console
 
         self._check_open()
-        console = Console(**self._arguments(user, {"cluster": self, **options}))
+        # Under this id, its requests neither use up faults nor appear among `requests`.
+        defaults = {"cluster": self, "client_id": OWN_CLIENT_ID}
+        console = Console(**self._arguments(user, defaults | options))
         self._services.append(console.close)
         return console
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from pathlib import Path
 
@@ -16,7 +17,9 @@ def static_file(name: str) -> str:
     return (_STATIC / name).read_text(encoding="utf-8")
 
 
+@cache
 def style_sheet() -> str:
     """Return all files of ``static/style`` as one, in the order of their names."""
     names = sorted(path.name for path in (_STATIC / "style").glob("*.css"))
-    return "".join(static_file(f"style/{name}") for name in names)
+    sheet = "".join(static_file(f"style/{name}") for name in names)
+    return " ".join(re.sub(r"/\*.*?\*/", "", sheet, flags=re.DOTALL).split())  # Notebooks store it.

@@ -44,10 +44,10 @@ class Changes:
 
 def differences(before: Layout, after: Layout) -> Iterator[tuple[Tone, str]]:
     """Yield a sentence for each kind of difference, however many partitions it concerns."""
-    known = {broker.id for broker in before.brokers}
-    for broker in sorted(set(before.running) - set(after.running)):
+    known, running = {broker.id for broker in before.brokers}, set(after.running)
+    for broker in sorted(set(before.running) - running):
         yield "bad", f"Broker {broker} is down"
-    for broker in sorted(set(after.running) - set(before.running)):
+    for broker in sorted(running - set(before.running)):
         yield "good", f"Broker {broker} {'is up again' if broker in known else 'has joined'}"
     if after.controller not in (None, before.controller):
         yield "info", f"Broker {after.controller} is the active controller"
@@ -63,24 +63,30 @@ def differences(before: Layout, after: Layout) -> Iterator[tuple[Tone, str]]:
         if len(topic.partitions) > len(old.partitions):
             subjects["info", "More partitions in", "topic"].append(name)
         for was, now in zip(old.partitions, topic.partitions, strict=False):
-            for tone, text in _of_partition(was, now) if was != now else ():
+            for tone, text in _of_partition(was, now, running) if was != now else ():
                 subjects[tone, text, "partition"].append(f"{name}-{now.index}")
     for (tone, text, noun), names in subjects.items():
         few = len(names) <= _MOST_NAMED
         yield tone, f"{text} {', '.join(names) if few else counted(len(names), noun, commas=True)}"
 
 
-def _of_partition(was: PartitionState, now: PartitionState) -> Iterator[tuple[Tone, str]]:
+def _of_partition(
+    was: PartitionState, now: PartitionState, running: set[int]
+) -> Iterator[tuple[Tone, str]]:
     if now.leader != was.leader:
-        yield ("bad", "No leader for") if now.leader < 0 else ("info", f"Broker {now.leader} leads")
+        yield (
+            ("bad", "No leader for")
+            if now.leader < 0
+            else ("info", f"Broker {now.leader} took over")
+        )
     elif now.leader >= 0 and now.leader_epoch > was.leader_epoch and now.replicas == was.replicas:
         # A fail-over and its way back can both happen between two readings.
-        yield "info", f"Broker {now.leader} leads, in a new epoch,"
+        yield "info", f"Broker {now.leader} began a new leader epoch in"
     for broker in set(now.replicas) - set(was.replicas):
         yield "info", f"Broker {broker} gets a replica of"
     for broker in set(was.replicas) - set(now.replicas):
         yield "info", f"Broker {broker} gave up its replica of"
-    for broker in set(was.isr).intersection(now.replicas) - set(now.isr):
+    for broker in set(was.isr).intersection(now.replicas, running) - set(now.isr):
         yield "warn", f"Broker {broker} is out of sync in"
     for broker in set(now.isr) - set(was.isr):
         yield "good", f"Broker {broker} is in sync in"

@@ -19,9 +19,8 @@ __all__ = ["Clicks"]
 _LOOK_SECONDS = 1.0
 _MOST_TOPICS = 20
 
-_HEAD = '''\
-import pabal
-
+_HEAD = "import pabal\n\n\ndef test_faults():\n"
+_IS_SERVED_BY = '''
 
 def is_served_by(cluster, brokers):
     """Whether these brokers lead all partitions, and all their replicas are in sync."""
@@ -30,9 +29,6 @@ def is_served_by(cluster, brokers):
         for topic in cluster.topics().values()
         for state in topic.describe()
     )
-
-
-def test_faults():
 '''
 _WRITE = """\
 with cluster.producer(acks=1) as producer:
@@ -85,7 +81,8 @@ class Clicks:
         running = [broker.id for broker in self._cluster.brokers if broker.is_running]
         ending = f"assert [one.id for one in cluster.brokers if one.is_running] == {running}"
         lines = [*steps, *wait, ending, *(_WRITE.splitlines() if wait else ())]
-        return f"{_HEAD}    {self._opening}\n" + "".join(f"        {line}\n" for line in lines)
+        body = "".join(f"        {line}\n" for line in lines)
+        return f"{_HEAD}    {self._opening}\n{body}" + _IS_SERVED_BY * ("is_served_by(" in body)
 
     def _begin(self, layout: Layout | None) -> tuple[str, list[str]]:
         """The test's cluster has the brokers, topics and outages of this moment."""

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import atexit
-import webbrowser
+import os
 from collections.abc import Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pabal import ending
 from pabal.arguments import Connected, flag, text
+from pabal.console.desktop import open_in_browser
+from pabal.console.notebook import View, Views
 from pabal.console.server import Server
 from pabal.console.site import Site
 from pabal.console.source import Source
+from pabal.console.still import still_file
+from pabal.duration import Duration, seconds
+from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
 
 if TYPE_CHECKING:
@@ -68,6 +74,7 @@ class Console(Connected):
             read_only=flag(read_only, "read_only"),
         )
         self._site = Site(source)
+        self._views = Views(self._site)
         try:
             self._server = Server(self._site, text(host, "host"), port)
         except BaseException:
@@ -82,11 +89,41 @@ class Console(Connected):
 
     def open(self) -> bool:
         """Show the console in the default browser, and return whether there is one."""
-        return webbrowser.open(self._server.url_for_one_use())
+        return open_in_browser(self._server.url_for_one_use())
+
+    def view(self, page: str = "") -> View:
+        """A page for a notebook, which follows the cluster, also while a cell runs.
+
+        ``page`` is what follows ``#/`` in the browser's address. The console itself displays as
+        its overview. Links and buttons need ``pip install "pabal[notebook]"``.
+
+        Examples
+        --------
+        >>> cluster.console().view("topics/orders/keys")
+        <pabal console view #/topics/orders/keys>
+        """
+        return View(self._views, self._place(page))
+
+    def save(self, path: str | os.PathLike[str], *pages: str, timeout: Duration = 10.0) -> Path:
+        """Write pages as they are now into one HTML file, which needs neither console nor token.
+
+        By default these are the overview, the topics and the groups. A panel that was not read
+        within ``timeout`` says so.
+
+        Examples
+        --------
+        >>> cluster.console().save(cluster.data_dir / "cluster.html").name
+        'cluster.html'
+        """
+        places = [self._place(page) for page in pages or ("", "topics", "groups")]
+        document = still_file(self._site, places, seconds(timeout, "timeout"))
+        Path(path).write_text(document, encoding="utf-8")
+        return Path(path)
 
     def close(self) -> None:
         """Stop serving, and close the connections. Closing again has no effect."""
         _open_consoles.discard(self)
+        self._views.close()
         self._site.close()
         self._server.close()
 
@@ -95,6 +132,20 @@ class Console(Connected):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _place(self, page: str) -> str:
+        if self not in _open_consoles:
+            raise PabalError("the console is closed")
+        place = "#/" + text(page, "page").removeprefix("#").lstrip("/")
+        if not self._site.has_page(place):
+            raise ValueError(
+                f"there is no page {page!r}; write what follows #/ in the console's address, "
+                "such as 'groups' or 'topics/orders/keys'"
+            )
+        return place
+
+    def _ipython_display_(self) -> None:
+        self.view()._ipython_display_()
 
     def __repr__(self) -> str:
         return f"<pabal.Console at {self._server.origin}>"

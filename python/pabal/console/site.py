@@ -47,13 +47,21 @@ class Site:
         self._watch = Watch(source)
         self._routes = [Route("GET", path, page) for path, page in ROUTES.items()]
 
-    def render(self, place: str, patience: float = _PATIENCE) -> Rendered:
+    def render(
+        self, place: str, patience: float = _PATIENCE, *, with_actions: bool = True
+    ) -> Rendered:
         """Return the page at an address, from the last readings."""
-        visit = Visit(place, self.source, self._watch, patience)
+        source = self.source if with_actions else self.source.as_read_only()
+        visit = Visit(place, source, self._watch, patience)
         page = self._page(visit)
         is_quick = self._watch.is_hurried or not visit.is_complete
         interval = _QUICK_INTERVAL if is_quick else visit.interval
         return Rendered(page.title, framed(visit, page), visit.is_complete, interval)
+
+    def has_page(self, place: str) -> bool:
+        """Return whether an address is that of a page."""
+        segments = Visit(place, self.source, self._watch, 0).segments
+        return any(route.match(segments) is not None for route in self._routes)
 
     def page_message(self, place: str, known_version: str) -> dict[str, Any]:
         """Return a page for the script, without its HTML if the script has that."""
@@ -78,6 +86,10 @@ class Site:
             file_name, content = outcome.file
             return {**message, "file": file_name, "base64": base64.b64encode(content).decode()}
         return message
+
+    def refresh(self) -> None:
+        """Let pages wait, as far as they are patient, for readings that begin from now on."""
+        self._watch.hurry()
 
     def close(self) -> None:
         """Stop reading, and close the clients."""

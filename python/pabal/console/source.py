@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
@@ -59,6 +60,12 @@ class Source:
             if make not in self._kept:
                 self._kept[make] = make(self)
             return cast("T", self._kept[make])
+
+    def as_read_only(self) -> Source:
+        """Return the same clients, for a page that is to have no buttons."""
+        twin = copy.copy(self)
+        twin.read_only = True
+        return twin
 
     def close(self) -> None:
         """Close all clients, which ends the calls that wait for the cluster."""

@@ -6,6 +6,7 @@ Each subject has a thread for as long as a page shows it. A console without a vi
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
 from collections.abc import Callable, Generator, Hashable
@@ -31,7 +32,12 @@ _HURRY_SECONDS = 2.0
 _HURRIED_INTERVAL = 0.1
 _REST_PER_WORK = 20  # A subject takes at most a twentieth of a core.
 _MOST_SUBJECTS = 64
-_OUTAGES = (errors.RequestTimedOutError, errors.NetworkError, OSError)
+_OUTAGES = (
+    errors.BrokerNotAvailableError,
+    errors.NetworkError,
+    errors.RequestTimedOutError,
+    OSError,
+)
 
 _log = logging.getLogger("pabal.console")
 
@@ -102,8 +108,18 @@ class _Entry:
         self.seen: Seen[Any] = Seen()
         self.wanted_at = self.due_at = real_time.monotonic()
         self.wake = threading.Event()
-        self.has_ended_once = threading.Event()
         self.thread: threading.Thread
+        self._began_at = -math.inf  # Of the reading in `seen`.
+        self._changed = threading.Condition()
+
+    def publish(self, seen: Seen[Any], began_at: float) -> None:
+        with self._changed:
+            self.seen, self._began_at = seen, began_at
+            self._changed.notify_all()
+
+    def wait_for_reading(self, since: float, patience: float) -> None:
+        with self._changed:
+            self._changed.wait_for(lambda: self._began_at >= since, patience)
 
 
 class Watch:
@@ -114,15 +130,15 @@ class Watch:
         self._lock = threading.Lock()  # Guards _entries and _is_closed.
         self._entries: dict[Hashable, _Entry] = {}
         self._is_closed = False
-        self._hurry_until = 0.0
+        self._outdated_at = -_HURRY_SECONDS
 
     @property
     def is_hurried(self) -> bool:
         """Whether an action was so recent that its effects may still be spreading."""
-        return real_time.monotonic() < self._hurry_until
+        return real_time.monotonic() < self._outdated_at + _HURRY_SECONDS
 
     def look(self, what: Subject[..., T], args: tuple[object, ...], patience: float) -> Seen[T]:
-        """Return the last reading. Only the first one is waited for, up to ``patience``."""
+        """Return the last reading. Only the first after a `hurry` or at all is waited for."""
         with self._lock:
             entry = self._entries.get((what, args))
             if self._is_closed:
@@ -136,14 +152,14 @@ class Watch:
                 )
                 entry.thread.start()
             entry.wanted_at = real_time.monotonic() + patience
-        entry.has_ended_once.wait(patience)
+        entry.wait_for_reading(0 if what.every is None else self._outdated_at, patience)
         entry.wanted_at = now = real_time.monotonic()
         is_overdue = what.every is not None and now > entry.due_at + _UNWATCHED_SECONDS
         return replace(entry.seen, is_overdue=is_overdue)
 
     def hurry(self) -> None:
         """Read everything again now, and the quick subjects often for a moment."""
-        self._hurry_until = real_time.monotonic() + _HURRY_SECONDS
+        self._outdated_at = real_time.monotonic()
         with self._lock:
             for entry in self._entries.values():
                 entry.wake.set()
@@ -174,28 +190,28 @@ class Watch:
                 del self._entries[what, args]
 
     def _read(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
+        began_at = real_time.monotonic()
         try:
             with closing(what.read(self._reading, *args)) as values:
                 for value in values:
-                    entry.seen = Seen(value, real_time.monotonic())
-                    entry.has_ended_once.set()
+                    entry.publish(Seen(value, real_time.monotonic()), began_at)
                     if not self._is_wanted(entry):
                         return
         except Exception as error:
             if not isinstance(error, EXPECTED) and not self._is_closed:
                 _log.exception("reading the cluster has failed")
-            entry.seen = replace(entry.seen if isinstance(error, _OUTAGES) else Seen(), error=error)
-        entry.has_ended_once.set()
+            kept = entry.seen if isinstance(error, _OUTAGES) else Seen()
+            entry.publish(replace(kept, error=error), began_at)
 
     def _rest(self, every: float | None, work: float, entry: _Entry) -> None:
         """Return when the next reading is due, or when nobody looks any more."""
         if every is None:
-            every = float("inf")
+            every = math.inf
         elif self.is_hurried and every <= 1:
             every = _HURRIED_INTERVAL
         entry.due_at = real_time.monotonic() + max(every, work * _REST_PER_WORK)
         while self._is_wanted(entry) and (left := real_time.time_until(entry.due_at)):
             if entry.wake.wait(min(left, _UNWATCHED_SECONDS)):
                 entry.wake.clear()
-                if every < float("inf"):
+                if every < math.inf:
                     return

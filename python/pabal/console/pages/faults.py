@@ -43,11 +43,12 @@ def broker_buttons(visit: Visit, broker: int) -> Child:
 
 def fault_panels(visit: Visit) -> Child:
     """Return the faults of the whole cluster, and the test that the clicks have written."""
-    if not faults.kill.is_allowed(visit.source):
+    cluster = visit.source.cluster
+    if cluster is None or cluster.is_closed or not faults.kill.is_allowed(visit.source):
         return None
     return [
-        visit.panel("Faults", lambda: _faults(visit), kind="half"),
-        visit.panel("Your clicks as a test", lambda: _test(visit), kind="half"),
+        visit.panel("Your clicks as a test", lambda: _test(visit), kind="main"),
+        visit.panel("Faults", lambda: _faults(visit), kind="side"),
     ]
 
 

@@ -18,7 +18,10 @@ function parsed(html) {
   return /** @type {Element} */ (template.content.firstElementChild);
 }
 
-/** What makes a node the same one in the next rendering. @param {Node} node */
+/**
+ * What makes a node the same one in the next rendering.
+ * @param {Node} node
+ */
 function identity(node) {
   if (!(node instanceof Element)) return node.nodeName;
   const names = ["data-key", "data-action", "data-arguments", "name"];
@@ -76,7 +79,7 @@ function addressOf(form) {
     if (text) parameters.set(name, text);
     else parameters.delete(name);
   }
-  return parameters.size ? `${path}?${parameters}` : path;
+  return String(parameters) ? `${path}?${parameters}` : path;
 }
 
 /**
@@ -137,7 +140,7 @@ export class View {
     }
   }
 
-  /** Says why the page is not live; an empty text when it is again. @param {string} text */
+  /** @param {string} text Why the page is not live; empty when it is again. */
   warn(text) {
     if (this.#trouble.textContent !== text) this.#trouble.textContent = text;
   }

@@ -1,0 +1,158 @@
+"""Pages in a notebook. A thread pushes them, because a busy kernel reads no messages.
+
+A view is two outputs: a widget, and a still copy that the widget hides. A widget ends with its
+kernel; the still copy is what the saved notebook shows. Without anywidget it is the only output.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import logging
+import threading
+import uuid
+from typing import Any
+
+from pabal import real_time
+from pabal.console.assets import static_file, style_sheet
+from pabal.console.markup.elements import html_of
+from pabal.console.markup.parts import muted
+from pabal.console.site import Site
+from pabal.console.still import still_html, still_page
+from pabal.libraries import library
+
+__all__ = ["View", "Views"]
+
+_MOST_LIVE = 8  # A cell that is run again does not tell the kernel that its old output is gone.
+_PATIENCE = 1.0  # For the first and the last picture.
+_STILL_SECONDS = 1.0
+
+_log = logging.getLogger("pabal.console")
+
+
+class Views:
+    """The outputs of a console that are being kept up to date."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._live: list[_Output] = []
+
+    def display(self, place: str) -> None:
+        """Show a page below the running cell."""
+        self._site.refresh()
+        self._live.append(_Output(self._site, place))
+        if len(self._live) > _MOST_LIVE:
+            self._live.pop(0).end(f"only the last {_MOST_LIVE} views move; run the cell again")
+
+    def close(self) -> None:
+        """Bring all outputs up to date for the last time."""
+        if self._live:
+            self._site.refresh()
+        while self._live:
+            self._live.pop().end("the console is closed")
+
+
+class View:
+    """A page of a console, which is live when a notebook displays it."""
+
+    def __init__(self, views: Views, place: str) -> None:
+        self._views, self._place = views, place
+
+    def _ipython_display_(self) -> None:
+        self._views.display(self._place)
+
+    def __repr__(self) -> str:
+        return f"<pabal console view {self._place}>"
+
+
+class _Output:
+    def __init__(self, site: Site, place: str) -> None:
+        self._site, self._place = site, place
+        self._id = uuid.uuid4().hex
+        self._wake = threading.Event()
+        self._is_shown, self._has_ended = True, False
+        self._display = library("IPython.display", "ipython")
+        self._still, self._still_at = "", 0.0
+        first = self._new_still(_PATIENCE)
+        self._widget = _widget(self._id) if importlib.util.find_spec("anywidget") else None
+        if self._widget:
+            self._widget.on_msg(self._received)
+            self._push()
+            self._display.display(self._widget)
+        self._display.display(first, raw=True, display_id=self._id)
+        self._thread = threading.Thread(target=self._follow, name="pabal-view", daemon=True)
+        self._thread.start()
+
+    def end(self, reason: str) -> None:
+        self._has_ended = True
+        self._wake.set()
+        self._thread.join()
+        self._update_still(_PATIENCE)
+        if self._widget:
+            self._push()
+            self._widget.trouble = f"Not live: {reason}"
+
+    def _follow(self) -> None:
+        interval: float | None = _STILL_SECONDS
+        while not self._has_ended:
+            self._wake.wait(interval if self._is_shown else None)
+            self._wake.clear()
+            try:
+                interval = self._push() if self._widget else _STILL_SECONDS
+                if real_time.monotonic() >= self._still_at + _STILL_SECONDS:
+                    self._update_still(0)
+            except Exception:
+                _log.exception("showing %s has failed", self._place)
+                interval = None  # Until the viewer goes elsewhere.
+
+    def _push(self) -> float:
+        place = self._place
+        rendered = self._site.render(place)
+        self._widget.page = {"address": place, "html": html_of(rendered.tree)}
+        return rendered.interval
+
+    def _update_still(self, patience: float) -> None:
+        if still := self._new_still(patience):
+            self._display.update_display(still, raw=True, display_id=self._id)
+
+    def _new_still(self, patience: float) -> dict[str, str] | None:
+        """Returns None if the page has not changed, so that a saved notebook stays saved."""
+        page = still_page(self._site, self._place, patience)
+        before, self._still, self._still_at = self._still, html_of(page), real_time.monotonic()
+        if before == self._still:
+            return None
+        if importlib.util.find_spec("anywidget"):
+            html = still_html([page], data_widget=self._id)
+        else:
+            html = still_html([page, muted('For links and buttons: pip install "pabal[notebook]"')])
+        return {"text/html": html, "text/plain": f"<pabal console view {self._place}>"}
+
+    def _received(self, _: object, message: dict[str, Any], __: object) -> None:
+        if "name" in message:
+            threading.Thread(target=self._act, args=[message], daemon=True).start()
+            return
+        self._place = str(message.get("address", self._place))
+        self._is_shown = bool(message.get("shown", True))
+        self._wake.set()
+
+    def _act(self, message: dict[str, Any]) -> None:
+        if self._has_ended:
+            outcome = {"ok": False, "html": '<div class="bad"><p>This view has ended.</p></div>'}
+        else:
+            outcome = self._site.act(message["name"], message["fields"])
+        self._widget.send({"id": message["id"], **outcome})
+        self._wake.set()
+
+
+def _widget(still_id: str) -> Any:
+    anywidget, traitlets = library("anywidget", "anywidget"), library("traitlets", "anywidget")
+    # anywidget takes a single module.
+    script = static_file("widget.js").replace('import { View } from "./page.js";', "")
+    members = {
+        "_esm": static_file("page.js") + script,
+        "_css": style_sheet(),
+        "still": traitlets.Unicode(still_id).tag(sync=True),
+        "page": traitlets.Dict().tag(sync=True),
+        "trouble": traitlets.Unicode().tag(sync=True),
+        "__repr__": lambda _: "",
+    }
+    return type("ConsoleWidget", (anywidget.AnyWidget,), members)()

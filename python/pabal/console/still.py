@@ -1,0 +1,48 @@
+"""Pages as they are at one moment, without script, links or buttons: for files and notebooks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pabal import real_time
+from pabal.console.assets import style_sheet
+from pabal.console.markup.elements import Element, html_of, tag
+from pabal.console.markup.parts import time_text
+from pabal.console.site import Site
+
+__all__ = ["still_file", "still_html", "still_page"]
+
+_LIVE_PARTS = ("header", "footer", "nav", "form", "button")
+
+
+def still_page(site: Site, place: str, patience: float) -> Element:
+    """Return a page without the parts that only work while the console runs."""
+    tree = site.render(place, patience, with_actions=False).tree
+    for parent in list(tree.iter()):
+        parent.attrib.pop("href", None)
+        for child in list(parent):
+            if child.tag in _LIVE_PARTS and child.get("class") != "pager":
+                # Removing it would take the text that follows it along.
+                child.tag, child.attrib, child.text, child[:] = "span", {"hidden": ""}, None, []
+    return tree
+
+
+def still_html(pages: Iterable[Element], **attributes: object) -> str:
+    """Return pages with their style and the time."""
+    foot = tag("footer", f"As of {time_text(real_time.since_1970(), '%Y-%m-%d %H:%M:%S %Z')}")
+    still = tag("div", pages, foot, class_="pabal-console still", **attributes)
+    return f"<style>{style_sheet()}</style>{html_of(still)}"
+
+
+def still_file(site: Site, places: Iterable[str], timeout: float) -> str:
+    """Return a document with these pages. Panels that are not read in time say so."""
+    site.refresh()
+    deadline = real_time.monotonic() + timeout
+    pages = [still_page(site, place, real_time.time_until(deadline)) for place in places]
+    return (
+        '<!doctype html><html lang="en"><meta charset="utf-8"><title>pabal</title>'
+        '<meta name="viewport" content="width=device-width, initial-scale=1">'
+        '<meta http-equiv="Content-Security-Policy" '
+        "content=\"default-src 'none'; style-src 'unsafe-inline'\">"
+        f'<body class="pabal-console">{still_html(pages)}</body></html>'
+    )

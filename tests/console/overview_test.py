@@ -1,0 +1,131 @@
+"""The picture, the list of changes, and the test that clicks write."""
+
+from dataclasses import replace
+
+import pytest
+
+import pabal
+from console.viewer import Viewer, text_of, with_class
+from pabal.console.changes import differences
+from pabal.console.markup.elements import tag
+from pabal.console.pages.picture import picture
+from pabal.descriptions import BrokerNode, PartitionState, Reassignment, TopicDescription
+from pabal.health.layout import Layout
+
+
+@pytest.fixture
+def cluster():
+    with pabal.Cluster(brokers=3, config={"broker.session.timeout.ms": 1000}) as cluster:
+        with cluster.admin() as admin:
+            admin.create_topic("orders", replicas=[[0, 1], [1, 2], [2, 0]])
+        yield cluster
+
+
+def tiles(tree):
+    """The titles of the tiles of each broker."""
+    found = {}
+    for cell in tree.iterfind(".//tbody/tr/td[@data-key]"):
+        titles = [tile.get("title") for tile in with_class(cell, "tile")]
+        found.setdefault(int(cell.get("data-key")), []).extend(titles)
+    return found
+
+
+def press(viewer, broker, label):
+    controls = viewer.page("#/").find(f".//div[@aria-label='Broker {broker}']")
+    return viewer.press(controls, label)["text"]
+
+
+def layout_of(topics, moves=None):
+    brokers = tuple(BrokerNode(one, "host", 1, None, is_fenced=False) for one in range(2))
+    described = {
+        name: TopicDescription(name, name, False, states) for name, states in topics.items()
+    }
+    return Layout("id", 0, brokers, described, moves or {})
+
+
+def state(index=0, isr=(0, 1), leader=0, epoch=0):
+    return PartitionState(index, leader, epoch, (0, 1), isr)
+
+
+def drawn(layout):
+    return tag("div", picture(layout, {}, lambda broker: None))
+
+
+def test_the_picture_follows_a_kill(viewer):
+    assert tiles(viewer.page("#/"))[1] == ["orders-0: in sync", "orders-1: leader"]
+    assert press(viewer, 1, "Kill") == "Killed broker 1. cluster.broker(1).kill()"
+    page = viewer.page("#/", until=lambda tree: "orders-1: leader" in tiles(tree)[2])
+    assert tiles(page)[1] == ["orders-0: offline", "orders-1: offline"]
+    viewer.page("#/", until="Broker 2 took over orders-1")
+
+
+def test_brokers_can_be_started_when_none_has_ever_answered(cluster):
+    for broker in cluster.brokers:
+        broker.kill()
+    assert text_of(Viewer(cluster.console()).site.render("#/").tree).count("down Start") == 3
+
+
+def test_the_last_picture_stays_with_its_age(cluster):
+    with pabal.Console(cluster.bootstrap_servers) as console:
+        viewer = Viewer(console)
+        viewer.page("#/")
+        for broker in cluster.brokers:
+            broker.kill()
+        page = viewer.page("#/", until="As of")
+        assert len(tiles(page)[0]) == 2
+
+
+@pytest.mark.parametrize(
+    "clicks",
+    [
+        [(1, "Kill"), (1, "Start"), (2, "Stop")],
+        [(0, "Cut"), (None, "Heal"), (2, "Pause"), (2, "Resume")],
+        [(0, "Kill"), (1, "Kill")],
+    ],
+    ids=["restart", "network", "no majority"],
+)
+def test_the_copied_test_passes(cluster, viewer, clicks):
+    for broker, label in clicks:
+        page = viewer.site.render("#/").tree
+        controls = page.find(f".//div[@aria-label='Broker {broker}']")
+        viewer.press(page if broker is None else controls, label)
+        if label in ("Start", "Heal", "Resume"):
+            cluster.wait_until_in_sync()
+    (test,) = with_class(viewer.site.render("#/").tree, "test")
+    assert "admin.create_topic('orders', replicas=[[0, 1], [1, 2], [2, 0]])" in test.text
+    assert "assert " in test.text
+    program = {}
+    exec(test.text, program)
+    program["test_faults"]()
+
+
+def test_a_click_that_fails_is_not_part_of_the_test(viewer):
+    assert not viewer.site.act("kill", {"broker": "9"})["ok"]
+    assert with_class(viewer.page("#/"), "test") == []
+
+
+def test_each_state_of_a_replica_has_its_tile():
+    states = (state(0, (0,)), state(1, (0,)), state(2, (0,), leader=-1))
+    layout = layout_of({"t": states}, {("t", 1): Reassignment((0, 1), (1,), ())})
+    assert tiles(drawn(layout))[1] == ["t-0: behind", "t-1: moving", "t-2: offline"]
+
+
+def test_a_large_cluster_is_summed_up_with_its_failing_topics_first():
+    topics = {f"t{one:04}": tuple(map(state, range(10))) for one in range(1000)}
+    tree = drawn(layout_of(topics | {"z": (state(isr=(0,)),)}))
+    names = [text_of(name) for name in tree.iterfind(".//tbody/tr/th")]
+    assert (names[0], names[-1], len(names)) == ("z", "977 more topics", 25)
+    assert sum(int(title.split()[0]) for title in tiles(tree)[1]) == 10_001
+
+
+def test_a_fail_over_between_two_readings_is_noticed():
+    before, after = layout_of({"t": (state(),)}), layout_of({"t": (state(epoch=2),)})
+    assert list(differences(before, after)) == [
+        ("info", "Broker 0 began a new leader epoch in t-0")
+    ]
+
+
+def test_a_topic_that_was_created_again_is_noticed():
+    before = layout_of({"t": (state(),)})
+    after = replace(before, topics={"t": replace(before.topics["t"], id="other")})
+    assert [text for _, text in differences(before, after)] == ["Deleted t", "Created t"]

@@ -1,0 +1,163 @@
+"""The console's port, its token, and what it does when nobody looks."""
+
+import gzip
+import json
+import logging
+import subprocess
+import sys
+import threading
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+import pabal
+from console.viewer import Viewer, text_of
+from pabal.console import watch
+from pabal.console.actions import ACTIONS
+from pabal.console.pages import ROUTES
+
+PAGE = {"address": "#/", "version": ""}
+
+
+def ask(console, path, message=None, **headers):
+    """The status, the body and the headers of the answer."""
+    data = None if message is None else json.dumps(message).encode()
+    headers = {name.replace("_", "-"): value for name, value in headers.items()}
+    request = urllib.request.Request(console.url.partition("/#")[0] + path, data, headers)
+    try:
+        response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request)
+    except urllib.error.HTTPError as refusal:
+        response = refusal
+    with response:
+        return response.status, response.read().decode(), response.headers
+
+
+def bearer(console):
+    return "Bearer " + console.url.partition("#token=")[2]
+
+
+def console_threads():
+    return [one for one in threading.enumerate() if one.name == "pabal-console"]
+
+
+@pytest.mark.parametrize("login", [{}, {"Authorization": "Bearer wrong"}, {"Authorization": "é"}])
+def test_nothing_is_shown_or_done_without_the_token(cluster, login):
+    console = cluster.console()
+    kill = {"name": "kill", "fields": {"broker": "0"}}
+    for path, message in (("/page", PAGE), ("/action", kill)):
+        status, body, _ = ask(console, path, message, **login)
+        assert (status, "with its token" in body) == (403, True)
+    assert cluster.broker(0).is_running
+    assert console_threads() == []
+
+
+def test_a_page_is_sent_only_if_it_has_changed(cluster):
+    console = cluster.console()
+    asked = {"address": "#/nowhere", "version": ""}
+    first = json.loads(ask(console, "/page", asked, Authorization=bearer(console))[1])
+    assert "There is no such page" in first["html"]
+    asked["version"] = first["version"]
+    assert "html" not in json.loads(ask(console, "/page", asked, Authorization=bearer(console))[1])
+
+
+def test_the_browser_is_opened_with_a_code_for_one_use(cluster, monkeypatch):
+    opened = []
+    monkeypatch.setattr("pabal.console.console.open_in_browser", opened.append)
+    console = cluster.console()
+    console.open()
+    token = bearer(console).split()[1]
+    assert token not in opened[0] + repr(console)
+    code = {"code": opened[0].partition("#code=")[2]}
+    assert json.loads(ask(console, "/token", code)[1]) == {"token": token}
+    assert ask(console, "/token", code)[0] == 403
+
+
+def test_another_site_may_link_to_the_start_page_and_nothing_else(cluster):
+    console = cluster.console()
+    status, _, headers = ask(console, "/", Sec_Fetch_Site="cross-site")
+    assert status == 200
+    assert "script-src 'self';" in headers["Content-Security-Policy"]
+    elsewhere = {"Sec_Fetch_Site": "cross-site", "Authorization": bearer(console)}
+    assert ask(console, "/page", PAGE, **elsewhere)[0] == 403
+    assert ask(console, "/", Host="rebound.example")[0] == 403
+
+
+def test_a_read_only_console_refuses_every_action_that_writes(cluster):
+    site = Viewer(cluster.console(read_only=True)).site
+    writing = [name for name, action in ACTIONS.items() if action.writes]
+    assert "kill" in writing
+    for name in writing:
+        assert "read-only" in site.act(name, {})["html"]
+
+
+def test_a_remote_console_has_no_faults(cluster):
+    with pabal.Console(cluster.bootstrap_servers) as console:
+        viewer = Viewer(console)
+        assert "Kill" not in text_of(viewer.page("#/"))
+        assert not viewer.site.act("kill", {"broker": "0"})["ok"]
+
+
+@pytest.mark.parametrize(
+    ("name", "fields", "error"),
+    [
+        ("explode", {}, "there is no action"),
+        ("kill", {"broker": "one"}, "broker must be a whole number"),
+        ("kill", {"broker": "7"}, "7"),
+        ("kill", {"broker": "0", "force": "1"}, "takes no"),
+        ("delay", {"seconds": "nan"}, "seconds must be a number"),
+    ],
+)
+def test_a_wrong_action_is_explained(viewer, name, fields, error):
+    answer = viewer.site.act(name, fields)
+    assert (answer["ok"], error in answer["html"]) == (False, True)
+
+
+def test_looking_at_every_page_changes_nothing(cluster, viewer):
+    for path in ROUTES:
+        viewer.page("#/" + "/".join("0" if "{" in part else part for part in path.split("/")))
+    with cluster.admin() as admin:
+        assert (admin.list_topics(internal=True), admin.list_groups()) == ([], [])
+
+
+def test_a_console_without_a_viewer_asks_nothing(cluster, viewer, monkeypatch):
+    assert list(cluster.requests(client_id="viewer")) == []
+    viewer.page("#/")
+    assert console_threads()
+    monkeypatch.setattr(watch, "_UNWATCHED_SECONDS", 0.05)
+    viewer.site.refresh()
+    cluster.wait_until(lambda: not console_threads())
+
+
+def test_the_console_of_a_cluster_does_not_use_up_its_faults(cluster):
+    fault = cluster.fail("Metadata", error="LeaderNotAvailable")
+    Viewer(cluster.console()).page("#/")
+    assert fault.fired == 0
+
+
+def test_closing_does_not_wait_for_a_paused_broker(cluster):
+    console = cluster.console()
+    cluster.broker(0).pause()
+    assert not Viewer(console).site.render("#/").is_complete
+    console.close()
+    assert console_threads() == []
+    with pytest.raises(pabal.errors.PabalError, match="closed"):
+        console.view()
+
+
+def test_an_address_that_others_can_reach_gets_a_warning(cluster, caplog, monkeypatch):
+    monkeypatch.setattr("pabal.console.server.is_loopback", lambda host: False)
+    with caplog.at_level(logging.WARNING):
+        cluster.console()
+    assert "has no TLS" in caplog.text
+
+
+def test_the_files_of_the_page_are_small():
+    files = (Path(pabal.console.__file__).parent / "static").rglob("*.*")
+    assert len(gzip.compress(b"".join(path.read_bytes() for path in files))) < 50_000
+
+
+def test_a_cluster_does_not_import_the_console():
+    program = "import pabal, sys; pabal.Cluster().close(); print('pabal.console' in sys.modules)"
+    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "False\n"
