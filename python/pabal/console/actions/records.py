@@ -1,0 +1,124 @@
+"""Sending records, downloading them, and ending a search."""
+
+from __future__ import annotations
+
+import json
+
+from pabal.console.actions.action import Outcome, action
+from pabal.console.record_fields import Header, bytes_of, headers_of
+from pabal.console.searches import Searches, records_at
+from pabal.console.source import TIMEOUT, Source
+from pabal.console.visit import address
+from pabal.plurals import counted
+from pabal.producer import Producer
+from pabal.records import Record, json_of_record
+
+__all__ = ["cancel_search", "download_record", "export_records", "resend_record", "send_record"]
+
+_LARGEST_REQUEST = 100 << 20  # The topic's own limit decides.
+_LONGEST_PYTHON = 2000
+
+
+@action("producer.send({topic}, {value}, key={key}, headers={headers})")
+def send_record(
+    source: Source,
+    topic: str,
+    key: str,
+    value: str,
+    headers: str,
+    key_as: str = "text",
+    value_as: str = "text",
+    partition: int | None = None,
+) -> Outcome:
+    """Send what a form holds. An empty text is no key, but it is a value."""
+    key_bytes = None if (key, key_as) == ("", "text") else bytes_of(key, key_as, "key")
+    value_bytes = bytes_of(value, value_as, "value")
+    return _send(source, topic, partition, key_bytes, value_bytes, headers_of(headers))
+
+
+@action("producer.send({topic}, r.value, key=r.key, headers=r.headers, partition={partition})")
+def resend_record(source: Source, topic: str, partition: int, offset: int) -> Outcome:
+    """Append a copy of a record to its partition, with the time of now."""
+    record = _record(source, topic, partition, offset)
+    _check_header_names(record)
+    return _send(source, topic, partition, record.key, record.value, record.headers)
+
+
+@action("", writes=False)
+def download_record(source: Source, topic: str, partition: int, offset: int, part: str) -> Outcome:
+    """Download the bytes of a key or a value, or the whole record as a line of JSON."""
+    record = _record(source, topic, partition, offset)
+    name = f"{topic}-{partition}-{offset}"
+    if part not in ("key", "value"):
+        return _exported([record], topic, name)
+    data = getattr(record, part) or b""
+    message = f"Downloaded {counted(len(data), 'byte', commas=True)}."
+    return Outcome(message, file=(f"{name}.{part}", data))
+
+
+@action("", writes=False)
+def export_records(source: Source, search: int) -> Outcome:
+    """Download the records that a search shows, in the order in which they were appended."""
+    _, shown = source.kept(Searches).find(search)
+    records = [row.record for row in shown.rows]
+    topic = shown.query.topic
+    return _exported(records if shown.query.order == "oldest" else records[::-1], topic, topic)
+
+
+@action("", writes=False)
+def cancel_search(source: Source, search: int) -> str:
+    """End a search, and keep what it has found."""
+    source.kept(Searches).find(search)[0].cancel()
+    return "Stopped the search."
+
+
+def _record(source: Source, topic: str, partition: int, offset: int) -> Record:
+    for record in records_at(source, topic, partition, offset, order="oldest", limit=1):
+        if record.offset == offset:
+            return record
+    raise ValueError(f"{topic}-{partition} has no record at offset {offset}")
+
+
+def _check_header_names(record: Record) -> None:
+    if any("\N{REPLACEMENT CHARACTER}" in name for name, _ in record.headers):
+        raise ValueError("a header's name is not UTF-8, so the record cannot be copied exactly")
+
+
+def _exported(records: list[Record], topic: str, name: str) -> Outcome:
+    lines = "".join(f"{json.dumps(json_of_record(record))}\n" for record in records)
+    return Outcome(
+        f"Exported {counted(len(records), 'record')}. This command sends them again:",
+        python=f"pabal produce {topic} {name}.jsonl --format json",
+        file=(f"{name}.jsonl", lines.encode()),
+    )
+
+
+def _send(
+    source: Source,
+    topic: str,
+    partition: int | None,
+    key: bytes | None,
+    value: bytes | None,
+    headers: list[Header],
+) -> Outcome:
+    count = len(source.admin.describe_topic(topic, timeout=TIMEOUT).partitions)  # Creates none.
+    if partition is not None and not 0 <= partition < count:
+        raise ValueError(f"{topic} has no partition {partition}; it has {count}")
+    patience_ms = int(TIMEOUT * 1000)
+    with Producer(
+        **source.connection,
+        linger_ms=0,
+        max_block_ms=patience_ms,
+        request_timeout_ms=patience_ms,
+        delivery_timeout_ms=patience_ms,
+        max_request_size=_LARGEST_REQUEST,
+    ) as producer:
+        sent = producer.send(topic, value, key=key, headers=headers, partition=partition).result()
+    given = {"key": key, "headers": headers or None, "partition": partition}
+    options = "".join(f", {name}={one!r}" for name, one in given.items() if one is not None)
+    python = f"producer.send({topic!r}, {value!r}{options})"
+    return Outcome(
+        f"Sent to partition {sent.partition} at offset {sent.offset}.",
+        python=python if len(python) <= _LONGEST_PYTHON else "",
+        go=address("topics", topic, "records", sent.partition, sent.offset),
+    )

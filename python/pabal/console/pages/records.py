@@ -1,0 +1,200 @@
+"""A topic's records: the newest, those that match a filter, or those that arrive."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from pabal.console.actions.records import cancel_search, export_records
+from pabal.console.markup.charts import meter
+from pabal.console.markup.elements import Child, tag
+from pabal.console.markup.forms import button, choice, field, folded, query_form
+from pabal.console.markup.parts import Tone, badge, link, muted, notice, time_text
+from pabal.console.markup.tables import Column, table
+from pabal.console.pages.frame import Page, topic_page
+from pabal.console.pages.record import record_page, timestamp_text
+from pabal.console.pages.record_form import record_form
+from pabal.console.record_views import FORMATS, marked
+from pabal.console.searches import ORDERS, PAGE_COUNT, Query, Results, Row, results
+from pabal.console.visit import Visit, address
+from pabal.display import size_text
+from pabal.plurals import counted
+from pabal.search import FilterError
+
+__all__ = ["ROUTES"]
+
+_EXAMPLES = {
+    'amount > 100 and customer.country == "KR"': "fields of the value",
+    '"tea" in value': "a text anywhere in the value",
+    'status in ["new", "paid"] or coupon is None': "one of several; null or missing",
+    'key.startswith("eu-") and headers["try"] > 2': "the key and a header",
+    'value["unit price"] < 5 and items[0].sku == "x"': "other names, and items of lists",
+    'name.lower().matches("^an+")': "a regular expression",
+    'timestamp < "2026-11-21 10:00"': "also partition and offset",
+    "value is None": "tombstones",
+}
+_TRANSACTIONS = {"": "Also aborted", "yes": "Only committed"}
+
+
+def page(visit: Visit, topic: str) -> Page:
+    """The form, and the results for the parameters in the address."""
+    query = Query(topic, *(visit.query.get(name, "") for name in Query._fields[1:]))
+    latest = visit.peek(results, query).value
+    # Another number makes the button search again, even if no field has changed.
+    run = latest.id if latest else f"{query.run[-20:]}1"
+    return topic_page(
+        topic,
+        visit.panel("", lambda: _form(visit, query, run), kind="records"),
+        visit.panel("", lambda: _results(visit, query), kind="records"),
+    )
+
+
+def _form(visit: Visit, query: Query, run: object) -> Child:
+    example = next(iter(_EXAMPLES))
+    examples = (tag("div", tag("dt", tag("code", a)), tag("dd", b)) for a, b in _EXAMPLES.items())
+    return [
+        query_form(
+            "Search",
+            address(*visit.segments, run=run),
+            field("Filter", "where", query.where, wide=True, placeholder=example, class_="mono"),
+            field("Key", "key", query.key, placeholder="any"),
+            field("Partitions", "partition", query.partition, placeholder="all"),
+            field("From", "start", query.start, placeholder="offset or time"),
+            choice("Order", "order", ORDERS, query.order),
+            choice("Transactions", "committed", _TRANSACTIONS, query.committed),
+            choice("Format", "format", FORMATS, query.format),
+        ),
+        tag(
+            "div",
+            folded("Examples of filters", tag("dl", examples, class_="facts")),
+            folded("Send a record", record_form(visit, query.topic)),
+            class_="more",
+        ),
+    ]
+
+
+def _results(visit: Visit, query: Query) -> Child:
+    try:
+        found = visit.get(results, query)
+    except FilterError as error:
+        at = error.position
+        place = at is not None and tag(
+            "pre",
+            query.where[:at],
+            tag("mark", marked(query.where[at : at + 1] or " ")),
+            query.where[at + 1 :],
+        )
+        return [notice("bad", str(error)), place]
+    report = found.report
+    if report.ending is None:
+        visit.interval = 0.5 if query.order == "live" else 0.25
+    problems = Counter(row.problem for row in found.rows if row.problem)
+    is_decoded = visit.source.registry is not None and query.where and report.ending is None
+    return [
+        _status(visit, found),
+        [notice("warn", note) for note in report.notes],
+        [
+            notice("info", f"{counted(count, 'value')} on this page: {problem}")
+            for problem, count in problems.most_common(2)
+        ],
+        bool(is_decoded)
+        and muted("Records with a schema are searched more slowly than plain JSON."),
+        table(visit, "records", found.rows, _columns(query), if_empty=_nothing(found)),
+        _foot(visit, found),
+    ]
+
+
+def _state(found: Results) -> tuple[Tone, str]:
+    report = found.report
+    if report.ending is None:
+        return "info", "Live" if found.query.order == "live" else "Searching"
+    if report.problems:
+        return "warn", "Incomplete"
+    if report.ending == "cancelled":
+        return "plain", "Stopped"
+    if report.is_complete:
+        return "good", "Last page" if found.query.rest else "Complete"
+    return "plain", "More to read"
+
+
+def _status(visit: Visit, found: Results) -> Child:
+    query, report = found.query, found.report
+    is_live, is_running = query.order == "live", report.ending is None
+    count = max(report.match_count, len(found.rows))
+    read = f"{counted(report.read_count, 'record', commas=True)} ({size_text(report.read_bytes)})"
+    if query.where or query.key:
+        summary = f"{counted(count, 'match', 'matches', commas=True)} in {read}"
+    else:
+        summary = counted(count, "record", commas=True)
+    if count > len(found.rows):
+        summary += f"; the latest {len(found.rows)} are shown"
+    has_part = not is_live and not report.is_complete and bool(query.where or query.key)
+    return tag(
+        "div",
+        badge(*_state(found)),
+        tag("span", summary),
+        has_part and muted(f"{int(100 * report.fraction)}% read", meter(report.fraction)),
+        not is_running and muted(f"at {time_text(found.id / 1e6, '%H:%M:%S')}"),
+        tag(
+            "div",
+            bool(found.rows) and button(visit, "Export", export_records, search=found.id),
+            is_running and button(visit, "Stop", cancel_search, search=found.id),
+            class_="row",
+        ),
+        class_="row status",
+    )
+
+
+def _nothing(found: Results) -> str:
+    if found.report.ending is None:
+        return "Waiting for new records…" if found.query.order == "live" else "No match so far…"
+    if found.report.is_complete and not found.report.read_count:
+        return "There are no records here."
+    return "No record matches." if found.report.is_complete else "No match among those read."
+
+
+def _columns(query: Query) -> list[Column[Row]]:
+    def opening(row: Row) -> Child:
+        record = row.record
+        place = ("topics", query.topic, "records", record.partition, record.offset)
+        return link(record.offset, address(*place, format=query.format))
+
+    return [
+        Column("Time", cell=lambda row: timestamp_text(row.record.timestamp)),
+        Column("Partition", cell=lambda row: row.record.partition, is_number=True),
+        Column("Offset", cell=opening, is_number=True),
+        Column("Key", cell=lambda row: tag("code", row.key)),
+        Column("Value", cell=lambda row: tag("code", row.value)),
+    ]
+
+
+def _foot(visit: Visit, found: Results) -> Child:
+    query, report = found.query, found.report
+    where = [repr(query.where)] if query.where.strip() else []
+    options = query._replace(rest="").options()
+    arguments = [*where, *(f"{name}={value!r}" for name, value in options.items())]
+    call = f"search({', '.join([*arguments, f'limit={PAGE_COUNT}'])})"
+    if visit.source.cluster is None:
+        python = f"pabal.search.{call.replace('(', f'(servers, {query.topic!r}, ', 1)}"
+    else:
+        python = f"cluster.topic({query.topic!r}).{call}"
+    is_oldest = query.order == "oldest"
+    has_more = (
+        report.ending and query.order != "live" and report.rest.keys() - report.problems.keys()
+    )
+    onward = "Continue" if report.ending == "cancelled" else "Newer" if is_oldest else "Older"
+    first = bool(query.rest) and link(
+        "Oldest" if is_oldest else "Newest", visit.here(rest=None, run=None)
+    )
+    later = bool(has_more) and link(
+        onward, visit.here(rest=Query.rest_text(report.rest), run=found.id)
+    )
+    pager = (first is not False or later is not False) and tag(
+        "nav", first, later, class_="pager", aria_label="Pages of records"
+    )
+    return tag("div", tag("code", python, class_="muted"), pager, class_="row foot")
+
+
+ROUTES = {
+    "topics/{topic}/records": page,
+    "topics/{topic}/records/{partition}/{offset}": record_page,
+}

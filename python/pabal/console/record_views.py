@@ -1,0 +1,151 @@
+"""Keys and values as a page shows them. Nothing is converted: JSON is indented by its tokens."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import groupby
+
+from pabal.console.markup.elements import Child, Element, tag
+from pabal.console.markup.parts import muted
+from pabal.records import Record
+from pabal.search.decoding import Decoder, Part, framed
+
+__all__ = ["FORMATS", "MOST_SHOWN", "View", "marked", "view_of", "view_of_bytes"]
+
+FORMATS = {
+    "": "Automatic",
+    "text": "Text",
+    "json": "JSON",
+    "avro": "Avro",
+    "protobuf": "Protobuf",
+    "hex": "Hex",
+}
+MOST_SHOWN = 64 << 10  # Bytes.
+
+_TOKEN = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"(?:\s*:)?|\[\s*\]|\{\s*\}|[][{},]|[^][{},\s]+')
+_MOST_INDENT = 32
+_HEX_COLUMNS = 16
+
+
+@dataclass(frozen=True)
+class View:
+    """Bytes with the way to show them: as ``"json"``, ``"text"`` or ``"hex"``."""
+
+    data: bytes | None
+    kind: str = "text"
+    label: str = ""
+    problem: str = ""  # Why they are not shown in the format that was expected.
+
+    def line(self, length: int, null: str = "null") -> Child:
+        """Return the beginning, for a cell of a table."""
+        if not self.data:
+            return muted(tag("i", null if self.data is None else "empty"))
+        start = self.data[: 16 * length]
+        text = start.hex(" ") if self.kind == "hex" else _text(start)
+        if self.kind == "json":  # There, line ends stand only between tokens.
+            text = re.sub(r"\s*\n\s*", " ", text)
+        is_cut = len(text) > length or len(self.data) > 16 * length
+        return [marked(text[:length]), is_cut and "…"]
+
+    def block(self) -> Element:
+        """Return the first 64 KiB."""
+        data = (self.data or b"")[:MOST_SHOWN]
+        if self.kind == "hex":
+            return tag("pre", "\n".join(_hex_lines(data)), class_="hex", tabindex=0)
+        if self.kind == "json" and self.data:
+            return tag("pre", _indented(_text(self.data), len(_text(data))), tabindex=0)
+        return tag("pre", marked(_text(data), keep="\n\t"), tabindex=0)
+
+
+def view_of(record: Record, part: Part, wanted: str, decoder: Decoder | None) -> View:
+    """Return a key or value in one of the `FORMATS`, or in another with the reason."""
+    data = getattr(record, part)
+    if data is None or wanted in ("text", "hex"):
+        return View(data, wanted, FORMATS[wanted])
+    problem = ""
+    try:
+        if decoder and (decoded := decoder.decode(record, part)):
+            if wanted not in ("", "json", decoded.format.lower()):
+                problem = f"It is {decoded.format}, not {FORMATS[wanted]}."
+            label = f"{decoded.format}, schema {decoded.schema_id}"
+            return View(decoded.json, "json" if _is_json(decoded.json) else "text", label, problem)
+    except ValueError as error:
+        problem = f"It starts like data with a schema, but cannot be decoded: {error}"
+    view = view_of_bytes(data)
+    frame = framed(record, part)
+    if decoder is None and frame and (wanted or (part == "value" and frame[0] != 0)):
+        problem = f"It may have schema {frame[0]}. To decode it, start the console with a registry."
+    elif wanted and not problem and view.kind != wanted:
+        reason = "is not valid JSON" if wanted == "json" else "does not start with a schema's id"
+        problem = f"It {reason}."
+    return View(data, view.kind, view.label, problem)
+
+
+def view_of_bytes(data: bytes | None) -> View:
+    """Return bytes as JSON, as text if most of them are, and else in hexadecimal."""
+    if data and _is_json(data):
+        return View(data, "json", "JSON")
+    start = _text((data or b"")[:1024])
+    odd_count = sum(not (one.isprintable() or one.isspace()) for one in start)
+    return View(data, "hex", "Binary") if 3 * odd_count > len(start) else View(data, "text", "Text")
+
+
+def marked(text: str, keep: str = "") -> Child:
+    """Return text whose invisible characters and invalid bytes are escapes that stand out."""
+    if text.isprintable():
+        return text
+    return [
+        "".join(run) if is_visible else tag("span", "".join(map(_escape, run)), class_="escape")
+        for is_visible, run in groupby(text, lambda one: one.isprintable() or one in keep)
+    ]
+
+
+def _text(data: bytes) -> str:
+    return data.decode(errors="surrogateescape")
+
+
+def _escape(letter: str) -> str:
+    code = ord(letter)
+    if 0xDC80 <= code <= 0xDCFF:
+        return f"\\x{code & 0xFF:02x}"
+    return f"\\u{code:04x}" if 0x80 <= code <= 0xFF else ascii(letter)[1:-1]
+
+
+def _is_json(data: bytes) -> bool:
+    try:
+        json.loads(data.decode(), parse_int=len, parse_float=len, object_pairs_hook=len)
+    except (ValueError, RecursionError):
+        return False
+    return True
+
+
+def _indented(text: str, most: int) -> Iterator[Child]:
+    depth = 0
+    for match in _TOKEN.finditer(text):
+        if match.start() >= most:
+            return
+        token = match[0]
+        depth += (token in "[{") - (token in "]}")
+        new_line = "\n" + "  " * min(depth, _MOST_INDENT)
+        if token in ("[", "{", ","):
+            yield token + new_line
+        elif token in ("]", "}"):
+            yield new_line + token
+        elif token[0] in "[{":
+            yield token[0] + token[-1]
+        elif token[-1] == ":":
+            name = token[:-1].rstrip()[: most - match.start()]
+            yield [tag("span", marked(name), class_="name"), ": "]
+        else:
+            kind = "string" if token[0] == '"' else "literal"
+            yield tag("span", marked(token[: most - match.start()]), class_=kind)
+
+
+def _hex_lines(data: bytes) -> Iterator[str]:
+    for start in range(0, len(data), _HEX_COLUMNS):
+        row = data[start : start + _HEX_COLUMNS]
+        letters = "".join(chr(byte) if 32 <= byte < 127 else "." for byte in row)
+        yield f"{start:04x}  {row.hex(' '):{3 * _HEX_COLUMNS}} {letters}"

@@ -1,0 +1,196 @@
+"""The pages of records: searching, one record in full, sending and exporting."""
+
+import base64
+import threading
+
+import pytest
+
+import pabal
+from console.viewer import RefusedError, Viewer, rows_of, text_of, with_class
+from pabal.command.cli import main
+from pabal.console.visit import address
+from pabal.registry import Registry
+from pabal.schemas import AvroSerializer
+from pabal.search import Search
+
+RECORDS = ("topics", "orders", "records")
+ODD = [
+    (
+        b"\0\xff\\x41",
+        b"a\r\nb\\n\xe2\x80\xae\xff",
+        [("a:b c", b" \n\xff"), ("n", None), ("n", b"")],
+    ),
+    (b"", None, []),
+    (None, b"", []),
+    (b" key ", b'\n{"a":\t"\\\\"}\n', [("json", b'"\\""')]),
+]
+
+
+@pytest.fixture
+def send(cluster):
+    cluster.create_topic("orders", partitions=2, config={"max.message.bytes": 8 << 20})
+    with cluster.producer(linger_ms=0, max_request_size=8 << 20) as producer:
+        yield lambda value, **more: producer.send("orders", value, **{"partition": 0} | more)
+
+
+def ended(viewer, place):
+    return viewer.page(place, until=lambda tree: "Searching" not in text_of(tree))
+
+
+def follow(viewer, tree, text):
+    return ended(viewer, next(a.get("href") for a in tree.iter("a") if a.text == text))
+
+
+def values(tree):
+    return [row[4] for row in rows_of(tree, "records")]
+
+
+def stored(cluster):
+    found = cluster.topic("orders").search(order="oldest", limit=None)
+    return [(record.key, record.value, record.headers) for record in found]
+
+
+def test_pages_of_matches_go_back_to_the_oldest(viewer, send):
+    for number in range(240):
+        sent = send(b'{"n":%d}' % number, partition=number % 2, timestamp=number)
+    sent.result()
+    send(b"tea", timestamp=0, partition=1).result()
+    first = ended(viewer, address(*RECORDS, where="n % 4 == 0"))
+    assert values(first) == [f'{{"n":{number}}}' for number in range(236, 36, -4)]
+    assert "More to read 50 matches in" in text_of(first)
+    assert "Skipped 1 record without valid JSON" in text_of(first)
+    assert "cluster.topic('orders').search('n % 4 == 0', limit=50)" in text_of(first)
+    last = follow(viewer, first, "Older")
+    assert (len(values(last)), "Last page" in text_of(last)) == (10, True)
+    chosen = ended(viewer, address(*RECORDS, order="oldest", start=119, partition="0"))
+    assert values(chosen) == ['{"n":238}']
+
+
+def test_mistakes_are_explained_beside_the_form(viewer, send):
+    wrong = viewer.page(address(*RECORDS, where="n = 1"), until="compare with ==")
+    assert wrong.find(".//mark").text == "="
+    assert wrong.find(".//input[@name='where']").get("value") == "n = 1"
+    viewer.page(address(*RECORDS, start="noon"), until="invalid start 'noon'")
+    viewer.page(address(*RECORDS, partition="7"), until="orders has no partition 7")
+    viewer.page(address("topics", "missing", "records"), until="missing")
+    viewer.page(address(*RECORDS, 0, "x"), until="must be numbers")
+    viewer.page(address(*RECORDS, 0, 5), until="There is no record at this offset")
+
+
+def test_a_live_search_shows_new_records_until_it_is_stopped(viewer, send):
+    send(b"old", key=b"ann").result()
+    place = address(*RECORDS, order="live", key="ann", start=0)
+    viewer.page(place, until="old")
+    send(b"other", key=b"bob")
+    send(b"new", key=b"ann")
+    tree = viewer.page(place, until=lambda tree: values(tree) == ["new", "old"])
+    viewer.press(tree, "Stop")
+    assert values(viewer.page(place, until="Stopped")) == ["new", "old"]
+
+
+def test_a_search_ends_with_its_page(viewer, send, monkeypatch):
+    has_ended = threading.Event()
+    publish = Search._publish
+
+    def noting(search, ending):
+        publish(search, ending)
+        if ending == "cancelled":
+            has_ended.set()
+
+    monkeypatch.setattr(Search, "_publish", noting)
+    viewer.page(address(*RECORDS, order="live"), until="Waiting for new records")
+    monkeypatch.setattr("pabal.console.watch._UNWATCHED_SECONDS", 0)
+    assert has_ended.wait(30)
+
+
+def test_json_is_indented_as_it_was_written(viewer, send):
+    value = '{"a":1.10,"a":[1e400, 9223372036854775807,{ }],"<b>" :"\u202e\\n,:"}'.encode()
+    send(value, key=b"<i>\x1b\xff key", headers=[("<h>\n", b"1"), ("<h>\n", None)]).result()
+    tree = viewer.page(address(*RECORDS, 0, 0))
+    shown, key = ("".join(one.itertext()) for one in tree.iter("pre"))
+    assert shown.split("\n") == [
+        *("{", '  "a": 1.10,', '  "a": [', "    1e400,", "    9223372036854775807,", "    {}"),
+        *("  ],", r'  "<b>": "\u202e\n,:"', "}"),
+    ]
+    assert key == r"<i>\x1b\xff key"
+    assert [one.text for one in with_class(tree, "escape")][:2] == [r"\u202e", r"\x1b\xff"]
+    assert r"<h> \n 1 <h> \n null" in text_of(tree)
+    assert "7b 22 61 22" in text_of(follow(viewer, tree, "Hex"))
+    assert "9223372036854775807" in values(ended(viewer, address(*RECORDS)))[0]
+
+
+def test_a_large_value_is_cut_and_can_be_downloaded(viewer, send):
+    value = b"[" + b'{"n": 1.10},' * 450_000 + b"0]"
+    send(value).result()
+    assert len(values(ended(viewer, address(*RECORDS)))[0]) < 300
+    tree = viewer.page(address(*RECORDS, 0, 0), until="Only the first 64 KiB")
+    assert 5000 < text_of(tree).count("1.10") < 6000
+    assert "too large to edit" in text_of(tree)
+    assert base64.b64decode(viewer.press(tree, "Download")["base64"]) == value
+    assert viewer.press(tree, "Send again")["go"] == address(*RECORDS, 0, 1)
+
+
+def test_records_are_sent_again_byte_for_byte(cluster, viewer, send, tmp_path):
+    for key, value, headers in ODD:
+        send(value, key=key, headers=headers).result()
+    listed = ended(viewer, address(*RECORDS))
+    assert values(listed)[1:3] == ["empty", "tombstone"]
+    (tmp_path / "lines").write_bytes(base64.b64decode(viewer.press(listed, "Export")["base64"]))
+    for label in ("Send", "Send again"):
+        for offset in range(len(ODD)):
+            viewer.press(viewer.page(address(*RECORDS, 0, offset)), label)
+    file = str(tmp_path / "lines")
+    assert (
+        main(["produce", "orders", file, "--format", "json", "-b", cluster.bootstrap_servers]) == 0
+    )
+    assert stored(cluster) == ODD * 4
+
+
+def test_a_new_record_is_checked_and_sent(cluster, viewer, send):
+    tree = ended(viewer, address(*RECORDS))
+    for fields, message in [
+        ({"value": "x", "value_as": "null"}, "is set to Null, but is not empty"),
+        ({"key": "xy", "key_as": "hex"}, "the key is not hex"),
+        ({"headers": r"path: C:\temp"}, "write a backslash as"),
+        ({"partition": "2"}, "orders has no partition 2"),
+    ]:
+        with pytest.raises(RefusedError, match=message):
+            viewer.press(tree, "Send", **fields)
+    answer = viewer.press(tree, "Send", value="a\r\nb", headers="from: till", partition="1")
+    assert "producer.send('orders', b'a\\nb', headers=[('from', b'till')]" in answer["text"]
+    with pytest.raises(RefusedError, match="odrers"):
+        viewer.press(viewer.page(answer["go"]), "Send", topic="odrers")
+    assert stored(cluster) == [(None, b"a\nb", [("from", b"till")])]
+    assert list(cluster.topics()) == ["orders"]
+
+
+def test_a_read_only_console_only_shows_and_exports(cluster, send):
+    send(b"tea").result()
+    viewer = Viewer(cluster.console(read_only=True))
+    tree = viewer.page(address(*RECORDS, 0, 0))
+    assert "Send" not in text_of(tree) + text_of(ended(viewer, address(*RECORDS)))
+    assert viewer.press(tree, "Export")["file"] == "orders-0-0.jsonl"
+    fields = {"topic": "orders", "partition": "0", "offset": "0"}
+    assert not viewer.site.act("resend_record", fields)["ok"]
+
+
+def test_records_with_a_schema_are_decoded(cluster, viewer, send):
+    schema = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}
+    with Registry(cluster.bootstrap_servers) as registry:
+        send(AvroSerializer(schema, registry=registry.url, subject="a")({"id": 2**63 - 1})).result()
+        knowing = Viewer(cluster.console(registry=registry.url))
+        found = ended(knowing, address(*RECORDS, where="id > 1"))
+        assert values(found) == ['{"id":9223372036854775807}']
+        knowing.page(address(*RECORDS, 0, 0), until="Avro, schema 1")
+        knowing.page(address(*RECORDS, format="protobuf"), until="It is Avro, not Protobuf.")
+    viewer.page(address(*RECORDS), until="start the console with a registry")
+
+
+def test_a_missing_right_is_named():
+    with pabal.Cluster(security=pabal.Security(users=["ann"])) as cluster:
+        with cluster.producer() as producer:
+            producer.send("orders", b"tea").result()
+        cluster.allow("ann", "describe", topic="orders")
+        viewer = Viewer(cluster.console(user="ann"))
+        with pytest.raises(RefusedError, match="WRITE"):
+            viewer.press(viewer.page(address(*RECORDS), until="READ"), "Send")
