@@ -59,6 +59,7 @@ using Voter =
     std::tuple<int, std::string, std::int64_t, std::int64_t, std::int64_t, VoterEndpoints>;
 // Name, lowest version, highest version.
 using Feature = std::tuple<std::string, int, int>;
+using Bodies = decltype(client::EncodedRequest::bodies);
 using Replicas = std::vector<std::vector<int>>;
 // Topic, partition, offset.
 using NewOffsets = std::vector<std::tuple<std::string, int, std::int64_t>>;
@@ -525,9 +526,9 @@ public:
         check(result);
     }
     // Returns the version and the body of the response.
-    py::tuple exchange(std::int16_t api, std::int16_t lowest_version,
-                       std::vector<std::string> bodies, std::string feature_name,
-                       std::string kafka_release, bool to_controller, double timeout, int broker) {
+    py::tuple exchange(std::int16_t api, std::int16_t lowest_version, Bodies bodies,
+                       std::string feature_name, std::string kafka_release, bool to_controller,
+                       double timeout, int broker) {
         auto result =
             live().ask(&client::Admin::exchange,
                        {static_cast<wire::ApiKey>(api), lowest_version, std::move(bodies),
@@ -535,6 +536,27 @@ public:
                        to_controller, duration(timeout));
         const client::EncodedResponse response = value_of(result);
         return py::make_tuple(response.version, py::bytes(response.body));
+    }
+    // A request has the arguments of `exchange` up to the release, and a broker. A result has an
+    // error code, a version, and the body or the error's message.
+    py::list exchange_each(const py::list& requests, double timeout) {
+        std::vector<client::EncodedRequest> encoded;
+        for (const py::handle request : requests) {
+            const auto parts = request.cast<py::tuple>();
+            encoded.push_back({static_cast<wire::ApiKey>(parts[0].cast<std::int16_t>()),
+                               parts[1].cast<int>(), parts[2].cast<Bodies>(),
+                               parts[3].cast<std::string>(), parts[4].cast<std::string>(),
+                               BrokerId(parts[5].cast<int>())});
+        }
+        auto result =
+            live().ask(&client::Admin::exchange_each, std::move(encoded), duration(timeout));
+        py::list out;
+        for (const auto& one : value_of(result)) {
+            out.append(py::make_tuple(one.ok() ? 0 : static_cast<int>(one.error().code),
+                                      one.ok() ? one->version : 0,
+                                      py::bytes(one.ok() ? one->body : one.error().message)));
+        }
+        return out;
     }
     void close() {
         if (!admin_) return;
@@ -667,6 +689,7 @@ void bind_admin(py::module_& module) {
         .def("describe_log_dirs", &Admin::describe_log_dirs, py::arg("brokers") = py::none(),
              py::arg("timeout") = patience)
         .def("exchange", &Admin::exchange)
+        .def("exchange_each", &Admin::exchange_each)
         .def("close", &Admin::close);
 }
 

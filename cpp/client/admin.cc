@@ -5,6 +5,7 @@
 #include <set>
 
 #include "client/admin_call.h"
+#include "client/task_group.h"
 #include "io/gate.h"
 #include "wire/create_partitions.h"
 #include "wire/create_topics.h"
@@ -35,15 +36,33 @@ struct DeleteTopic : wire::DeleteTopicsRequest {
 };
 
 // The forms in which rpc::Connection sends an EncodedRequest and receives its response.
+struct OpaqueResponse : EncodedResponse {};
 struct OpaqueRequest {
     wire::ApiKey api_key{};
     const EncodedRequest* encoded = nullptr;
+
+    // Returns the broker's version if the request has no body for it. The feature was checked.
+    std::optional<OpaqueResponse> response_if_unsent(const rpc::Connection& connection) const {
+        const int version = connection.served().version_of(api_key, connection.address()).value();
+        const auto index = static_cast<std::size_t>(version - encoded->lowest_version);
+        if (encoded->bodies[index]) return std::nullopt;
+        return OpaqueResponse{{version, ""}};
+    }
 };
-struct OpaqueResponse : EncodedResponse {};
+
+Result<Needing<OpaqueRequest>> opaque(const EncodedRequest* encoded) {
+    const wire::ApiRow* api = wire::find_api(encoded->api_key);
+    if (!api || encoded->lowest_version + std::ssize(encoded->bodies) <= api->versions.max) {
+        return Error{ErrorCode::invalid_request, "the request needs a body for each version"};
+    }
+    const BrokerFeature feature{encoded->feature_name, encoded->kafka_release, encoded->api_key,
+                                encoded->lowest_version};
+    return Needing<OpaqueRequest>{{encoded->api_key, encoded}, feature};
+}
 
 void encode(wire::Writer& writer, const OpaqueRequest& request, int version) {
     const auto index = static_cast<std::size_t>(version - request.encoded->lowest_version);
-    writer.raw(as_bytes(request.encoded->bodies[index]));
+    writer.raw(as_bytes(*request.encoded->bodies[index]));
 }
 
 Status decode(wire::Reader& reader, OpaqueResponse& response, int version) {
@@ -305,16 +324,10 @@ io::Task<Result<ClusterDescription>> Admin::find_brokers(Instant deadline) {
 
 io::Task<Result<EncodedResponse>> Admin::exchange(EncodedRequest encoded, bool to_controller,
                                                   Duration timeout) {
-    const wire::ApiRow* api = wire::find_api(encoded.api_key);
-    if (!api || encoded.lowest_version + std::ssize(encoded.bodies) <= api->versions.max) {
-        co_return Error{ErrorCode::invalid_request, "the request needs a body for each version"};
-    }
+    const auto checked = opaque(&encoded);
+    if (!checked.ok()) co_return checked.error();
     const Instant deadline = clock_->now() + timeout;
-    Needing<OpaqueRequest> request;
-    request.api_key = encoded.api_key;
-    request.encoded = &encoded;
-    request.feature = {encoded.feature_name, encoded.kafka_release, encoded.api_key,
-                       encoded.lowest_version};
+    Needing<OpaqueRequest> request = *checked;
     if (encoded.broker != no_broker) {
         auto cluster = co_await find_brokers(deadline);
         if (!cluster.ok()) co_return cluster.error();
@@ -337,6 +350,44 @@ io::Task<Result<EncodedResponse>> Admin::exchange(EncodedRequest encoded, bool t
     auto response = co_await call<OpaqueResponse>(std::move(request), deadline);
     if (!response.ok()) co_return response.error();
     co_return EncodedResponse(std::move(*response));
+}
+
+io::Task<Result<std::vector<Result<EncodedResponse>>>> Admin::exchange_each(
+    std::vector<EncodedRequest> requests, Duration timeout) {
+    const Instant deadline = clock_->now() + timeout;
+    std::vector<Result<EncodedResponse>> results(requests.size(), EncodedResponse());
+    std::set<BrokerId> brokers;
+    for (const EncodedRequest& request : requests) {
+        const auto checked = opaque(&request);
+        if (!checked.ok()) co_return checked.error();
+        brokers.insert(request.broker);
+    }
+    TaskGroup tasks(clock_);
+    for (const BrokerId broker : brokers)
+        tasks.start(exchange_with(broker, &requests, &results, deadline));
+    co_await tasks.ended();
+    co_return results;
+}
+
+io::Task<void> Admin::exchange_with(BrokerId broker, const std::vector<EncodedRequest>* requests,
+                                    std::vector<Result<EncodedResponse>>* results,
+                                    Instant deadline) {
+    std::optional<Error> outage;
+    for (std::size_t index = 0; index < requests->size(); ++index) {
+        if ((*requests)[index].broker != broker) continue;
+        if (outage) {
+            (*results)[index] = *outage;
+            continue;
+        }
+        Needing<OpaqueRequest> request = opaque(&(*requests)[index]).value();
+        auto response = co_await call_at<OpaqueResponse>(broker, std::move(request), deadline);
+        if (response.ok()) {
+            (*results)[index] = EncodedResponse(std::move(*response));
+        } else {
+            (*results)[index] = response.error();
+            if (response.error().code != ErrorCode::unsupported_version) outage = response.error();
+        }
+    }
 }
 
 io::Task<Result<TopicId>> Admin::await_leaders(std::string topic, std::int32_t count,

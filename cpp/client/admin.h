@@ -37,7 +37,9 @@ namespace pabal::client {
 struct EncodedRequest {
     wire::ApiKey api_key{};
     int lowest_version = 0;
-    std::vector<std::string> bodies;  // For each version from the lowest one on.
+    // For each version from the lowest one on. Without a body for the broker's version, nothing is
+    // sent: the response has only that version.
+    std::vector<std::optional<std::string>> bodies;
     // For the error if the broker is too old.
     std::string feature_name;
     std::string kafka_release;
@@ -164,6 +166,10 @@ public:
     // Sends `request` to any broker, or to the one that metadata names as the controller.
     io::Task<Result<EncodedResponse>> exchange(EncodedRequest request, bool to_controller,
                                                Duration timeout);
+    // Sends each request to its broker, as the last metadata names it, and returns the results in
+    // order. Brokers are asked at the same time.
+    io::Task<Result<std::vector<Result<EncodedResponse>>>> exchange_each(
+        std::vector<EncodedRequest> requests, Duration timeout);
     void close();
 
 private:
@@ -198,6 +204,9 @@ private:
     template <class Response, class Request>
     io::Task<Gathered<std::pair<BrokerId, Response>>> call_each(std::vector<BrokerId> brokers,
                                                                 Request request, Instant deadline);
+    // Sends those of `requests` that are for `broker`, one after the other.
+    io::Task<void> exchange_with(BrokerId broker, const std::vector<EncodedRequest>* requests,
+                                 std::vector<Result<EncodedResponse>>* results, Instant deadline);
     // Returns the metadata of these topics, or of all, and stores the addresses of the brokers.
     io::Task<Result<wire::MetadataResponse>> metadata(
         std::optional<std::vector<std::string>> topics, Instant deadline);

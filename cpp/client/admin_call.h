@@ -69,6 +69,9 @@ io::Task<Result<Response>> call_on(rpc::Connection* connection, Request request,
             if (!served.ok()) co_return served.error();
         }
     }
+    if constexpr (requires { request.response_if_unsent(*connection); }) {
+        if (auto unsent = request.response_if_unsent(*connection)) co_return std::move(*unsent);
+    }
     auto response = co_await connection->call<Response>(std::move(request), deadline);
     co_return response;
 }
@@ -126,8 +129,8 @@ io::Task<Result<Response>> Admin::call(Request request, Instant deadline) {
         }
         connection_.reset();
         const ErrorCode code = response.error().code;
-        if (!should_repeat(code, fresh, clock_->now(), deadline)) co_return response;
         if (code == ErrorCode::request_timed_out) ++first_to_try_;
+        if (!should_repeat(code, fresh, clock_->now(), deadline)) co_return response;
     }
 }
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from pabal import _core, ending
 from pabal.acls import Acl, AclFilter
 from pabal.admin_cluster import broker_ids
-from pabal.admin_security import SecurityAdmin
+from pabal.admin_transactions import TransactionAdmin
 from pabal.arguments import (
     INT32,
     LOG_END,
@@ -48,6 +48,7 @@ from pabal.descriptions import (
     GroupListing,
     LogDir,
     PartitionState,
+    ProducerState,
     QuorumDescription,
     QuorumReplica,
     Quota,
@@ -55,6 +56,8 @@ from pabal.descriptions import (
     ReplicaSize,
     TopicDescription,
     TopicPartition,
+    TransactionDescription,
+    TransactionListing,
 )
 from pabal.duration import Duration
 from pabal.group import Group, describe_group
@@ -81,12 +84,15 @@ __all__ = [
     "GroupDescription",
     "GroupListing",
     "LogDir",
+    "ProducerState",
     "QuorumDescription",
     "QuorumReplica",
     "Quota",
     "Reassignment",
     "ReplicaSize",
     "TopicDescription",
+    "TransactionDescription",
+    "TransactionListing",
 ]
 
 Partition = tuple[str, int]
@@ -96,7 +102,7 @@ _NAMED_OFFSETS = {"earliest": LOG_START, "latest": LOG_END, "max_timestamp": MAX
 _HIGH_WATERMARK = -1  # DeleteRecords takes it instead of an offset.
 
 
-class Admin(SecurityAdmin):
+class Admin(TransactionAdmin):
     """Administers a cluster of pabal or Apache Kafka.
 
     Several threads may share an admin client; it carries out one call at a time. Every call takes a
@@ -392,7 +398,7 @@ class Admin(SecurityAdmin):
         Parameters
         ----------
         partitions : str or iterable of (str, int)
-            A topic, or single partitions.
+            A topic, or single partitions. Each leader is asked once, however many topics they have.
         at : {"earliest", "latest", "max_timestamp"} or datetime or int
             The log start offset; the log end offset; the record with the latest timestamp; or the
             first record at or after a time, a `datetime` or milliseconds since 1970.
@@ -416,10 +422,17 @@ class Admin(SecurityAdmin):
             if isinstance(partitions, str)
             else _by_topic(partitions)
         )
+        found: dict[str, list[tuple[int, int]]] = {}
+        if len(topics) > 1 and since != MAX_TIMESTAMP:  # Old brokers would misread it.
+            from pabal.admin_batches import offsets_of_topics
+
+            found = offsets_of_topics(self._core, topics, since, limit / 2)
+        # The call for one topic follows its leaders, and explains its errors.
         return {
             TopicPartition(topic, partition): None if first < 0 else first
             for topic, wanted in topics.items()
-            for partition, first in self._core.list_offsets(topic, since, limit, wanted)
+            for partition, first in found.get(topic)
+            or self._core.list_offsets(topic, since, limit, wanted)
         }
 
     def delete_records(
@@ -538,6 +551,27 @@ class Admin(SecurityAdmin):
                 self._core, text(group_id, "group_id"), self._limit(timeout)
             )
             if committed >= 0
+        }
+
+    def list_offsets_by_group(
+        self, group_ids: Iterable[str], *, timeout: Duration | None = None
+    ) -> dict[str, dict[TopicPartition, int]]:
+        """Return what `list_group_offsets` returns, for many groups with few requests.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> admin.alter_group_offsets("kitchen", {("orders", 0): 7})
+        >>> admin.list_offsets_by_group(["kitchen", "bar"])
+        {'kitchen': {TopicPartition(topic='orders', partition=0): 7}, 'bar': {}}
+        """
+        from pabal.admin_batches import offsets_of_groups
+
+        wanted = [text(one, "a group id") for one in items(group_ids, "group_ids")]
+        found = offsets_of_groups(self._core, set(wanted), self._limit(timeout) / 2)
+        return {
+            one: found[one] if one in found else self.list_group_offsets(one, timeout=timeout)
+            for one in wanted
         }
 
     def alter_group_offsets(

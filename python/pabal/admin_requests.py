@@ -13,6 +13,7 @@ from pabal.record_layouts import APIS
 Message = dict[str, Any]
 
 _PAUSE_SECONDS = 0.05
+_VERSION_ATTEMPTS = 2
 _LEAVE_EPOCH = -1
 _HEARTBEATS = {"share": "ShareGroupHeartbeat", "streams": "StreamsGroupHeartbeat"}
 
@@ -45,8 +46,23 @@ _APIS = {
     "StreamsGroupDescribe": _Api("streams groups", "4.1"),
     "ListTransactions": _Api("listing transactions by their age", "3.8", lowest_version=1),
     "UnregisterBroker": _Api("unregistering brokers", "3.3", "ALTER on the cluster"),
+    "ListOffsets": _Api("listing offsets", "0.11", lowest_version=2),
+    "OffsetFetch": _Api("listing all offsets of a group", "0.10.2", lowest_version=2),
+    "Fetch": _Api("reading committed records", "0.11"),
+    "ListGroups": _Api("listing groups", "0.9"),
+    "DescribeGroups": _Api("describing groups", "0.9"),
+    "ConsumerGroupDescribe": _Api("consumer groups", "4.0"),
+    "ShareGroupDescribe": _Api("share groups", "4.1"),
+    "DescribeShareGroupOffsets": _Api("share groups", "4.1"),
+    "DescribeConfigs": _Api("describing settings", "1.1"),
+    "DescribeLogDirs": _Api("describing log directories", "2.0"),
+    "DescribeTransactions": _Api("describing transactions", "3.0"),
+    "DescribeProducers": _Api("describing producers", "2.8"),
     "DescribeCluster": _Api("describing controllers", "3.7", "ALTER on the cluster", 1),
 }
+# Requests that need other versions than those above. The API's name comes before the colon.
+_APIS["OffsetFetch:groups"] = _Api("listing offsets of many groups", "3.0", lowest_version=8)
+_APIS["ListTransactions:all"] = _Api("listing transactions", "3.0")
 _REFUSALS = (errors.ClusterAuthorizationFailedError, errors.DelegationTokenAuthorizationFailedError)
 
 
@@ -86,6 +102,47 @@ def send(
         to_controller = True  # Brokers with ZooKeeper do not forward requests.
     assert error is not None
     raise error
+
+
+def send_each(
+    admin: _core.Admin, requests: Sequence[tuple[int, str, Mapping[str, Any]]], seconds: float
+) -> list[Message | errors.KafkaError]:
+    """Send each ``(broker, API, request)`` once, and return the responses with any errors in them.
+
+    The brokers are asked at the same time, at the addresses from the client's last metadata. An
+    error takes the place of a response that does not come within ``seconds``.
+    """
+    results: dict[int, Message | errors.KafkaError] = {}
+    # Large requests are encoded in one version only: first the newest, then the broker's.
+    versions: dict[int, int | None] = dict.fromkeys(range(len(requests)))
+    for _ in range(_VERSION_ATTEMPTS):
+        encoded = [_encoded(*requests[at], version) for at, version in versions.items()]
+        answers = admin.exchange_each(encoded, seconds) if encoded else []
+        asked, versions = versions, {}
+        for at, (code, version, body) in zip(asked, answers, strict=True):
+            name = requests[at][1].partition(":")[0]
+            if code:
+                results[at] = errors.error_class(code)(body.decode(errors="replace"))
+            elif not body:
+                versions[at] = version
+                results[at] = errors.NetworkError("the broker has changed its versions")
+            else:
+                try:
+                    results[at] = decode(APIS[name][2], version, Cursor(body))
+                except Malformed as reason:
+                    results[at] = errors.InvalidRequestError(f"malformed {name} response: {reason}")
+    return [results[at] for at in range(len(requests))]
+
+
+def _encoded(
+    broker: int, name: str, request: Mapping[str, Any], version: int | None
+) -> tuple[int, int, list[bytes | None], str, str, int]:
+    key, layout, _ = APIS[name.partition(":")[0]]
+    api = _APIS[name]
+    versions = range(max(layout.low, api.lowest_version), layout.high + 1)
+    chosen = layout.high if version is None else version
+    bodies = [encode(layout, one, request) if one == chosen else None for one in versions]
+    return key, versions[0], bodies, api.feature, api.kafka_release, broker
 
 
 def removals(group: GroupDescription, members: Sequence[GroupMember]) -> list[tuple[str, Message]]:

@@ -26,6 +26,7 @@ __all__ = [
     "LogDir",
     "OffsetAndMetadata",
     "PartitionState",
+    "ProducerState",
     "QuorumDescription",
     "QuorumReplica",
     "Quota",
@@ -34,6 +35,8 @@ __all__ = [
     "SharePartition",
     "TopicDescription",
     "TopicPartition",
+    "TransactionDescription",
+    "TransactionListing",
 ]
 
 
@@ -299,6 +302,69 @@ class GroupDescription:
     coordinator: int
     epoch: int
     members: tuple[GroupMember, ...]
+
+
+@dataclass(frozen=True)
+class TransactionListing:
+    """An entry in the list of transactional ids.
+
+    Attributes
+    ----------
+    id : str
+        The ``transactional.id``.
+    state : str
+        The state as Kafka names it: ``"Empty"``, ``"Ongoing"``, ``"CompleteCommit"``...
+    producer_id, coordinator : int
+        Ids of the producer, and of the broker that coordinates its transactions.
+    """
+
+    id: str
+    state: str
+    producer_id: int
+    coordinator: int
+
+
+@dataclass(frozen=True)
+class TransactionDescription(TransactionListing):
+    """The current or last transaction of a transactional id.
+
+    Attributes
+    ----------
+    producer_epoch : int
+        Producers with a lower epoch are fenced.
+    timeout_ms : int
+        The coordinator aborts a transaction that stays open for longer.
+    started : datetime or None
+        When the transaction began; None before the first one.
+    partitions : tuple of TopicPartition
+        The partitions of an open transaction.
+    """
+
+    producer_epoch: int
+    timeout_ms: int
+    started: datetime | None
+    partitions: tuple[TopicPartition, ...]
+
+
+@dataclass(frozen=True)
+class ProducerState:
+    """An idempotent or transactional producer, as the leader of a partition knows it.
+
+    Attributes
+    ----------
+    producer_id, producer_epoch, last_sequence : int
+        From the producer's last batch.
+    last_timestamp : int
+        Of that batch, in milliseconds since 1970; -1 if it is unknown.
+    transaction_start : int or None
+        The first offset of the producer's open transaction.
+    """
+
+    producer_id: int
+    producer_epoch: int
+    last_sequence: int
+    last_timestamp: int
+    transaction_start: int | None
 
 
 @dataclass(frozen=True)

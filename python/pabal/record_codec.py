@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import base64
 import struct
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Mapping
+from itertools import groupby
+from typing import Any, NamedTuple
 
 from pabal.plurals import counted
 from pabal.record_layouts import Field, Layout
@@ -21,6 +22,7 @@ _NUMBERS = {
     "int64": struct.Struct(">q"),
     "float64": struct.Struct(">d"),
 }
+_FIXED = {"bool": "?", **{kind: form.format[1:] for kind, form in _NUMBERS.items()}}
 _MAX_STRING_BYTES = 2**15 - 1
 
 
@@ -119,14 +121,52 @@ def decode(layout: Layout, version: int, cursor: Cursor) -> dict[str, Any]:
     return _fields(layout.fields, version, flexible, cursor)
 
 
+class _Run(NamedTuple):
+    """Neighbouring fields. If they are single numbers, ``form`` converts all of them at once."""
+
+    fields: tuple[Field, ...]
+    names: tuple[str, ...]
+    defaults: tuple[Any, ...]
+    form: struct.Struct | None
+
+
+# By the identity of the fields, which are slow to hash. Each entry keeps its fields alive.
+_runs_by_fields: dict[tuple[int, int], tuple[object, list[_Run]]] = {}
+
+
+def _runs(fields: tuple[Field, ...], version: int) -> list[_Run]:
+    """The fields of a version that are not tagged."""
+    if known := _runs_by_fields.get((id(fields), version)):
+        return known[1]
+    present = [one for one in fields if one.low <= version <= one.high]
+    runs = []
+    for are_numbers, neighbours in groupby(
+        (one for one in present if not _tagged(one, version)),
+        lambda one: one.type in _FIXED and not one.array,
+    ):
+        run = tuple(neighbours)
+        form = struct.Struct(">" + "".join(_FIXED[f.type] for f in run)) if are_numbers else None
+        runs.append(_Run(run, tuple(f.name for f in run), tuple(f.default for f in run), form))
+    _runs_by_fields[id(fields), version] = fields, runs
+    return runs
+
+
 def _fields(
     fields: tuple[Field, ...], version: int, flexible: bool, cursor: Cursor
 ) -> dict[str, Any]:
     found: dict[str, Any] = {}
-    for field in fields:
-        if field.low <= version <= field.high and not _tagged(field, version):
+    data = cursor._content
+    for run, names, _, form in _runs(fields, version):
+        if form and cursor.at + form.size <= len(data):
+            found.update(zip(names, form.unpack_from(data, cursor.at), strict=True))
+            cursor.at += form.size
+            continue
+        for field in run:
             found[field.name] = _value(field, version, flexible, cursor, tagged=False)
     if not flexible:
+        return found
+    if data[cursor.at : cursor.at + 1] == b"\0":  # There are no tagged fields.
+        cursor.at += 1
         return found
     tags = {field.tag[0]: field for field in fields if field.tag and _tagged(field, version)}
     extra: dict[str, Any] = {}
@@ -163,6 +203,8 @@ def _value(field: Field, version: int, flexible: bool, cursor: Cursor, *, tagged
         count = cursor.count(size, 0 if field.type == "struct" else 1)
         if count > cursor.remaining() + 1:
             raise Malformed(f"{count} entries of {field.name} do not fit")
+        if field.type == "struct":
+            return [_fields(field.fields, version, flexible, cursor) for _ in range(count)]
         return [_scalar(field, version, flexible, cursor) for _ in range(count)]
     if field.type == "struct" and _nullable(field, version):
         present = cursor.unsigned() if tagged else cursor.number(">b")
@@ -218,32 +260,42 @@ def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
     b'\\x00\\x07readers'
     """
     flexible = layout.flexible is not None and version >= layout.flexible
-    return b"".join(_encoded(layout.fields, version, flexible, message))
+    parts: list[bytes] = []
+    _encode(layout.fields, version, flexible, message, parts)
+    return b"".join(parts)
 
 
-def _encoded(
-    fields: tuple[Field, ...], version: int, flexible: bool, message: Mapping[str, Any]
-) -> Iterator[bytes]:
-    for field in fields:
-        if not field.low <= version <= field.high or _tagged(field, version):
+def _encode(
+    fields: tuple[Field, ...],
+    version: int,
+    flexible: bool,
+    message: Mapping[str, Any],
+    parts: list[bytes],
+) -> None:
+    for run, names, defaults, form in _runs(fields, version):
+        if form:
+            parts.append(form.pack(*map(message.get, names, defaults)))
             continue
-        value = message.get(field.name, field.default)
-        if field.array:
-            yield _length(-1 if value is None else len(value), ">i", flexible)
-        elif field.type == "struct" and value is None:
-            yield b"\xff"
-            continue
-        items: Any = (value or ()) if field.array else (value,)
-        for item in items:
-            if field.type == "struct":
-                yield from _encoded(field.fields, version, flexible, item)
-            else:
-                yield _encoded_scalar(field.type, flexible, item)
+        for field in run:
+            value = message.get(field.name, field.default)
+            if field.array:
+                parts.append(_length(-1 if value is None else len(value), ">i", flexible))
+            elif field.type == "struct" and value is None:
+                parts.append(b"\xff")
+                continue
+            items: Any = (value or ()) if field.array else (value,)
+            for item in items:
+                if field.type == "struct":
+                    _encode(field.fields, version, flexible, item, parts)
+                else:
+                    parts.append(_encoded_scalar(field.type, flexible, item))
     if flexible:
-        yield b"\0"  # The number of tagged fields.
+        parts.append(b"\0")  # The number of tagged fields.
 
 
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
+    if kind == "uuid":
+        return base64.urlsafe_b64decode(value + "==")
     if kind not in ("string", "bytes"):
         return _NUMBERS["int8" if kind == "bool" else kind].pack(value)
     form = ">h" if kind == "string" else ">i"

@@ -10,7 +10,10 @@ TOPICS = {
     "SHARE_STATE": ("share_group_state",),
 }
 # The APIs whose messages pabal/admin_requests.py encodes and decodes.
-ADMIN_APIS = (13, 22, 29, 30, 31, 34, 38, 39, 40, 41, 44, 48, 49, 50, 51, 60, 64, 66, 76, 88, 89)
+ADMIN_APIS = (
+    *(1, 2, 9, 13, 15, 16, 22, 29, 30, 31, 32, 34, 35, 38, 39, 40, 41, 44, 48, 49, 50, 51),
+    *(60, 61, 64, 65, 66, 69, 76, 77, 88, 89, 90),
+)
 
 
 def camel(name):
