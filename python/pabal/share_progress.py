@@ -13,7 +13,7 @@ from pabal.errors import KafkaError, UnknownTopicOrPartitionError
 if TYPE_CHECKING:
     from pabal import _core
 
-__all__ = ["SHARE_COLUMNS", "share_partitions", "share_row", "share_text"]
+__all__ = ["SHARE_COLUMNS", "share_partitions", "share_row", "share_text", "with_deliveries"]
 
 SHARE_COLUMNS = (
     *("topic", "partition", "start", "log end", "lag"),
@@ -62,7 +62,7 @@ def share_partitions(
     except KafkaError as error:
         deliveries = [(str(error), False, [])] * len(started)
     for (topic, index, *_), found in zip(started, deliveries, strict=True):
-        partitions[topic, index] = _with_deliveries(partitions[topic, index], *found)
+        partitions[topic, index] = with_deliveries(partitions[topic, index], *found)
     return tuple(partitions.values())
 
 
@@ -79,12 +79,13 @@ def share_text(partition: SharePartition) -> str:
     return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
 
 
-def _with_deliveries(
+def with_deliveries(
     partition: SharePartition,
     failure: str | None,
     is_live: bool,
     runs: list[tuple[int, int, int, int]],
 ) -> SharePartition:
+    """Return the partition with the figures from a result of ``share_deliveries``."""
     if failure is not None:
         return replace(partition, note=f"records in flight and tries are unknown: {failure}")
     sizes = {_AVAILABLE: 0, _ACQUIRED: 0}

@@ -10,6 +10,7 @@ from typing import Any
 
 from pabal.command.background import BackgroundCluster, clusters, locked
 from pabal.command.brokers import add_broker_commands
+from pabal.command.check import add_check_command
 from pabal.command.log_dirs import add_log_dirs_command
 from pabal.command.parser import CommandParser, broker_count, name_value_pairs, port
 from pabal.command.terminal import print_json, print_table
@@ -69,6 +70,7 @@ def add_options(parser: CommandParser) -> None:
     down.add_argument("--delete", action="store_true", help="delete its data")
 
     add_broker_commands(parser)
+    add_check_command(parser)
     add_log_dirs_command(parser)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import struct
 from collections.abc import Iterator
@@ -324,6 +325,26 @@ def read_batches(path: FilePath, *, start: int = 0, limit: int | None = None) ->
                 at,
                 f"batch is truncated: the file ends after {counted(end - at, 'byte')} of it",
             )
+
+
+def batch_in(content: bytes) -> Batch:
+    """The batch with which these bytes begin, as in the response to a fetch.
+
+    Raises
+    ------
+    CorruptFileError
+        If the batch is truncated.
+
+    Examples
+    --------
+    >>> with open(example_log(), "rb") as file:
+    ...     batch_in(file.read()).count
+    2
+    """
+    is_long_enough = len(content) > _BEFORE_MAGIC
+    if is_long_enough and (batch := _batch("batch", io.BytesIO(content), 0, len(content))):
+        return batch
+    raise TruncatedFileError("batch", 0, "batch is truncated")
 
 
 def _batch(name: str, file: IO[bytes], at: int, end: int) -> Batch | None:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING
 
 from pabal import errors, real_time
+from pabal.admin_batches import Brokers
 from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
@@ -20,7 +22,7 @@ from pabal.descriptions import (
 if TYPE_CHECKING:
     from pabal.admin import Admin
 
-__all__ = ["Layout", "read_layout"]
+__all__ = ["Layout", "brokers_of", "read_layout"]
 
 _FIRST_WAIT_SECONDS = 0.4
 _CONTROLLER_WAIT_SECONDS = 1.0
@@ -50,6 +52,8 @@ class Layout:
         None with ZooKeeper, or if it is unknown.
     unknown : dict of str to str
         Why ``"quorum"`` or ``"moves"`` could not be read.
+    is_controller_silent : bool
+        Whether a broker has answered, but no controller.
     """
 
     cluster_id: str
@@ -59,6 +63,16 @@ class Layout:
     moves: dict[TopicPartition, Reassignment]
     quorum: QuorumDescription | None = field(default=None, compare=False)  # It never rests.
     unknown: dict[str, str] = field(default_factory=dict)
+    is_controller_silent: bool = False
+
+    @cached_property
+    def leaders(self) -> dict[TopicPartition, int]:
+        """The leader of every partition; -1 if it has none."""
+        return {
+            TopicPartition(name, one.index): one.leader
+            for name, topic in self.topics.items()
+            for one in topic.partitions
+        }
 
     @property
     def running(self) -> list[int]:
@@ -88,7 +102,7 @@ def read_layout(admin: Admin, timeout: float) -> Layout:
 
     cluster = _reach(admin, deadline)
     unknown: dict[str, str] = {}
-    controller, quorum, moves = None, None, {}
+    controller, quorum, moves, is_silent = None, None, {}, False
     # Brokers forward both requests to the controller, which may be away. Topics are read last, so
     # that they are fresh even then.
     try:
@@ -98,6 +112,7 @@ def read_layout(admin: Admin, timeout: float) -> Layout:
         controller = cluster.controller  # With ZooKeeper, metadata names the real one.
     except errors.KafkaError as error:
         unknown["quorum"] = unknown["moves"] = str(error)
+        is_silent = isinstance(error, errors.RequestTimedOutError | errors.NotControllerError)
     if not unknown:
         try:
             limit = min(left() / 2, _CONTROLLER_WAIT_SECONDS)
@@ -106,10 +121,9 @@ def read_layout(admin: Admin, timeout: float) -> Layout:
             unknown["moves"] = str(error)
     if unknown:
         cluster = _reach(admin, real_time.monotonic() + left())
-    try:
+    # Where this fails, the replica lists name the fenced brokers that matter.
+    with suppress(errors.UnsupportedVersionError, errors.ClusterAuthorizationFailedError):
         cluster = admin.describe_cluster(fenced=True, timeout=left())
-    except (errors.UnsupportedVersionError, errors.ClusterAuthorizationFailedError):
-        pass  # The replica lists name the fenced brokers that matter.
     topics = _topics(admin, left())
     brokers = {broker.id: broker for broker in cluster.brokers}
     lists = {one.replicas for topic in topics.values() for one in topic.partitions}
@@ -123,7 +137,14 @@ def read_layout(admin: Admin, timeout: float) -> Layout:
         moves,
         quorum,
         unknown,
+        is_silent,
     )
+
+
+def brokers_of(admin: Admin, timeout: float) -> Brokers:
+    """Learn the brokers' current addresses, for requests that each wait ``timeout`` seconds."""
+    _reach(admin, real_time.monotonic() + timeout)
+    return Brokers(admin._core, timeout)
 
 
 def _reach(admin: Admin, deadline: float) -> ClusterDescription:

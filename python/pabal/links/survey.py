@@ -6,7 +6,7 @@ The brokers answer DescribeConfigs for the key ``pabal.link.status`` with entrie
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -26,6 +26,7 @@ __all__ = [
     "await_state",
     "name_of",
     "survey",
+    "survey_of",
 ]
 
 STATE = "pabal.link.state"
@@ -161,9 +162,17 @@ def survey(session: Session) -> Survey:
             )
         except (RetriableError, BrokerNotAvailableError):
             continue
-        entries = {name: Entry(_values(value or ""), asked_at) for name, value, *_ in described}
-        if "broker" in entries:
-            answers.append(entries)
+        answers.append(({name: value for name, value, *_ in described}, asked_at))
+    return survey_of(answers)
+
+
+def survey_of(statuses: Iterable[tuple[Mapping[str, str | None], float]]) -> Survey:
+    """Join the answers of brokers to ``pabal.link.status``, each with the time of its request."""
+    answers = [
+        {name: Entry(_values(value or ""), asked_at) for name, value in status.items()}
+        for status, asked_at in statuses
+        if "broker" in status
+    ]
     found = Survey(is_pabal=bool(answers))
     # The broker with the newest metadata has the last word.
     for entries in sorted(answers, key=lambda entries: entries["broker"]["metadata.offset"]):

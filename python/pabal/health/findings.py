@@ -1,0 +1,225 @@
+"""Finds what needs attention in the values that the other modules read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from pabal.balancing.throttles import LISTS
+from pabal.descriptions import LogDir, TopicPartition
+from pabal.display import size_text
+from pabal.health.disks import Disks, read_disks
+from pabal.health.finding import SEVERITIES, Finding, named, partitions_text, summed, unchecked
+from pabal.health.groups import read_groups
+from pabal.health.lag import Groups
+from pabal.health.layout import Layout, read_layout
+from pabal.health.reader_findings import of_groups, of_transactions
+from pabal.health.settings import Settings, read_settings
+from pabal.health.transactions import Transactions, read_transactions
+from pabal.plurals import counted
+
+if TYPE_CHECKING:
+    from pabal.admin import Admin
+
+__all__ = ["Finding", "check_cluster", "findings_of"]
+
+_VOTER_DELAY = timedelta(seconds=30)
+_LOW_SHARE, _FULL_SHARE = 0.15, 0.02
+_AMPLE_BYTES = 10 << 30
+
+
+def check_cluster(admin: Admin, timeout: float) -> list[Finding]:
+    """Read everything once, waiting ``timeout`` seconds for each answer, and return the findings.
+
+    Examples
+    --------
+    >>> admin.create_topic("orders")
+    >>> [one for one in check_cluster(admin, 5) if one.check != "disk-full"]
+    []
+    """
+    layout = read_layout(admin, timeout)
+    return findings_of(
+        layout,
+        groups=read_groups(admin, layout, timeout),
+        disks=read_disks(admin, layout, timeout),
+        settings=read_settings(admin, layout, timeout),
+        transactions=read_transactions(admin, layout, timeout),
+    )
+
+
+def findings_of(
+    layout: Layout,
+    *,
+    groups: Groups | None = None,
+    disks: Disks | None = None,
+    settings: Settings | None = None,
+    transactions: Transactions | None = None,
+) -> list[Finding]:
+    """Return the findings in the values that are given, the most severe first.
+
+    Examples
+    --------
+    >>> admin.create_topic("orders")
+    >>> findings_of(read_layout(admin, 5))
+    []
+    """
+    found = [*_of_brokers(layout), *_of_quorum(layout), *_of_partitions(layout, settings)]
+    if disks:
+        found += _of_disks(layout, disks)
+    if settings:
+        found += _of_settings(layout, settings)
+    if groups:
+        found += of_groups(groups, settings, disks)
+    if transactions:
+        found += of_transactions(transactions)
+    return sorted(found, key=lambda one: SEVERITIES.index(one.severity))
+
+
+def _of_brokers(layout: Layout) -> list[Finding]:
+    advice = "Start it again; if it is running, check its connection to the controllers."
+    down = [
+        Finding(
+            "problem", "broker-down", f"Broker {one.id} is down.", advice, "broker", str(one.id)
+        )
+        for one in layout.brokers
+        if one.is_fenced
+    ]
+    return summed(down, "brokers are down")
+
+
+def _of_quorum(layout: Layout) -> Iterator[Finding]:
+    if layout.is_controller_silent:
+        advice = "If this outlasts an election, start the controllers: a majority has to run."
+        yield Finding("problem", "no-controller", "No controller answers.", advice, "quorum")
+    else:
+        what = " and ".join({"quorum": "the quorum"}.get(one, one) for one in layout.unknown)
+        yield from unchecked("quorum", what, "quorum", layout.unknown.values())
+    if (quorum := layout.quorum) is None:
+        return
+    # Only the leader's own clock is used. It has no time for a voter that it has never heard from.
+    now = max(filter(None, (one.last_fetch for one in quorum.voters)), default=None)
+    behind = [
+        one.id
+        for one in quorum.voters
+        if one.id != quorum.leader
+        and one.log_end_offset < quorum.high_watermark
+        and (
+            now - one.last_caught_up > _VOTER_DELAY
+            if now and one.last_caught_up
+            else one.log_end_offset < 0
+        )
+    ]
+    if behind:
+        subject = f"Voter {behind[0]} is" if len(behind) == 1 else f"Voters {named(behind)} are"
+        advice = "Start that controller or check its network, and stop no other."
+        text = f"{subject} behind the metadata log."
+        yield Finding("warning", "voter-behind", text, advice, "quorum")
+
+
+def _of_partitions(layout: Layout, settings: Settings | None) -> Iterator[Finding]:
+    offline: list[TopicPartition] = []
+    too_few: list[TopicPartition] = []
+    behind: list[TopicPartition] = []
+    needed: set[int] = set()  # The brokers of partitions without a leader.
+    for name, topic in layout.topics.items():
+        wanted = settings.topics.get(name, {}).get("min.insync.replicas", "") if settings else ""
+        least = int(wanted) if wanted.isdecimal() else 1
+        for one in topic.partitions:
+            if one.leader >= 0 and len(one.isr) == len(one.replicas):
+                continue  # Brokers never demand more in-sync replicas than there are replicas.
+            place = TopicPartition(name, one.index)
+            adding = layout.moves[place].adding if place in layout.moves else ()
+            if one.leader < 0:
+                offline.append(place)
+                needed.update(one.replicas)
+            elif set(one.replicas) - {*one.isr, *adding}:
+                (too_few if len(one.isr) < least else behind).append(place)
+    if offline:
+        subject, name = partitions_text(offline)
+        down = sorted(needed - set(layout.running))
+        advice = (
+            f"Start {'broker' if len(down) == 1 else 'brokers'} {named(down)}."
+            if down
+            else "Look for a failed disk; pabal cluster elect-leaders --unclean can lose records."
+        )
+        yield Finding("problem", "no-leader", f"{subject} no leader.", advice, "topic", name)
+    if too_few:
+        subject, name = partitions_text(too_few)
+        text = f"{subject} fewer in-sync replicas than min.insync.replicas: acks=all is rejected."
+        advice = "Start the missing brokers, and stop no other."
+        yield Finding("problem", "too-few-replicas", text, advice, "topic", name)
+    if behind:
+        subject, name = partitions_text(behind)
+        advice = "Start the missing brokers; if all are running, look for a slow disk or network."
+        text = f"{subject} a replica that is out of sync."
+        yield Finding("warning", "under-replicated", text, advice, "topic", name)
+
+
+def _of_disks(layout: Layout, disks: Disks) -> Iterator[Finding]:
+    failed: list[Finding] = []
+    full: list[Finding] = []
+    for broker, directories in disks.directories.items():
+        for one in directories:
+            if one.error:
+                text = f"Log directory {one.path} of broker {broker} has failed."
+                advice = "Free or replace the disk, then restart the broker."
+                failed.append(
+                    Finding("problem", "disk-failed", text, advice, "broker", str(broker))
+                )
+            else:
+                full += _if_full(broker, one)
+    yield from summed(failed, "log directories have failed, on brokers")
+    yield from summed(full, "disks are nearly full, on brokers")
+    running = layout.running
+    reasons = [reason for broker, reason in disks.unknown.items() if broker in running]
+    yield from unchecked("disks", "disks", "broker", reasons)
+
+
+def _if_full(broker: int, directory: LogDir) -> Iterator[Finding]:
+    total, free = directory.total_bytes, directory.usable_bytes
+    if not total or free is None or free >= _LOW_SHARE * total:
+        return
+    # A large disk that other files have filled may still have ample room for the logs.
+    if free < max(sum(one.size for one in directory.replicas.values()), _AMPLE_BYTES):
+        room = f"{size_text(free)} of {size_text(total)}"
+        yield Finding(
+            "problem" if free < _FULL_SHARE * total else "warning",
+            "disk-full",
+            f"Broker {broker} has {room} free in {directory.path}.",
+            "Lower the retention, delete topics, or enlarge the volume.",
+            "broker",
+            str(broker),
+        )
+
+
+def _of_settings(layout: Layout, settings: Settings) -> Iterator[Finding]:
+    # A rate limits only the replicas that a topic lists, and a list nothing without a rate.
+    topics = [name for name, own in settings.topics.items() if any(map(own.get, LISTS))]
+    if topics and settings.throttles and not layout.moves and "moves" not in layout.unknown:
+        rate = size_text(min(settings.throttles.values()))
+        yield Finding(
+            "warning",
+            "throttle",
+            f"Replication of {named(topics)} is throttled to {rate}/s, although nothing moves.",
+            "Delete the settings *.replication.throttled.* of the topics and brokers.",
+            "topic",
+            topics[0] if len(topics) == 1 else "",
+        )
+    links = [
+        Finding(
+            "problem",
+            "link",
+            f"Link {name} has {counted(len(problems), 'problem')}: {problems[0].rstrip('.')}.",
+            "Run pabal link describe, which lists them with the way out.",
+            "link",
+            name,
+        )
+        for name, problems in settings.links.items()
+        if problems
+    ]
+    yield from summed(links, "links have problems")
+    reasons = settings.unknown_brokers.values()
+    yield from unchecked("broker-settings", "throttles and links", "broker", reasons)
+    what = f"retention and min.insync.replicas of {counted(len(settings.unknown_topics), 'topic')}"
+    yield from unchecked("topic-settings", what, "topic", settings.unknown_topics.values())

@@ -1,0 +1,183 @@
+"""How far groups are behind, as values that say what they know and what they do not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import groupby
+from typing import NamedTuple
+
+from pabal.descriptions import GroupDescription, GroupMember, SharePartition, TopicPartition
+from pabal.health.counting import Mark, Tally
+from pabal.health.history import LagHistory
+from pabal.health.offsets import Span
+from pabal.plurals import counted
+
+__all__ = ["GroupState", "Groups", "Lag", "Position"]
+
+
+class Lag(NamedTuple):
+    """The records that a group has not read yet.
+
+    Attributes
+    ----------
+    records : int
+        Never negative. Markers and aborted records are left out as far as they were counted.
+    is_exact : bool
+        Whether all were counted. Otherwise there are at most so many.
+    seconds : float or None
+        The age of the oldest one, by its timestamp; 0 without lag, None if it is unknown.
+    is_age_exact : bool
+        False if the oldest one may be older: not all partitions were looked at.
+    is_complete : bool
+        False if the lag of some partitions is unknown, and so is missing from these figures.
+
+    Examples
+    --------
+    >>> print(Lag(12, True, 3.0), "/", Lag(50_000, False, 60.0))
+    12 records / at most 50,000 records
+    """
+
+    records: int
+    is_exact: bool = True
+    seconds: float | None = 0.0
+    is_age_exact: bool = True
+    is_complete: bool = True
+
+    def __str__(self) -> str:
+        records = counted(self.records, "record", commas=True)
+        where = "" if self.is_complete else " in the partitions that answer"
+        return f"{'' if self.is_exact else 'at most '}{records}{where}"
+
+
+class Position(NamedTuple):
+    """Where a group stands in one partition.
+
+    Attributes
+    ----------
+    place : TopicPartition
+        The partition.
+    committed : int or None
+        The committed offset, or a share group's start offset; None if there is none yet.
+    span : Span or None
+        The log's start and end, read after ``committed``; None if the leader did not answer.
+    lag : Lag or None
+        None if one of the two is None.
+    members : tuple of GroupMember
+        Those that read the partition now.
+    note : str
+        Why a figure is missing or uncertain.
+    queue : SharePartition or None
+        For a share group, with the records in flight and their tries.
+    """
+
+    place: TopicPartition
+    committed: int | None
+    span: Span | None
+    lag: Lag | None
+    members: tuple[GroupMember, ...] = ()
+    note: str = ""
+    queue: SharePartition | None = None
+
+    @property
+    def deleted(self) -> int:
+        """The offsets that were deleted before the group had read them."""
+        if self.committed is None or self.span is None:
+            return 0
+        return max(self.span.start - self.committed, 0)
+
+
+def total_lag(positions: Iterable[Position]) -> Lag | None:
+    """The sum over the partitions with a committed offset; None if none of them is known."""
+    started = [one.lag for one in positions if one.committed is not None]
+    if not (lags := [lag for lag in started if lag]):
+        return None
+    ages = [lag.seconds for lag in lags if lag.records]
+    known = [age for age in ages if age is not None]
+    return Lag(
+        sum(lag.records for lag in lags),
+        all(lag.is_exact for lag in lags),
+        max(known, default=None if ages else 0.0),
+        len(known) == len(ages) and len(lags) == len(started),
+        len(lags) == len(started),
+    )
+
+
+@dataclass(frozen=True)
+class GroupState:
+    """A group, its members and its lag.
+
+    Attributes
+    ----------
+    description : GroupDescription
+        Type, state, coordinator and members.
+    protocol_type : str
+        ``"consumer"``, ``"connect"``...; empty for a group that has only committed offsets.
+    positions : tuple of Position
+        In the order of topics and partitions.
+    problem : str
+        Why the members or the offsets are unknown.
+    still_since : float
+        Since when readings have found the same offsets, in seconds since 1970.
+    has_moved : bool
+        Whether a reading found other offsets before that.
+    lag_when_still : int or None
+        The records of the lag at that time.
+    """
+
+    description: GroupDescription
+    protocol_type: str
+    positions: tuple[Position, ...]
+    problem: str = ""
+    still_since: float = 0.0
+    has_moved: bool = False
+    lag_when_still: int | None = None
+
+    @property
+    def id(self) -> str:
+        """The ``group.id``."""
+        return self.description.id
+
+    @cached_property
+    def lag(self) -> Lag | None:
+        """Of all partitions; None without a committed offset, or if it is unknown."""
+        return total_lag(self.positions)
+
+    @cached_property
+    def topics(self) -> dict[str, Lag | None]:
+        """The lag in each topic that the group reads."""
+        by_topic = groupby(self.positions, lambda one: one.place.topic)
+        return {topic: total_lag(positions) for topic, positions in by_topic}
+
+
+@dataclass(frozen=True)
+class Groups:
+    """The groups that this user may describe.
+
+    Attributes
+    ----------
+    groups : dict of str to GroupState
+        By id, in alphabetical order.
+    unknown : tuple of str
+        The reasons why some groups may be missing.
+    time : float
+        Seconds since 1970.
+    history : LagHistory
+        The lags of this reading and the earlier ones.
+    """
+
+    groups: dict[str, GroupState]
+    unknown: tuple[str, ...]
+    time: float
+    history: LagHistory = field(default=LagHistory(), repr=False, compare=False)
+    tallies: dict[Mark, Tally] = field(default_factory=dict, repr=False, compare=False)
+
+    @cached_property
+    def by_topic(self) -> dict[str, list[GroupState]]:
+        """The groups that read each topic."""
+        readers: dict[str, list[GroupState]] = {}
+        for group in self.groups.values():
+            for topic in dict.fromkeys(one.place.topic for one in group.positions):
+                readers.setdefault(topic, []).append(group)
+        return readers

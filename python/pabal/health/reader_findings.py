@@ -1,0 +1,107 @@
+"""Findings about readers: groups that fall behind or lose records, and what holds them back."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pabal.health.disks import Disks
+from pabal.health.finding import Finding, Severity, age_text, named, summed, unchecked
+from pabal.health.lag import Groups, GroupState, Position
+from pabal.health.settings import Settings
+from pabal.health.transactions import OpenTransaction, Transactions
+
+__all__ = ["HANGING_SECONDS", "LONG_SECONDS", "of_groups", "of_transactions"]
+
+LONG_SECONDS = 60.0  # The default of transaction.timeout.ms.
+HANGING_SECONDS = 900.0  # The default of transaction.max.timeout.ms.
+_STILL_SECONDS = 15.0  # Three times the default of auto.commit.interval.ms.
+_WAITING_SECONDS = 300.0
+_NEAR_SHARE = 0.8
+
+
+def of_groups(groups: Groups, settings: Settings | None, disks: Disks | None) -> Iterator[Finding]:
+    """The findings about groups. Without settings, retention is only seen when it has struck."""
+    overtaken, threatened, deserted = [], [], []
+    reasons = list(groups.unknown)
+    for group in groups.groups.values():
+        if group.problem:
+            reasons.append(group.problem)
+        reasons += [one.note for one in group.positions if one.note and one.span is None]
+        reasons += [one.note for one in group.positions if one.note.startswith("not authorized")]
+        # A single offset is usually the marker after a transaction that the group has read.
+        if lost := [one for one in group.positions if one.deleted > 1]:
+            text = (
+                f"At most {sum(one.deleted for one in lost):,} records of {_topics(lost)} were "
+                f"deleted before group {group.id} read them."
+            )
+            advice = "Reset or delete the group, and raise the retention if it has to keep up."
+            overtaken.append(Finding("problem", "overtaken", text, advice, "group", group.id))
+        elif near := [one for one in group.positions if _is_near_deletion(one, settings, disks)]:
+            text = f"Retention will soon delete records of {_topics(near)} that group {group.id} "
+            advice = "Raise the topic's retention until the group has caught up."
+            text += "has not read."
+            threatened.append(Finding("warning", "retention", text, advice, "group", group.id))
+        elif _is_deserted(group, groups.time):
+            text = f"Group {group.id} has no members and is {group.lag} behind."
+            advice = "Start its consumers, or delete the group if it is no longer used."
+            deserted.append(Finding("warning", "no-members", text, advice, "group", group.id))
+    yield from summed(overtaken, "groups have lost records to retention")
+    yield from summed(threatened, "groups will soon lose records to retention")
+    yield from summed(deserted, "groups have no members and fall behind")
+    yield from unchecked("groups", "the lag of all groups", "group", reasons)
+
+
+def _topics(positions: list[Position]) -> str:
+    return named(dict.fromkeys(one.place.topic for one in positions))
+
+
+def _is_near_deletion(position: Position, settings: Settings | None, disks: Disks | None) -> bool:
+    lag, span = position.lag, position.span
+    if not (settings and lag and lag.records and span):
+        return False
+    own = settings.topics.get(position.place.topic, {})
+    if "delete" not in own.get("cleanup.policy", ""):
+        return False
+    limit_ms, limit_bytes = (int(own.get(name, -1)) for name in ("retention.ms", "retention.bytes"))
+    if limit_ms >= 0 and (lag.seconds or 0) * 1000 > _NEAR_SHARE * limit_ms:
+        return True
+    if limit_bytes < 0 or disks is None:
+        return False
+    size = max(disks.sizes.get(position.place, {}).values(), default=0)
+    return size * lag.records / (span.end - span.start) > _NEAR_SHARE * limit_bytes
+
+
+def _is_deserted(group: GroupState, now: float) -> bool:
+    """Consumers that assign partitions themselves are no members, but they do commit."""
+    if group.description.members or group.problem or not (group.lag and group.lag.records):
+        return False
+    is_still = now - group.still_since >= _STILL_SECONDS
+    has_grown = group.lag_when_still is not None and group.lag.records > group.lag_when_still
+    has_waited = (group.lag.seconds or 0) >= _WAITING_SECONDS
+    return (is_still and has_grown) or (has_waited and (is_still or not group.has_moved))
+
+
+def of_transactions(transactions: Transactions) -> Iterator[Finding]:
+    """The transactions that have held back readers for long."""
+    blocking = [
+        _blocking(one, one.seconds)
+        for one in transactions.open
+        if one.seconds and one.seconds >= LONG_SECONDS and (one.holds or one.description)
+    ]
+    yield from summed(blocking, "transactions block readers of committed records")
+    yield from unchecked("transactions", "all transactions", "transaction", transactions.unknown)
+
+
+def _blocking(transaction: OpenTransaction, seconds: float) -> Finding:
+    described = transaction.description
+    places = [hold.place for hold in transaction.holds] or (described and described.partitions)
+    topics = named(dict.fromkeys(topic for topic, _ in places or ())) or "its topics"
+    readers, age = f"readers of committed records in {topics}", age_text(seconds)
+    if described:
+        text = f"Transaction {described.id} has blocked {readers} for {age}."
+        advice = "End it in its producer, or start a new producer with the same transactional.id."
+    else:
+        text = f"A transaction of {transaction.name}, last written {age} ago, blocks {readers}."
+        advice = "If no coordinator knows it, it hangs: use Kafka's kafka-transactions.sh abort."
+    severity: Severity = "problem" if seconds >= HANGING_SECONDS else "warning"
+    return Finding(severity, "transaction", text, advice, "transaction", transaction.name)

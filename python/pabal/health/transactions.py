@@ -1,0 +1,117 @@
+"""The open transactions, and the partitions in which they hold back readers."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, NamedTuple
+
+from pabal import real_time
+from pabal.admin_transactions import OPEN_STATES, STATE_TOPIC, descriptions, listings, producers
+from pabal.arguments import LOG_END
+from pabal.descriptions import TopicPartition, TransactionDescription
+from pabal.health.layout import Layout, brokers_of
+
+if TYPE_CHECKING:
+    from pabal.admin import Admin
+
+__all__ = ["Hold", "OpenTransaction", "Transactions", "read_transactions"]
+
+
+class Hold(NamedTuple):
+    """Readers of committed records stop at ``first_offset``, although the log ends at ``end``."""
+
+    place: TopicPartition
+    first_offset: int
+    end: int
+
+
+@dataclass(frozen=True)
+class OpenTransaction:
+    """A transaction that is neither committed nor aborted yet.
+
+    Attributes
+    ----------
+    producer_id : int
+        The id of its producer.
+    description : TransactionDescription or None
+        None if only partitions know the transaction: it hangs (KIP-664), or this user may not
+        describe its id.
+    seconds : float or None
+        Its age; without a description, that of its newest record.
+    holds : tuple of Hold
+        The partitions in which it has records.
+    """
+
+    producer_id: int
+    description: TransactionDescription | None
+    seconds: float | None
+    holds: tuple[Hold, ...]
+
+    @property
+    def name(self) -> str:
+        """The transactional id, or else the producer's id."""
+        return self.description.id if self.description else f"producer {self.producer_id}"
+
+
+@dataclass(frozen=True)
+class Transactions:
+    """The open transactions, the oldest first, and the reasons why some may be missing."""
+
+    open: tuple[OpenTransaction, ...]
+    unknown: tuple[str, ...]
+
+
+def read_transactions(admin: Admin, layout: Layout, timeout: float) -> Transactions:
+    """Ask the coordinators and the leaders, and wait ``timeout`` seconds for one that is silent.
+
+    Examples
+    --------
+    >>> from pabal.health.layout import read_layout
+    >>> admin.create_topic("orders")
+    >>> read_transactions(admin, read_layout(admin, 5), 5)
+    Transactions(open=(), unknown=())
+    """
+    brokers = brokers_of(admin, timeout)
+    # The stable offset is read last: if it is below the end, a transaction is really open.
+    ends, unread = brokers.offsets(layout.leaders, LOG_END)
+    filled = {place: layout.leaders[place] for place, end in ends.items() if end > 0}
+    stable, later = brokers.offsets(filled, LOG_END, committed=True)
+    held = {place: filled[place] for place, offset in stable.items() if offset < ends[place]}
+    states, refused = producers(brokers, held)
+    holds: dict[int, list[Hold]] = {}
+    newest: dict[int, int] = {}
+    for place, known in sorted(states.items()):
+        for one in known:
+            if (first := one.transaction_start) is not None:
+                hold = Hold(place, first, max(ends[place], first + 1))
+                holds.setdefault(one.producer_id, []).append(hold)
+                newest[one.producer_id] = max(newest.get(one.producer_id, -1), one.last_timestamp)
+
+    # All states are listed, so that a transaction that has just ended is not taken for hanging.
+    listed, failures = listings(brokers, layout.running, () if holds else OPEN_STATES)
+    wanted = [one for one in listed if one.state in OPEN_STATES or one.producer_id in holds]
+    described, missing = descriptions(brokers, wanted)
+    now = real_time.since_1970()
+    found = [
+        OpenTransaction(
+            one.producer_id,
+            one,
+            max(now - one.started.timestamp(), 0.0) if one.started else None,
+            tuple(holds.pop(one.producer_id, ())),
+        )
+        for one in described.values()
+        if one.state in OPEN_STATES
+    ]
+    # What is left has ended meanwhile, or it hangs. Only the partitions can tell, by asking again.
+    again, _ = producers(brokers, {h.place: held[h.place] for own in holds.values() for h in own})
+    lasting = {(at, p.producer_id, p.transaction_start) for at, own in again.items() for p in own}
+    for producer, own in holds.items():
+        if kept := tuple(h for h in own if (h.place, producer, h.first_offset) in lasting):
+            age = None if newest[producer] < 0 else max(now - newest[producer] / 1000, 0.0)
+            found.append(OpenTransaction(producer, None, age, kept))
+
+    reasons = [str(error) for error in (*failures, *missing, *(unread | later | refused).values())]
+    if any(leader < 0 and topic == STATE_TOPIC for (topic, _), leader in layout.leaders.items()):
+        reasons.insert(0, f"a partition of {STATE_TOPIC} has no leader")
+    found.sort(key=lambda one: (-(one.seconds or 0), one.name))
+    return Transactions(tuple(found), tuple(dict.fromkeys(reasons)))
