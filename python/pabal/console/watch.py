@@ -197,6 +197,8 @@ class Watch:
                     entry.publish(Seen(value, real_time.monotonic()), began_at)
                     if not self._is_wanted(entry):
                         return
+                    began_at = real_time.monotonic()  # Each value is a reading of its own.
+                    entry.due_at = began_at + (what.every or 0)
         except Exception as error:
             if not isinstance(error, EXPECTED) and not self._is_closed:
                 _log.exception("reading the cluster has failed")
