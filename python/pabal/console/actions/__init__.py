@@ -1,12 +1,14 @@
 """The table of everything that a page can make the console do."""
 
-from pabal.console.actions import faults, records
+from pabal.console.actions import connectors, faults, groups, records
 from pabal.console.actions.action import Action
 
 __all__ = ["ACTIONS"]
 
 _MODULES = [
+    connectors,
     faults,
+    groups,
     records,
 ]
 

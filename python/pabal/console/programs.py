@@ -1,0 +1,80 @@
+"""Finds Streams programs, and reads what they have stored about themselves in the cluster.
+
+The addresses of their instances come from records, so the console never connects to them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, NamedTuple
+
+from pabal.console import subjects
+from pabal.console.source import TIMEOUT, Source
+from pabal.console.watch import Reading, subject
+from pabal.errors import KafkaError, PabalError
+from pabal.search import newest
+
+if TYPE_CHECKING:
+    from pabal.streams.changes import StoreDescription
+
+__all__ = ["Found", "Program", "found_programs", "program"]
+
+_ENDING = "-program"
+_KEYS = (b"store/", b"topic/", b"instance/")
+
+
+class Found(NamedTuple):
+    """The ids of the programs, and for further ids why their topics could not be read."""
+
+    ids: frozenset[str]
+    unread: Mapping[str, str]
+
+
+class Program(NamedTuple):
+    """The entries of a program's topic, including those of earlier versions."""
+
+    stores: list[StoreDescription]
+    topics: list[str]
+    urls: list[str]
+
+
+def _verdicts(source: Source) -> dict[str, bool]:
+    """By the id of a topic, whether it is a program's."""
+    return {}
+
+
+@subject(every=5.0)
+def found_programs(reading: Reading) -> Found:
+    """Any topic may be named like a program's, and be large, so its newest record decides."""
+    verdicts, ids, unread = reading.source.kept(_verdicts), set(), {}
+    for name, topic in reading.need(subjects.layout).topics.items():
+        if not name.endswith(_ENDING) or len(topic.partitions) != 1:
+            continue
+        if topic.id not in verdicts:
+            try:
+                last = newest(topic=name, count=1, timeout=TIMEOUT, **reading.source.connection)
+                if last:
+                    verdicts[topic.id] = (last[0].key or b"").startswith(_KEYS)
+                elif last.report.problems:
+                    unread[name.removesuffix(_ENDING)] = last.report.problems[0]
+            except KafkaError as error:
+                unread[name.removesuffix(_ENDING)] = str(error)
+        if verdicts.get(topic.id):
+            ids.add(name.removesuffix(_ENDING))
+    return Found(frozenset(ids), unread)
+
+
+@subject(every=10.0)
+def program(reading: Reading, program_id: str) -> Program:
+    """The stores, internal topics and addresses of one of the `found_programs`."""
+    # These are slow to import, and missing in the build of `make demo`.
+    from pabal.streams.live.clients import Clients
+    from pabal.streams.live.program_topic import ProgramTopic
+
+    settings = {**reading.source.connection, "default_api_timeout_ms": TIMEOUT * 1000}
+    with Clients(settings["bootstrap_servers"], settings) as clients:
+        topic = ProgramTopic(clients, program_id, {program_id + _ENDING})
+    try:
+        return Program(topic.stores, topic.topics, topic.urls)
+    except (KeyError, TypeError, AttributeError):
+        raise PabalError(f"the topic {topic.name} has records that describe no program") from None
