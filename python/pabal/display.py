@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 __all__ = [
     "COLORS",
     "WARNING_COLOR",
+    "duration_text",
     "html_table",
     "legend_below",
     "percent",
@@ -112,6 +113,22 @@ def size_text(size_bytes: int | None) -> str:
         if size_bytes >= 1024**power:
             return f"{size_bytes / 1024**power:.1f} {prefix}iB"
     return f"{size_bytes} B"
+
+
+def duration_text(seconds: float | None) -> str:
+    """Return a duration in the largest unit of which it has two.
+
+    Examples
+    --------
+    >>> [duration_text(seconds) for seconds in (0, 0.25, 90, 7200)]
+    ['0 s', '250 ms', '90 s', '2 h']
+    """
+    if seconds is None:
+        return "\N{EN DASH}"
+    for unit, length in (("d", 86400), ("h", 3600), ("min", 60)):
+        if seconds >= 2 * length:
+            return f"{seconds / length:,.0f} {unit}"
+    return f"{seconds * 1000:.0f} ms" if 0 < seconds < 1 else f"{seconds:.0f} s"
 
 
 def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

@@ -2,17 +2,112 @@
 
 from __future__ import annotations
 
-from pabal.console.changes import Changes
-from pabal.console.source import TIMEOUT
-from pabal.console.watch import Reading, subject
-from pabal.health.layout import Layout, read_layout
+import threading
+from collections import deque
 
-__all__ = ["layout"]
+from pabal.admin import Admin
+from pabal.console.changes import Changes
+from pabal.console.source import TIMEOUT, Source
+from pabal.console.watch import Reading, subject
+from pabal.descriptions import TopicPartition
+from pabal.errors import PabalError
+from pabal.health.disks import Disks, read_disks
+from pabal.health.groups import read_groups
+from pabal.health.lag import Groups
+from pabal.health.layout import Layout, read_layout
+from pabal.health.offsets import Offsets, read_offsets
+from pabal.health.settings import Settings, read_settings
+from pabal.health.transactions import Transactions, read_transactions
+
+__all__ = ["disks", "groups", "layout", "offsets", "rates", "settings", "transactions"]
+
+_WAIT_SECONDS = 3.0  # For a silent broker, where the figures of the others should stay live.
+_RATE_SECONDS = 10.0
+
+
+class _Readers:
+    """A client for each subject, because one carries out a call at a time; and earlier readings."""
+
+    def __init__(self, source: Source) -> None:
+        self._connection = source.connection
+        self._lock = threading.Lock()  # Guards _admins, which is None after `close`.
+        self._admins: dict[str, Admin] | None = {}
+        self.groups: Groups | None = None
+        self.offsets: deque[Offsets] = deque()
+
+    def admin(self, name: str) -> Admin:
+        with self._lock:
+            if self._admins is None:
+                raise PabalError("the console is closed")
+            if name not in self._admins:
+                self._admins[name] = Admin(**self._connection)
+            return self._admins[name]
+
+    def close(self) -> None:
+        with self._lock:
+            admins, self._admins = self._admins or {}, None
+        for admin in admins.values():
+            admin.close()
+
+
+def _admin(reading: Reading, name: str) -> Admin:
+    return reading.source.kept(_Readers).admin(name)
 
 
 @subject(every=1.0)
 def layout(reading: Reading) -> Layout:
     """The brokers, and where the replicas are."""
-    now = read_layout(reading.source.admin, TIMEOUT)
+    now = read_layout(_admin(reading, "layout"), TIMEOUT)
     reading.source.kept(Changes).compare(now)
     return now
+
+
+@subject(every=2.0)
+def offsets(reading: Reading) -> Offsets:
+    """Where the log of each partition starts and ends."""
+    return read_offsets(_admin(reading, "offsets"), reading.need(layout), _WAIT_SECONDS)
+
+
+@subject(every=1.0)
+def rates(reading: Reading) -> dict[TopicPartition, float]:
+    """Offsets per second in the last ten seconds. A partition needs two readings to have a rate."""
+    earlier, now = reading.source.kept(_Readers).offsets, reading.need(offsets)
+    if not earlier or earlier[-1] is not now:
+        earlier.append(now)
+    while len(earlier) > 2 and now.time - earlier[0].time > _RATE_SECONDS:
+        earlier.popleft()
+    if now.time - earlier[0].time > 6 * _RATE_SECONDS:  # Nobody was looking.
+        earlier.popleft()
+    then, seconds = earlier[0].spans, now.time - earlier[0].time
+    return {
+        place: (span.end - then[place].end) / seconds
+        for place, span in now.spans.items()
+        if seconds > 0 and place in then and span.end >= then[place].end
+    }
+
+
+@subject(every=2.0)
+def groups(reading: Reading) -> Groups:
+    """All groups with their members, their lag and its history."""
+    readers = reading.source.kept(_Readers)
+    admin = readers.admin("groups")
+    readers.groups = read_groups(admin, reading.need(layout), _WAIT_SECONDS, readers.groups)
+    return readers.groups
+
+
+@subject(every=5.0)
+def transactions(reading: Reading) -> Transactions:
+    """The open transactions."""
+    return read_transactions(_admin(reading, "transactions"), reading.need(layout), _WAIT_SECONDS)
+
+
+@subject(every=10.0)
+def disks(reading: Reading) -> Disks:
+    """The log directories, and the sizes of the replicas."""
+    return read_disks(_admin(reading, "disks"), reading.need(layout), TIMEOUT / 2)
+
+
+@subject(every=10.0)
+def settings(reading: Reading) -> Settings:
+    """Retention, throttles, and the problems of links."""
+    return read_settings(_admin(reading, "settings"), reading.need(layout), TIMEOUT / 2)

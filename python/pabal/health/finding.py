@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 from pabal.descriptions import TopicPartition
 from pabal.plurals import counted
 
-__all__ = ["SEVERITIES", "Finding", "age_text", "named", "partitions_text", "summed", "unchecked"]
+__all__ = ["SEVERITIES", "Finding", "named", "partitions_text", "summed", "unchecked"]
 
 Severity = Literal["problem", "warning", "unchecked"]
 Kind = Literal["broker", "topic", "group", "transaction", "link", "quorum", "cluster"]
@@ -53,20 +53,6 @@ def named(names: Collection[object]) -> str:
     if len(names) > _NAMED:
         texts.append(f"{len(names) - _NAMED:,} more")
     return " and ".join(filter(None, (", ".join(texts[:-1]), *texts[-1:])))
-
-
-def age_text(seconds: float) -> str:
-    """A duration in its largest fitting unit, rounded down.
-
-    Examples
-    --------
-    >>> age_text(0.26), age_text(95), age_text(7300), age_text(2e8)
-    ('0.2 s', '95 s', '2 h', '2,314 days')
-    """
-    for unit, length in (("days", 86400), ("h", 3600), ("min", 60)):
-        if seconds >= 2 * length:
-            return f"{int(seconds // length):,} {unit}"
-    return f"{int(seconds)} s" if seconds >= 10 or not seconds else f"{int(seconds * 10) / 10} s"
 
 
 def partitions_text(places: Sequence[TopicPartition]) -> tuple[str, str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -11,6 +11,7 @@ from pabal.admin_batches import GroupOffsets
 from pabal.descriptions import GroupDescription, GroupMember, SharePartition, TopicPartition
 from pabal.errors import KafkaError
 from pabal.health.counting import Mark, Tally, count_records
+from pabal.health.history import Figures
 from pabal.health.lag import Groups, GroupState, Lag, Position
 from pabal.health.layout import Layout, brokers_of
 from pabal.health.members import describe_groups
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 __all__ = ["read_groups"]
 
 _OFFSETS_TOPIC = "__consumer_offsets"
+_MOST_TOPICS_WITH_HISTORY = 10
 _NO_LAG = Lag(0)
 
 
@@ -85,11 +87,15 @@ def read_groups(
             groups[name] = replace(old, positions=tuple(blank), problem=unknown[0])
 
     groups = dict(sorted(groups.items()))
-    history = previous.history.after(offsets.time, {n: _point(g.lag) for n, g in groups.items()})
+    lags: dict[Hashable, Figures] = {name: _point(one.lag) for name, one in groups.items()}
+    for name, state in groups.items():
+        if 1 < len(state.topics) <= _MOST_TOPICS_WITH_HISTORY:
+            lags |= {(name, topic): _point(lag) for topic, lag in state.topics.items()}
+    history = previous.history.after(offsets.time, lags)
     return Groups(groups, tuple(unknown), offsets.time, history, tallies)
 
 
-def _point(lag: Lag | None) -> tuple[int | None, float | None]:
+def _point(lag: Lag | None) -> Figures:
     return (lag.records, lag.seconds) if lag and lag.is_complete else (None, None)
 
 

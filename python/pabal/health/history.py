@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass
 from math import isnan, nan
 from typing import NamedTuple
@@ -14,6 +14,8 @@ KEPT_SECONDS = 3600.0
 # Up to each age, one sample is kept for every so many seconds: at most 330 in all.
 _STEPS = ((120.0, 1.0), (600.0, 5.0), (KEPT_SECONDS, 30.0))
 _LARGEST = 2**63 - 1
+
+Figures = tuple[int | None, float | None]  # Records and seconds.
 
 
 class LagPoint(NamedTuple):
@@ -26,7 +28,7 @@ class LagPoint(NamedTuple):
 
 class _Sample(NamedTuple):
     time: float
-    columns: dict[str, int]  # Shared with the previous sample while the groups are the same.
+    columns: dict[Hashable, int]  # Shared with the previous sample while the groups are the same.
     records: array[int]
     seconds: array[float]
 
@@ -43,7 +45,7 @@ class LagHistory:
 
     samples: tuple[_Sample, ...] = ()
 
-    def after(self, time: float, lags: Mapping[str, tuple[int | None, float | None]]) -> LagHistory:
+    def after(self, time: float, lags: Mapping[Hashable, Figures]) -> LagHistory:
         """Return the history with the records and seconds of each group at a later time."""
         columns = {name: column for column, name in enumerate(lags)}
         if self.samples and self.samples[-1].columns == columns:
@@ -57,7 +59,7 @@ class LagHistory:
                 kept[step, sample.time // step] = sample
         return LagHistory(tuple(kept.values()))
 
-    def of(self, group: str) -> list[LagPoint]:
+    def of(self, group: Hashable, since: float = 0.0) -> list[LagPoint]:
         """Return the points of a group, the oldest first."""
         return [
             LagPoint(
@@ -66,5 +68,5 @@ class LagHistory:
                 None if isnan(seconds[column]) else seconds[column],
             )
             for time, columns, records, seconds in self.samples
-            if (column := columns.get(group)) is not None
+            if time >= since and (column := columns.get(group)) is not None
         ]

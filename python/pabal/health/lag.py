@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pabal.descriptions import GroupDescription, GroupMember, SharePartition, TopicPartition
 from pabal.health.counting import Mark, Tally
-from pabal.health.history import LagHistory
+from pabal.health.history import LagHistory, LagPoint
 from pabal.health.offsets import Span
 from pabal.plurals import counted
 
@@ -147,6 +147,8 @@ class GroupState:
     @cached_property
     def topics(self) -> dict[str, Lag | None]:
         """The lag in each topic that the group reads."""
+        if self.positions and self.positions[0].place.topic == self.positions[-1].place.topic:
+            return {self.positions[0].place.topic: self.lag}
         by_topic = groupby(self.positions, lambda one: one.place.topic)
         return {topic: total_lag(positions) for topic, positions in by_topic}
 
@@ -172,6 +174,11 @@ class Groups:
     time: float
     history: LagHistory = field(default=LagHistory(), repr=False, compare=False)
     tallies: dict[Mark, Tally] = field(default_factory=dict, repr=False, compare=False)
+
+    def points(self, group: str, topic: str | None = None, since: float = 0.0) -> list[LagPoint]:
+        """The history of a group's lag, or of that in one topic unless the group has very many."""
+        is_whole = topic is None or list(self.groups[group].topics) == [topic]
+        return self.history.of(group if is_whole else (group, topic), since)
 
     @cached_property
     def by_topic(self) -> dict[str, list[GroupState]]:

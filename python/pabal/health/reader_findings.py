@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pabal.display import duration_text
 from pabal.health.disks import Disks
-from pabal.health.finding import Finding, Severity, age_text, named, summed, unchecked
+from pabal.health.finding import Finding, Severity, named, summed, unchecked
 from pabal.health.lag import Groups, GroupState, Position
 from pabal.health.settings import Settings
 from pabal.health.transactions import OpenTransaction, Transactions
@@ -96,7 +97,7 @@ def _blocking(transaction: OpenTransaction, seconds: float) -> Finding:
     described = transaction.description
     places = [hold.place for hold in transaction.holds] or (described and described.partitions)
     topics = named(dict.fromkeys(topic for topic, _ in places or ())) or "its topics"
-    readers, age = f"readers of committed records in {topics}", age_text(seconds)
+    readers, age = f"readers of committed records in {topics}", duration_text(seconds)
     if described:
         text = f"Transaction {described.id} has blocked {readers} for {age}."
         advice = "End it in its producer, or start a new producer with the same transactional.id."

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Container, Mapping, Sequence
+from itertools import groupby
 
 from pabal.console.markup.elements import Child, Element, tag
-from pabal.console.markup.parts import Tone, empty, time_text
+from pabal.console.markup.parts import NOTHING, Tone, empty, time_text
 
 __all__ = ["bars", "lines", "meter", "sparkline"]
 
-Points = Sequence[tuple[float, float]]  # Seconds since 1970, and a value.
+Points = Sequence[tuple[float, float]]  # Seconds since 1970, and a value; NaN is a gap.
 
 _MOST_LABELS = 16
 
@@ -29,7 +30,7 @@ def sparkline(points: Points) -> Child:
     """Return a small line without axes, for a cell of a table."""
     if len(points) < 2:
         return None
-    top = max(value for _, value in points) or 1
+    top = _highest(points) or 1
     line = _line(points, points[0][0], points[-1][0], top, 0)
     return tag("svg", _stretched(line), class_="sparkline", aria_hidden="true")
 
@@ -42,7 +43,7 @@ def lines(
     times = sorted({time for time, _ in points})
     if len(times) < 2:
         return _figure(title, empty("The chart begins with the next reading."))
-    top = _round_up(max(value for _, value in points))
+    top = _round_up(_highest(points))
     drawn = [
         _line(one, times[0], times[-1], top, index) for index, one in enumerate(series.values())
     ]
@@ -50,7 +51,8 @@ def lines(
         tag("text", time_text(time, "%H:%M:%S"), x=x, y="100%", dy=16, text_anchor=anchor)
         for time, x, anchor in ((times[0], "0", "start"), (times[-1], "100%", "end"))
     ]
-    last = {name: text(one[-1][1]) for name, one in series.items() if one}
+    newest = {name: one[-1][1] for name, one in series.items() if one}
+    last = {name: NOTHING if math.isnan(value) else text(value) for name, value in newest.items()}
     legend = (
         tag("li", name, " ", tag("b", last[name]), class_=f"series-{index % 6}")
         for index, name in enumerate(series)
@@ -117,12 +119,20 @@ def _stretched(content: Child) -> Element:
     return tag("svg", content, viewBox="0 0 1000 100", preserveAspectRatio="none")
 
 
-def _line(points: Points, begin: float, end: float, top: float, index: int) -> Element:
-    places = " ".join(
-        f"{1000 * (time - begin) / (end - begin or 1):.1f},{100 - 100 * value / top:.1f}"
-        for time, value in points
+def _highest(points: Points) -> float:
+    return max((value for _, value in points if not math.isnan(value)), default=0)
+
+
+def _line(points: Points, begin: float, end: float, top: float, index: int) -> Child:
+    pieces = (
+        " ".join(
+            f"{1000 * (time - begin) / (end - begin or 1):.1f},{100 - 100 * value / top:.1f}"
+            for time, value in piece
+        )
+        for is_gap, piece in groupby(points, lambda point: math.isnan(point[1]))
+        if not is_gap
     )
-    return tag("polyline", points=places, class_=f"series-{index % 6}")
+    return [tag("polyline", points=places, class_=f"series-{index % 6}") for places in pieces]
 
 
 def _round_up(value: float) -> float:

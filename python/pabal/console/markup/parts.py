@@ -7,6 +7,7 @@ from datetime import datetime, timezone
 from typing import Literal
 
 from pabal.console.markup.elements import Child, Element, tag
+from pabal.display import duration_text
 
 __all__ = [
     "NOTHING",
@@ -71,22 +72,6 @@ def _definitions(values: Mapping[str, Child], kind: str) -> Element:
 def count_text(count: int | None) -> str:
     """Return a number exactly, with commas."""
     return NOTHING if count is None else f"{count:,}"
-
-
-def duration_text(seconds: float | None) -> str:
-    """Return a duration in the largest unit of which it has two.
-
-    Examples
-    --------
-    >>> [duration_text(seconds) for seconds in (0, 0.25, 90, 7200)]
-    ['0 s', '250 ms', '90 s', '2 h']
-    """
-    if seconds is None:
-        return NOTHING
-    for unit, length in (("d", 86400), ("h", 3600), ("min", 60)):
-        if seconds >= 2 * length:
-            return f"{seconds / length:,.0f} {unit}"
-    return f"{seconds * 1000:.0f} ms" if 0 < seconds < 1 else f"{seconds:.0f} s"
 
 
 def time_text(seconds: float, form: str = "%Y-%m-%d %H:%M:%S") -> str:

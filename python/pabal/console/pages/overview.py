@@ -7,6 +7,7 @@ from pabal.console.changes import Changes
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, empty, figures, time_text
 from pabal.console.pages.faults import broker_buttons, fault_panels, outages
+from pabal.console.pages.findings import findings_panel
 from pabal.console.pages.frame import Page
 from pabal.console.pages.picture import picture
 from pabal.console.visit import Visit
@@ -21,6 +22,7 @@ def overview(visit: Visit) -> Page:
     return Page(
         "Overview",
         [
+            findings_panel(visit),
             visit.panel("", lambda: _cluster(visit), kind="main"),
             visit.panel("Changes", lambda: _changes(visit), kind="side"),
             fault_panels(visit),

@@ -1,0 +1,54 @@
+"""Resets and deletes groups."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+
+from pabal.console.actions.action import Outcome, action, check_confirmed
+from pabal.console.source import TIMEOUT, Source
+from pabal.console.visit import address
+from pabal.descriptions import TopicPartition
+from pabal.plurals import counted
+
+__all__ = ["delete_group", "plan_text", "reset_group"]
+
+
+def plan_text(moves: Iterable[tuple[TopicPartition, int | None, int]]) -> str:
+    """Return partitions with their present and their new offsets, as `reset_group` takes them."""
+    return json.dumps([(*place, before, after) for place, before, after in moves])
+
+
+@action("admin.alter_group_offsets({group}, {offsets})", is_dangerous=True)
+def reset_group(source: Source, group: str, plan: str) -> Outcome:
+    """Commit the offsets of a preview, unless the group has members or has moved since."""
+    try:
+        moves = {TopicPartition(t, index): (old, new) for t, index, old, new in json.loads(plan)}
+    except (TypeError, ValueError, RecursionError):
+        raise ValueError("nothing was reset: the preview is damaged; preview again") from None
+    admin = source.admin
+    if members := admin.describe_group(group, timeout=TIMEOUT).members:
+        count = counted(len(members), "member")
+        raise ValueError(f"nothing was reset: group {group} has {count}; stop them first")
+    committed = admin.list_group_offsets(group, timeout=TIMEOUT)
+    for place, (before, _) in moves.items():
+        if committed.get(place) != before:
+            raise ValueError(
+                f"nothing was reset: group {group} has moved in {place.topic}-{place.partition} "
+                "since the preview; preview again"
+            )
+    offsets = {(topic, index): after for (topic, index), (_, after) in moves.items()}
+    admin.alter_group_offsets(group, offsets, timeout=TIMEOUT)
+    return Outcome(
+        f"Reset group {group} in {counted(len(offsets), 'partition', commas=True)}.",
+        reset_group.python({"group": group, "offsets": offsets}),
+        address("groups", group),
+    )
+
+
+@action("admin.delete_group({group})", is_dangerous=True)
+def delete_group(source: Source, group: str, confirm: str) -> Outcome:
+    """Delete a group with its offsets."""
+    check_confirmed(group, confirm)
+    source.admin.delete_group(group, timeout=TIMEOUT)
+    return Outcome(f"Deleted group {group}.", go=address("groups"))

@@ -1,0 +1,81 @@
+"""What needs attention, each with one sentence on what to do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from pabal.console import subjects
+from pabal.console.markup.elements import Child, Element, tag
+from pabal.console.markup.parts import Tone, badge, link, muted
+from pabal.console.visit import Visit, address
+from pabal.console.watch import Seen
+from pabal.health.finding import Finding, unchecked
+from pabal.health.findings import findings_of
+
+__all__ = ["finding_list", "findings_panel"]
+
+_LABELS: dict[str, tuple[Tone, str]] = {
+    "problem": ("bad", "Problem"),
+    "warning": ("warn", "Warning"),
+    "unchecked": ("plain", "Unchecked"),
+}
+
+
+def findings_panel(visit: Visit) -> Element:
+    """Return the panel for the top of the overview. It shows what is known so far."""
+    return visit.panel("", lambda: _findings(visit), kind="attention")
+
+
+def _findings(visit: Visit) -> Child:
+    layout = visit.get(subjects.layout)
+    seen: dict[str, Seen[Any]] = {
+        "groups": visit.peek(subjects.groups),
+        "disks": visit.peek(subjects.disks),
+        "settings": visit.peek(subjects.settings),
+        "transactions": visit.peek(subjects.transactions),
+    }
+    found = findings_of(layout, **{name: one.value for name, one in seen.items()})
+    if failed := {name: str(one.error) for name, one in seen.items() if one.error}:
+        found += unchecked("reading", ", ".join(failed), "cluster", failed.values())
+    pending = ", ".join(name for name, one in seen.items() if one.is_pending)
+    needed = [one for one in found if one.severity != "unchecked"]
+    skipped = [one for one in found if one.severity == "unchecked"]
+    if needed:
+        head = [tag("h2", "Needs attention"), finding_list(needed)]
+    else:
+        is_sure = not skipped and not pending
+        words = "Nothing needs attention." if is_sure else "Nothing found in what was checked."
+        head = [tag("p", words, class_="verdict good" if is_sure else "verdict plain")]
+    summary = f"{len(skipped)} {'check is' if len(skipped) == 1 else 'checks are'} incomplete"
+    return [
+        head,
+        pending and muted(f"Still checking {pending}…"),
+        bool(skipped) and tag("details", tag("summary", summary), finding_list(skipped)),
+    ]
+
+
+def finding_list(findings: Iterable[Finding], *, with_links: bool = True) -> Element:
+    """Return findings as a list, each with a link to its subject."""
+    entries = (
+        tag(
+            "li",
+            badge(*_LABELS[one.severity]),
+            tag("div", tag("b", one.text), " ", muted(one.advice)),
+            _link(one) if with_links else None,
+            data_key=f"{one.check} {one.name}",
+        )
+        for one in findings
+    )
+    return tag("ul", entries, class_="findings")
+
+
+def _link(finding: Finding) -> Child:
+    kind, name = finding.kind, finding.name
+    if kind == "cluster":
+        return None
+    if kind == "quorum":
+        return link("See quorum", address("brokers"))
+    if not name or kind == "transaction":
+        return link(f"See {kind}s", address(f"{kind}s"))
+    return link(f"See {kind}", address(f"{kind}s", name))
