@@ -1,6 +1,6 @@
 """The table of everything that a page can make the console do."""
 
-from pabal.console.actions import connectors, faults, groups, records
+from pabal.console.actions import connectors, faults, groups, records, settings, topics
 from pabal.console.actions.action import Action
 
 __all__ = ["ACTIONS"]
@@ -10,6 +10,8 @@ _MODULES = [
     faults,
     groups,
     records,
+    settings,
+    topics,
 ]
 
 ACTIONS = {

@@ -1,0 +1,44 @@
+"""Creates, enlarges and deletes topics."""
+
+from __future__ import annotations
+
+from pabal import _core
+from pabal.arguments import topic_name, whole
+from pabal.console.actions.action import Outcome, action, check_confirmed
+from pabal.console.source import TIMEOUT, Source
+from pabal.console.visit import address
+from pabal.plurals import counted
+
+__all__ = ["add_partitions", "create_topic", "delete_topic"]
+
+
+@action("admin.create_topic({name}, {partitions}, {replication}, config={settings})")
+def create_topic(
+    source: Source,
+    name: str,
+    partitions: int | None = None,
+    replication: int | None = None,
+    settings: str = "",
+) -> Outcome:
+    """Create a topic. ``settings`` are the lines of a properties file."""
+    config = _core.parse_properties(settings.encode())
+    source.admin.create_topic(
+        topic_name(name), partitions, replication, config=config, timeout=TIMEOUT
+    )
+    given = {"name": name, "partitions": partitions, "replication": replication, "settings": config}
+    return Outcome(f"Created topic {name}.", create_topic.python(given), address("topics", name))
+
+
+@action("admin.create_partitions({topic}, {total})")
+def add_partitions(source: Source, topic: str, total: int) -> str:
+    """Give a topic more partitions."""
+    source.admin.create_partitions(topic, whole(total, "total", 1), timeout=TIMEOUT)
+    return f"Topic {topic} now has {counted(total, 'partition', commas=True)}."
+
+
+@action("admin.delete_topic({topic})", is_dangerous=True)
+def delete_topic(source: Source, topic: str, confirm: str) -> Outcome:
+    """Delete a topic with its records."""
+    check_confirmed(topic, confirm)
+    source.admin.delete_topic(topic, timeout=TIMEOUT)
+    return Outcome(f"Deleted topic {topic}.", go=address("topics"))

@@ -1,0 +1,88 @@
+"""Samples a topic's newest keys, so that each partition weighs as much as it is written to."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Literal, NamedTuple
+
+from pabal.admin import Admin
+from pabal.console.source import Source
+from pabal.descriptions import TopicDescription, TopicPartition
+from pabal.health.layout import brokers_of
+from pabal.health.offsets import Offsets, offsets_at
+from pabal.search import Report, Search
+
+__all__ = ["MOST_BYTES", "Sample", "Sighting", "take_sample"]
+
+MOST_BYTES = 64 << 20
+_PATIENCE = 4.0  # Seconds for a leader that is silent.
+_MOST_MISSED = 0.1  # Of the offsets in a sample's period.
+
+
+class Sighting(NamedTuple):
+    """A record without its value."""
+
+    key: bytes | None
+    partition: int
+    offset: int
+    timestamp: int
+
+
+@dataclass(frozen=True)
+class Sample:
+    """Records, and how they were chosen."""
+
+    records: list[Sighting]
+    way: Literal["all", "time", "offsets"]  # "offsets": the same share of each partition.
+    is_cut_by_size: bool
+    unread: dict[int, str]  # Partitions, each with the reason.
+
+
+def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
+    """Return about ``count`` records: those of the last period, if the timestamps tell which."""
+    records, report = _read(source, topic.name, limit=count)
+    is_all, is_cut = report.ending == "end", report.ending == "max_bytes"
+    sample = Sample(records, "all" if is_all else "time", is_cut, dict(report.problems))
+    if is_all or len(topic.partitions) == 1:
+        return sample
+    leaders = {
+        TopicPartition(topic.name, one.index): one.leader
+        for one in topic.partitions
+        if one.index not in report.problems
+    }
+    since = min(one.timestamp for one in records)
+    with Admin(**source.connection) as admin:
+        brokers = brokers_of(admin, _PATIENCE)
+        offsets = offsets_at(brokers, leaders)
+        firsts, _ = brokers.offsets(leaders, max(since, 0))
+    # Equal timestamps, or a late record at a partition's end, hide records of the same period.
+    in_period = missed = 0
+    for place, first in firsts.items():
+        if first >= 0 and place in offsets.spans:
+            in_period += offsets.spans[place].end - first
+            missed += max(report.rest.get(place.partition, -1) + 1 - first, 0)
+    if since >= 0 and missed <= _MOST_MISSED * in_period:
+        return sample
+    return _by_offsets(source, topic.name, offsets, sample)
+
+
+def _by_offsets(source: Source, topic: str, offsets: Offsets, unfair: Sample) -> Sample:
+    spans = {place.partition: span for place, span in offsets.spans.items()}
+    # Half as many if they are large: the size limit would cut off whole partitions.
+    count = len(unfair.records) / (2 if unfair.is_cut_by_size else 1)
+    share = min(count / max(sum(end - start for start, end in spans.values()), 1), 1)
+    starts = {one: end - round(share * (end - start)) for one, (start, end) in spans.items()}
+    records, report = _read(source, topic, limit=None, order="oldest", start=starts)
+    unread = {place.partition: reason for place, reason in offsets.unknown.items()}
+    cut_off = [one for one, offset in report.rest.items() if offset < spans[one].end]
+    unread |= dict.fromkeys(cut_off, "the records are too large") | dict(report.problems)
+    kept = [r for r in records if r.partition not in unread and r.offset < spans[r.partition].end]
+    return Sample(kept, "offsets", unfair.is_cut_by_size, unfair.unread | unread)
+
+
+def _read(source: Source, topic: str, **options: Any) -> tuple[list[Sighting], Report]:
+    search = Search(
+        topic=topic, max_bytes=MOST_BYTES, timeout=_PATIENCE, **options, **source.connection
+    )
+    records = [Sighting(one.key, one.partition, one.offset, one.timestamp) for one in search]
+    return records, search.report

@@ -1,0 +1,92 @@
+"""What the panels about keys share: the sample as a subject, links to keys, and the chart."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from pabal.console import subjects
+from pabal.console.key_census import Census, Key, census_of
+from pabal.console.key_sample import take_sample
+from pabal.console.markup.charts import bars
+from pabal.console.markup.elements import Child, Element, tag
+from pabal.console.markup.parts import link, muted
+from pabal.console.record_views import view_of_bytes
+from pabal.console.visit import address
+from pabal.console.watch import Reading, subject
+from pabal.display import size_text
+from pabal.errors import UnknownTopicOrPartitionError
+
+__all__ = ["SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
+
+SIZES = {str(size): size for size in (1_000, 20_000, 100_000)}
+
+_MOST_LETTERS = 40
+_LONGEST_IN_ADDRESS = 500  # Bytes.
+_MOST_BARS = 100
+_HOT = 1.5  # Times the mean.
+
+
+class Asked(NamedTuple):
+    """Names a sample. Another one is taken when any of these changes."""
+
+    topic: str
+    topic_id: str
+    partition_count: int
+    size: int
+    turn: int
+
+
+@subject(every=None)
+def census(reading: Reading, asked: Asked) -> Census:
+    """The keys of a topic's newest records."""
+    if (topic := reading.need(subjects.layout).topics.get(asked.topic)) is None:
+        raise UnknownTopicOrPartitionError(f"topic {asked.topic} does not exist")
+    sample = take_sample(reading.source, topic, asked.size)
+    # The topic may have grown while it was read.
+    highest = max((one.partition for one in sample.records), default=0)
+    return census_of(sample, max(asked.partition_count, highest + 1))
+
+
+def share_text(share: float) -> str:
+    """Return a share in percent, which is 0 only for none and 100 only for all.
+
+    Examples
+    --------
+    >>> [share_text(share) for share in (0, 0.0001, 0.1234, 0.9999, 1)]
+    ['0%', '<0.1%', '12.3%', '>99.9%', '100%']
+    """
+    if share in (0, 1):
+        return f"{share:.0%}"
+    return "<0.1%" if share < 0.001 else ">99.9%" if share > 0.999 else f"{share:.1%}"
+
+
+def key_link(topic: str, key: Key) -> Child:
+    """Return a link to the records of a key; to its newest if the key cannot be typed."""
+    data = key.newest.key or b""
+    target = address("topics", topic, "records", key.newest.partition, key.newest.offset)
+    text = data.decode(errors="surrogateescape")
+    if 0 < len(data) <= _LONGEST_IN_ADDRESS and text.isprintable() and text == text.strip():
+        target = address("topics", topic, "records", key=text)
+    view = view_of_bytes(data[:_LONGEST_IN_ADDRESS])
+    shown: Child = view.line(_MOST_LETTERS)
+    if view.kind != "hex" and text != text.strip(" "):
+        shown = '"', shown, '"'
+    has_size = view.kind == "hex" or len(text) > _MOST_LETTERS
+    return link(tag("code", shown), target), has_size and muted(f" ({size_text(len(data))})")
+
+
+def load_chart(title: str, loads: Mapping[int, float], at_least: float = 0) -> Element:
+    """Return the share of each partition as bars, on an axis up to the share ``at_least``."""
+    total, listed = sum(loads.values()), list(loads.items())
+    step = -(-len(listed) // _MOST_BARS)
+    if step > 1:
+        title += f"; each bar is the busiest of {step}"
+        groups = (listed[first : first + step] for first in range(0, len(listed), step))
+        listed = [max(group, key=lambda entry: entry[1]) for group in groups]
+    shares = {str(partition): 100 * load / total for partition, load in listed}
+    mean = 100 / len(loads)
+    hot = {name for name, share in shares.items() if share > _HOT * mean}
+    return bars(
+        title, shares, hot=hot, text=lambda v: f"{v:.3g}%", at_least=100 * at_least, mark=mean
+    )

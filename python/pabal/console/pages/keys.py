@@ -1,0 +1,236 @@
+"""A topic's keys: the skew, the hot keys, and keys that lie in several partitions."""
+
+from __future__ import annotations
+
+from pabal.console.key_census import HASHES, Census, Key, Rule
+from pabal.console.key_sample import MOST_BYTES
+from pabal.console.markup.charts import meter
+from pabal.console.markup.elements import Child, tag
+from pabal.console.markup.forms import choice, query_form
+from pabal.console.markup.parts import count_text, empty, figures, link, muted, notice, time_text
+from pabal.console.markup.tables import Column, table
+from pabal.console.pages.frame import Page
+from pabal.console.pages.key_growth import what_if
+from pabal.console.pages.key_parts import (
+    SIZES,
+    Asked,
+    census,
+    key_link,
+    load_chart,
+    share_text,
+)
+from pabal.console.pages.settings import is_compacted
+from pabal.console.pages.topic_parts import numbers_text, of_topic, reasons
+from pabal.console.visit import Visit, address
+from pabal.descriptions import TopicDescription
+from pabal.display import size_text
+from pabal.plurals import counted
+
+__all__ = ["ROUTES"]
+
+_MOST_KEYS = 10
+_MOST_PLACES = 6
+_FEWEST_PER_PARTITION = 30  # With fewer records, chance alone gives a skew of about 1.3.
+
+
+def keys(visit: Visit, topic: str) -> Page:
+    """Return the keys tab of a topic."""
+    return of_topic(visit, topic, lambda described: _panels(visit, described))
+
+
+def _panels(visit: Visit, topic: TopicDescription) -> Child:
+    size = visit.query.get("sample", "")
+    turn = visit.query.get("turn", "")[:9]
+    asked = Asked(
+        topic.name,
+        topic.id,
+        len(topic.partitions),
+        SIZES.get(size, SIZES["20000"]),
+        int(turn) if turn.isdecimal() else 0,
+    )
+    found = visit.peek(census, asked).value
+    unknown_size = bool(size) and size not in SIZES
+    top = [
+        visit.panel("Load", lambda: _load(visit.get(census, asked)), kind="main"),
+        visit.panel("Sample", lambda: _sample(visit, asked, found, unknown_size), kind="side"),
+    ]
+    if not found or not found.keys:
+        return top
+    return [
+        top,
+        visit.panel("Hot keys", lambda: _hot_keys(visit, asked, found), kind="half"),
+        visit.panel("Order", lambda: _order(visit, asked, found), kind="half"),
+        visit.panel("What if it had more partitions?", lambda: what_if(visit, asked, found)),
+    ]
+
+
+def _load(found: Census) -> Child:
+    unread = reasons("partition", found.sample.unread, "The sample lacks")
+    if not found.total:
+        return unread or empty("The topic has no records, so there are no keys to show.")
+    busiest = max(found.loads.values())
+    is_thin = found.sample.way != "all" and found.total < _FEWEST_PER_PARTITION * len(found.loads)
+    shown = {
+        "Skew": f"{busiest * len(found.loads) / found.total:.2f}",
+        "Busiest partition": share_text(busiest / found.total),
+        "Idle partitions": count_text(list(found.loads.values()).count(0)),
+        "Keys": count_text(len(found.keys)),
+        "Records without key": count_text(found.keyless_count),
+    }
+    return [
+        unread,
+        figures(shown),
+        load_chart("Share of the records by partition", found.loads),
+        empty(
+            "Skew is the busiest partition divided by the mean, the dashed line; 1 is even.",
+            found.keyless_count > 0
+            and " Producers spread records without key as they like, so those have no order.",
+        ),
+        is_thin and notice("warn", "With so few records per partition, the skew may be chance."),
+    ]
+
+
+def _sample(visit: Visit, asked: Asked, found: Census | None, unknown_size: bool) -> Child:
+    sizes = {text: f"{size:,} records" for text, size in SIZES.items()}
+    again = query_form(
+        "Sample again",
+        visit.here(turn=asked.turn + 1),
+        choice("Size", "sample", sizes, str(asked.size)),
+    )
+    return [
+        unknown_size and notice("warn", f"That size is not offered; this is {asked.size:,}."),
+        _method(found) if found and found.total else None,
+        is_compacted(visit, asked.topic)
+        and tag("p", "The topic is compacted, so keys were written more often than they appear."),
+        again,
+    ]
+
+
+def _method(found: Census) -> Child:
+    records = tag("b", counted(found.total, "record", commas=True))
+    ways: dict[str, Child] = {
+        "all": ["All ", records, " of the partitions that answer" if found.sample.unread else ""],
+        "time": [
+            "The newest ",
+            records,
+            " by timestamp. All partitions cover the same period, so busy ones give more",
+        ],
+        "offsets": [
+            records,
+            ": the same share of each partition's offsets, from its end. The timestamps are equal"
+            " or out of order, so they do not tell which records are the newest",
+        ],
+    }
+    times = [time_text(one / 1000) for one in found.period or ()]
+    return [
+        tag("p", ways[found.sample.way], "."),
+        found.sample.is_cut_by_size
+        and tag("p", f"The records are large, and a sample ends at {size_text(MOST_BYTES)}."),
+        bool(times)
+        and empty("Timestamps from ", tag("time", times[0]), " to ", tag("time", times[1]), "."),
+        empty("Tombstones and records of aborted transactions count too."),
+    ]
+
+
+def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
+    top, rest = found.keys[:_MOST_KEYS], found.keys[_MOST_KEYS:]
+
+    def share(key: Key) -> Child:
+        is_hot = key.record_count > 1 and key.record_count * asked.partition_count > found.total
+        part = key.record_count / found.total
+        return share_text(part), meter(part, "warn" if is_hot else "info")
+
+    columns: list[Column[Key]] = [
+        Column("Key", cell=lambda key: key_link(asked.topic, key)),
+        Column("Records", cell=lambda key: count_text(key.record_count), is_number=True),
+        Column("Share", cell=share, is_number=True),
+        Column("Partition", cell=lambda key: numbers_text(sorted(key.partitions)), is_number=True),
+    ]
+    others = share_text(sum(key.record_count for key in rest) / found.total)
+    return [
+        top[0].record_count == 1 and tag("p", "No key occurs twice in the sample."),
+        table(visit, "hot keys", top, columns, if_empty=None),
+        bool(rest) and empty(f"{counted(len(rest), 'more key', commas=True)}: {others} in all."),
+    ]
+
+
+def _order(visit: Visit, asked: Asked, found: Census) -> Child:
+    split = found.split_keys
+    cause = [tag("h3", "Partitioner"), tag("p", _cause(asked, found))]
+    if not split:
+        whole = "" if found.sample.way == "all" else " Older records were not looked at."
+        text = f"Each key lies in one partition, so its records are read in order.{whole}"
+        return notice("good", text), cause
+
+    def places(key: Key) -> Child:
+        listed = sorted(key.partitions.items())
+        links = (
+            tag(
+                "span",
+                link(one, address("topics", asked.topic, "records", partition=one)),
+                muted(f" ({count:,})"),
+            )
+            for one, count in listed[:_MOST_PLACES]
+        )
+        more = len(listed) > _MOST_PLACES and muted(f"and {len(listed) - _MOST_PLACES:,} more")
+        return tag("div", links, more, class_="row")
+
+    columns: list[Column[Key]] = [
+        Column("Key", cell=lambda key: key_link(asked.topic, key)),
+        Column("Partitions (records)", cell=places),
+    ]
+    share = share_text(sum(key.record_count for key in split) / found.total)
+    shown = split[: _MOST_KEYS // 2]
+    return [
+        notice(
+            "warn",
+            f"{counted(len(split), 'key lies', 'keys lie', commas=True)} in several partitions, "
+            f"with {share} of the records. Order holds only within a partition, so a consumer can "
+            "get a newer record of such a key before an older one.",
+            is_compacted(visit, asked.topic)
+            and " Compaction keeps a value in each partition, and a tombstone deletes only one.",
+        ),
+        table(visit, "split keys", shown, columns, if_empty=None),
+        len(split) > len(shown) and empty(f"And {len(split) - len(shown):,} more."),
+        cause,
+    ]
+
+
+def _cause(asked: Asked, found: Census) -> str:
+    rules, is_certain = found.placement
+    if asked.partition_count == 1:
+        return "With one partition, all partitioners do the same."
+    if not rules:
+        return (
+            "No known partitioner explains where the keys are, nor do two together. Producers may "
+            "name the partition, use round robin, or have a partitioner of their own."
+        )
+    if rules[0].partition_count == 1:
+        return (
+            "All keys are in partition 0. The topic had one partition when they were written, or "
+            "producers name the partition."
+        )
+    fits = " and partly ".join(_rule_text(rule, asked.partition_count) for rule in rules)
+    text = f"The placement {'partly ' if rules[1:] else ''}fits {fits}."
+    if not is_certain:
+        return f"{text} With so few keys, that may be chance."
+    if len({rule.partitioner for rule in rules if rule.partition_count > 1}) > 1:
+        return f"{text} Give all producers the same partitioner."
+    if rules[-1].partition_count < asked.partition_count:
+        return (
+            f"{text} So the topic has grown. Consumers should finish the older records before "
+            "they read the newer ones."
+        )
+    return text
+
+
+def _rule_text(rule: Rule, partition_count: int) -> str:
+    name, clients = HASHES[rule.partitioner]
+    if rule.partition_count == 1:
+        return "a topic with one partition"
+    if rule.partition_count < partition_count:
+        return f"{name} with {rule.partition_count:,} partitions"
+    return f"{name} ({clients})"
+
+
+ROUTES = {"topics/{topic}/keys": keys}
