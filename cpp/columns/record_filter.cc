@@ -86,9 +86,9 @@ private:
             FilterFunction(std::ranges::count(filter_functions.substr(0, at), ' '));
         const std::size_t operand_count = (function >= is_null) + (function >= fill_null);
         const auto* written = std::get_if<std::string>(&from.value);
-        ASSERT(function <= calculate && written != nullptr, "Python builds known terms");
-        ASSERT(from.arguments.size() == operand_count || function == all || function == any,
-               "Python gives a term its operands");
+        if (function > calculate || written == nullptr ||
+            (from.arguments.size() != operand_count && function != all && function != any))
+            return Error{ErrorCode::invalid_request, "cannot compute " + from.function};
         term->function = function;
         term->text = *written;
         if (function == matches) {

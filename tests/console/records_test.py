@@ -42,7 +42,7 @@ def follow(viewer, tree, text):
 
 
 def values(tree):
-    return [row[4] for row in rows_of(tree, "records")]
+    return [row[-1] for row in rows_of(tree, "records")]
 
 
 def stored(cluster):
@@ -57,6 +57,7 @@ def test_pages_of_matches_go_back_to_the_oldest(viewer, send):
     send(b"tea", timestamp=0, partition=1).result()
     first = ended(viewer, address(*RECORDS, where="n % 4 == 0"))
     assert values(first) == [f'{{"n":{number}}}' for number in range(236, 36, -4)]
+    assert rows_of(first, "records")[0][1:] == ["0", "118", "null", "236", '{"n":236}']
     assert "More to read 50 matches in" in text_of(first)
     assert "Skipped 1 record without valid JSON" in text_of(first)
     assert "cluster.topic('orders').search('n % 4 == 0', limit=50)" in text_of(first)
@@ -116,7 +117,10 @@ def test_json_is_indented_as_it_was_written(viewer, send):
     assert [one.text for one in with_class(tree, "escape")][:2] == [r"\u202e", r"\x1b\xff"]
     assert r"<h> \n 1 <h> \n null" in text_of(tree)
     assert "7b 22 61 22" in text_of(follow(viewer, tree, "Hex"))
-    assert "9223372036854775807" in values(ended(viewer, address(*RECORDS)))[0]
+    for _ in range(2):  # Rendering must not change the rows that are kept.
+        (row,) = rows_of(ended(viewer, address(*RECORDS)), "records")
+        assert row[3] == r"<i> \x1b\xff key"
+        assert "9223372036854775807" in row[4]
 
 
 def test_a_large_value_is_cut_and_can_be_downloaded(viewer, send):
@@ -161,6 +165,7 @@ def test_a_new_record_is_checked_and_sent(cluster, viewer, send):
     with pytest.raises(RefusedError, match="odrers"):
         viewer.press(viewer.page(answer["go"]), "Send", topic="odrers")
     assert stored(cluster) == [(None, b"a\nb", [("from", b"till")])]
+    assert len(values(ended(viewer, address(*RECORDS)))) == 1
     assert list(cluster.topics()) == ["orders"]
 
 

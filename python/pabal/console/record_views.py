@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
 from pabal.console.markup.elements import Child, Element, tag
-from pabal.console.markup.parts import muted
 from pabal.records import Record
 from pabal.search.decoding import Decoder, Part, framed
 
@@ -39,16 +38,35 @@ class View:
     label: str = ""
     problem: str = ""  # Why they are not shown in the format that was expected.
 
-    def line(self, length: int, null: str = "null") -> Child:
+    def line(self, length: int, null: str = "null") -> Element:
         """Return the beginning, for a cell of a table."""
         if not self.data:
-            return muted(tag("i", null if self.data is None else "empty"))
+            return tag("code", tag("i", null if self.data is None else "empty"), class_="muted")
         start = self.data[: 16 * length]
         text = start.hex(" ") if self.kind == "hex" else _text(start)
         if self.kind == "json":  # There, line ends stand only between tokens.
             text = re.sub(r"\s*\n\s*", " ", text)
         is_cut = len(text) > length or len(self.data) > 16 * length
-        return [marked(text[:length]), is_cut and "…"]
+        return tag("code", marked(text[:length]), is_cut and "…")
+
+    def fields(self, paths: Sequence[Sequence[str]]) -> list[Element]:
+        """Return the beginnings of these fields of a JSON object, as they were written."""
+        is_small = self.kind == "json" and len(self.data or b"") <= MOST_SHOWN
+        if not (paths and self.data and is_small):
+            return [tag("code") for _ in paths]
+        document = json.loads(
+            self.data.decode(), parse_int=str, parse_float=str, parse_constant=str
+        )
+        cells = []
+        for path in paths:
+            found = document
+            for name in path:
+                found = found.get(name) if isinstance(found, dict) else None
+            if isinstance(found, bool | list | dict):
+                found = {list: "[…]", dict: "{…}"}.get(type(found)) or json.dumps(found)
+            data = None if found is None else found.encode(errors="backslashreplace")
+            cells.append(View(data).line(40))
+        return cells
 
     def block(self) -> Element:
         """Return the first 64 KiB."""
@@ -73,7 +91,7 @@ def view_of(record: Record, part: Part, wanted: str, decoder: Decoder | None) ->
             label = f"{decoded.format}, schema {decoded.schema_id}"
             return View(decoded.json, "json" if _is_json(decoded.json) else "text", label, problem)
     except ValueError as error:
-        problem = f"It starts like data with a schema, but cannot be decoded: {error}"
+        problem = f"It cannot be decoded by its {error}"
     view = view_of_bytes(data)
     frame = framed(record, part)
     if decoder is None and frame and (wanted or (part == "value" and frame[0] != 0)):

@@ -12,7 +12,7 @@ from datetime import datetime, timedelta
 from typing import Any, NamedTuple
 
 from pabal import real_time
-from pabal.console.markup.elements import Child
+from pabal.console.markup.elements import Element
 from pabal.console.record_views import FORMATS, view_of
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, progressive
@@ -21,7 +21,9 @@ from pabal.records import Record
 from pabal.reset import parse_place
 from pabal.search import Report, Search
 from pabal.search.decoding import Decoder
+from pabal.search.language import parse
 from pabal.search.merging import size_of
+from pabal.search.terms import paths_in
 
 __all__ = ["ORDERS", "Query", "Results", "Row", "Searches", "decoder_of", "records_at", "results"]
 
@@ -31,6 +33,7 @@ PAGE_COUNT = 50
 
 _PAGE_BYTES = 16 << 20
 _KEPT_COUNT = 8
+_MOST_FIELDS = 3
 _INTERVAL = 0.2  # Seconds between two results of a running search.
 
 
@@ -85,11 +88,12 @@ class Query(NamedTuple):
 
 
 class Row(NamedTuple):
-    """A record with the beginnings of its key and value."""
+    """A record with the beginnings of its key, its value, and the fields that the filter reads."""
 
     record: Record
-    key: Child
-    value: Child
+    key: Element
+    value: Element
+    fields: list[Element]
     problem: str
 
 
@@ -99,6 +103,7 @@ class Results:
 
     id: int
     query: Query
+    paths: list[tuple[str, ...]]  # Of the fields in each row.
     rows: tuple[Row, ...]
     report: Report
 
@@ -107,6 +112,7 @@ class Searches:
     """Lets actions reach a search, and spares a viewer who comes back a second one."""
 
     def __init__(self, _: Source) -> None:
+        self.sent_count = 0  # Records that the console has sent.
         self._lock = threading.Lock()  # Guards _kept.
         self._kept: dict[int, tuple[Search, Results]] = {}
 
@@ -157,8 +163,8 @@ def records_at(
 
 
 @progressive
-def results(reading: Reading, query: Query) -> Generator[Results, None, None]:
-    """A page of matches; of a live search, the latest ones."""
+def results(reading: Reading, query: Query, _version: int) -> Generator[Results, None, None]:
+    """A page of matches; of a live search, the latest ones. A new version searches again."""
     source, searches = reading.source, reading.source.kept(Searches)
     if earlier := searches.ended(query):
         yield earlier
@@ -176,17 +182,18 @@ def results(reading: Reading, query: Query) -> Generator[Results, None, None]:
     )
     search_id = int(real_time.since_1970() * 1e6)
     decoder = decoder_of(source)
+    paths = paths_in(parse(query.where))[:_MOST_FIELDS] if query.where.strip() else []
     fresh: deque[Record] = deque(maxlen=PAGE_COUNT)
     rows: deque[Row] = deque()
 
     def so_far() -> Results:
-        rows.extend(_row(record, query.format, decoder) for record in fresh)
+        rows.extend(_row(record, query.format, decoder, paths) for record in fresh)
         fresh.clear()
         size = sum(size_of(row.record) for row in rows)
         while is_live and len(rows) > 1 and (len(rows) > PAGE_COUNT or size > _PAGE_BYTES):
             size -= size_of(rows.popleft().record)
         latest = Results(
-            search_id, query, tuple(reversed(rows) if is_live else rows), running.report
+            search_id, query, paths, tuple(reversed(rows) if is_live else rows), running.report
         )
         searches.note(running, latest)
         return latest
@@ -206,7 +213,8 @@ def results(reading: Reading, query: Query) -> Generator[Results, None, None]:
     yield so_far()
 
 
-def _row(record: Record, wanted: str, decoder: Decoder | None) -> Row:
+def _row(record: Record, wanted: str, decoder: Decoder | None, paths: list[tuple[str, ...]]) -> Row:
     key = view_of(record, "key", "hex" if wanted == "hex" else "", decoder)
     value = view_of(record, "value", wanted, decoder)
-    return Row(record, key.line(60), value.line(240, null="tombstone"), value.problem)
+    line = value.line(240, null="tombstone")
+    return Row(record, key.line(60), line, value.fields(paths), value.problem)

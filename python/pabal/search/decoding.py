@@ -57,6 +57,8 @@ class Decoder:
         if (frame := framed(record, part)) is None:
             return None
         schema_id, data, prefix_bytes = frame
+        if schema_id == 0:  # Registries start at 1, and small binary numbers with zeros.
+            return None
         try:
             kind = self._type_of(schema_id)
             if kind == "JSON":  # Parsing it would change its numbers.

@@ -124,6 +124,17 @@ def calculate(operator: str, left: Term, right: Term) -> Term:
     return call("calculate", plain(left), plain(right), value=operator)
 
 
+def paths_in(term: Term) -> list[tuple[str, ...]]:
+    """Return the fields of the value that a condition reads, such as ("customer", "country")."""
+    names, inner = [], term
+    while inner._function == "member" and isinstance(inner._value, bytes):
+        names.append(inner._value.decode())
+        inner = inner._arguments[0]
+    if names and inner == parsed(VALUE):
+        return [tuple(reversed(names))]
+    return list(dict.fromkeys(path for operand in inner._arguments for path in paths_in(operand)))
+
+
 def any_of(terms: Iterable[Term]) -> Term:
     """Return whether one of the terms is true."""
     return call("any", *terms)

@@ -114,6 +114,7 @@ def _send(
         max_request_size=_LARGEST_REQUEST,
     ) as producer:
         sent = producer.send(topic, value, key=key, headers=headers, partition=partition).result()
+    source.kept(Searches).sent_count += 1
     given = {"key": key, "headers": headers or None, "partition": partition}
     options = "".join(f", {name}={one!r}" for name, one in given.items() if one is not None)
     python = f"producer.send({topic!r}, {value!r}{options})"

@@ -75,6 +75,7 @@ def record_page(visit: Visit, topic: str, partition: str, offset: str) -> Page:
             raise ValueError(f"there is no format {wanted!r}")
         return visit.get(place, topic, int(partition), int(offset), wanted)
 
+    visit.interval = 2.0  # A record does not change.
     found: list[_Place] = []
 
     def summary() -> Child:
@@ -173,7 +174,7 @@ def _headers(record: Record) -> Child:
         tag(
             "div",
             tag("dt", marked(name[:200]), len(name) > 200 and "…"),
-            tag("dd", tag("code", view_of_bytes(value).line(_HEADER_LENGTH))),
+            tag("dd", view_of_bytes(value).line(_HEADER_LENGTH)),
         )
         for name, value in shown
     )

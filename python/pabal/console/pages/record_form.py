@@ -31,6 +31,7 @@ def record_form(visit: Visit, topic: str, original: Record | None = None) -> Chi
         if original.key is not None:
             key_as, key = field_of(original.key)
         value_as, value = field_of(original.value, keep="\n\t")
+    line_count = min(headers.count("\n") + 2, 8)
     fields = [
         original is not None and field("Topic", "topic", topic, required=True),
         field("Partition", "partition", partition, placeholder="by key", inputmode="numeric"),
@@ -38,7 +39,13 @@ def record_form(visit: Visit, topic: str, original: Record | None = None) -> Chi
         choice("Key as", "key_as", SPELLINGS, key_as),
         choice("Value as", "value_as", {**SPELLINGS, "null": "Null (tombstone)"}, value_as),
         field("Value", "value", value, lines=6),
-        field("Headers, one on each line", "headers", headers, lines=2, placeholder="name: value"),
+        field(
+            "Headers, one on each line",
+            "headers",
+            headers,
+            lines=line_count,
+            placeholder="name: value",
+        ),
     ]
     given = {"topic": topic} if original is None else {}
     return form(visit, "Send", send_record, fields, **given)

@@ -14,7 +14,7 @@ from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record import record_page, timestamp_text
 from pabal.console.pages.record_form import record_form
 from pabal.console.record_views import FORMATS, marked
-from pabal.console.searches import ORDERS, PAGE_COUNT, Query, Results, Row, results
+from pabal.console.searches import ORDERS, PAGE_COUNT, Query, Results, Row, Searches, results
 from pabal.console.visit import Visit, address
 from pabal.display import size_text
 from pabal.plurals import counted
@@ -38,18 +38,20 @@ _TRANSACTIONS = {"": "Also aborted", "yes": "Only committed"}
 def page(visit: Visit, topic: str) -> Page:
     """The form, and the results for the parameters in the address."""
     query = Query(topic, *(visit.query.get(name, "") for name in Query._fields[1:]))
-    latest = visit.peek(results, query).value
+    is_plain = query == Query(topic)  # The tab itself shows what the viewer has just sent.
+    version = visit.source.kept(Searches).sent_count if is_plain else 0
+    latest = visit.peek(results, query, version).value
     # Another number makes the button search again, even if no field has changed.
     run = latest.id if latest else f"{query.run[-20:]}1"
     return topic_page(
         topic,
         visit.panel("", lambda: _form(visit, query, run), kind="records"),
-        visit.panel("", lambda: _results(visit, query), kind="records"),
+        visit.panel("", lambda: _results(visit, query, version), kind="records"),
     )
 
 
 def _form(visit: Visit, query: Query, run: object) -> Child:
-    example = next(iter(_EXAMPLES))
+    example = f"e.g. {next(iter(_EXAMPLES))}"
     examples = (tag("div", tag("dt", tag("code", a)), tag("dd", b)) for a, b in _EXAMPLES.items())
     return [
         query_form(
@@ -72,9 +74,9 @@ def _form(visit: Visit, query: Query, run: object) -> Child:
     ]
 
 
-def _results(visit: Visit, query: Query) -> Child:
+def _results(visit: Visit, query: Query, version: int) -> Child:
     try:
-        found = visit.get(results, query)
+        found = visit.get(results, query, version)
     except FilterError as error:
         at = error.position
         place = at is not None and tag(
@@ -98,7 +100,7 @@ def _results(visit: Visit, query: Query) -> Child:
         ],
         bool(is_decoded)
         and muted("Records with a schema are searched more slowly than plain JSON."),
-        table(visit, "records", found.rows, _columns(query), if_empty=_nothing(found)),
+        table(visit, "records", found.rows, _columns(found), if_empty=_nothing(found)),
         _foot(visit, found),
     ]
 
@@ -152,7 +154,12 @@ def _nothing(found: Results) -> str:
     return "No record matches." if found.report.is_complete else "No match among those read."
 
 
-def _columns(query: Query) -> list[Column[Row]]:
+def _columns(found: Results) -> list[Column[Row]]:
+    query = found.query
+
+    def field_column(index: int, path: tuple[str, ...]) -> Column[Row]:
+        return Column(".".join(path), cell=lambda row: row.fields[index])
+
     def opening(row: Row) -> Child:
         record = row.record
         place = ("topics", query.topic, "records", record.partition, record.offset)
@@ -162,8 +169,9 @@ def _columns(query: Query) -> list[Column[Row]]:
         Column("Time", cell=lambda row: timestamp_text(row.record.timestamp)),
         Column("Partition", cell=lambda row: row.record.partition, is_number=True),
         Column("Offset", cell=opening, is_number=True),
-        Column("Key", cell=lambda row: tag("code", row.key)),
-        Column("Value", cell=lambda row: tag("code", row.value)),
+        Column("Key", cell=lambda row: row.key),
+        *(field_column(index, path) for index, path in enumerate(found.paths)),
+        Column("Value", cell=lambda row: row.value),
     ]
 
 
