@@ -49,15 +49,19 @@ def table(
     *,
     if_empty: Child,
     find: Callable[[R], str] | None = None,
+    find_from: int = 0,
 ) -> Child:
     """Return a page of rows. With ``find``, a field filters them by that text.
 
     ``name`` is a plural noun, which is unique on the page and prefixes the table's parameters.
+    A table with fewer rows than ``find_from`` has no filter.
     """
     listed = list(rows)
     if not listed:
         return empty(if_empty)
     wanted = visit.query.get(f"{name}.find", "").casefold()
+    if len(listed) < find_from and not wanted:
+        find = None
     if find and wanted:
         listed = [row for row in listed if wanted in find(row).casefold()]
     order = visit.query.get(f"{name}.sort", "")
