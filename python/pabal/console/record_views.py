@@ -62,8 +62,10 @@ class View:
             found = document
             for name in path:
                 found = found.get(name) if isinstance(found, dict) else None
-            if isinstance(found, bool | list | dict):
-                found = {list: "[…]", dict: "{…}"}.get(type(found)) or json.dumps(found)
+            if isinstance(found, bool):
+                found = json.dumps(found)
+            elif isinstance(found, list | dict):
+                found = "[…]" if isinstance(found, list) else "{…}"
             data = None if found is None else found.encode(errors="backslashreplace")
             cells.append(View(data).line(40))
         return cells
