@@ -19,6 +19,7 @@ TABLES = (
 )
 # Modules with a function run(options) that prints a table.
 TABLES_WITH_OPTIONS = {
+    "console": "console",
     "links": "links",
     "queues": "queues",
     "search": "search",

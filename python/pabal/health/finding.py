@@ -64,7 +64,7 @@ def partitions_text(places: Sequence[TopicPartition]) -> tuple[str, str]:
     ('2 partitions of orders have', 'orders')
     """
     # The users' topics say more than the cluster's own.
-    topics = sorted({topic for topic, _ in places}, key=lambda name: (name[:2] == "__", name))
+    topics = sorted({topic for topic, _ in places}, key=lambda name: (name[:1] == "_", name))
     only = topics[0] if len(topics) == 1 else ""
     if len(places) == 1:
         return f"Partition {places[0].partition} of {only} has", only

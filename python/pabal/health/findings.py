@@ -151,7 +151,7 @@ def _of_partitions(layout: Layout, settings: Settings | None) -> Iterator[Findin
         yield Finding("problem", "too-few-replicas", text, advice, "topic", name)
     if behind:
         subject, name = partitions_text(behind)
-        advice = "Start the missing brokers; if all are running, look for a slow disk or network."
+        advice = "Start the missing brokers, or look for a slow disk or network."
         text = f"{subject} a replica that is out of sync."
         yield Finding("warning", "under-replicated", text, advice, "topic", name)
 

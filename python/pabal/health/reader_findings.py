@@ -11,45 +11,57 @@ from pabal.health.lag import Groups, GroupState, Position
 from pabal.health.settings import Settings
 from pabal.health.transactions import OpenTransaction, Transactions
 
-__all__ = ["HANGING_SECONDS", "LONG_SECONDS", "of_groups", "of_transactions"]
+__all__ = ["HANGING_SECONDS", "LONG_SECONDS", "of_group", "of_groups", "of_transactions"]
 
 LONG_SECONDS = 60.0  # The default of transaction.timeout.ms.
 HANGING_SECONDS = 900.0  # The default of transaction.max.timeout.ms.
 _STILL_SECONDS = 15.0  # Three times the default of auto.commit.interval.ms.
 _WAITING_SECONDS = 300.0
 _NEAR_SHARE = 0.8
+_PLURALS = {
+    "overtaken": "groups have lost records to retention",
+    "retention": "groups will soon lose records to retention",
+    "no-members": "groups have no members and fall behind",
+}
 
 
 def of_groups(groups: Groups, settings: Settings | None, disks: Disks | None) -> Iterator[Finding]:
-    """The findings about groups. Without settings, retention is only seen when it has struck."""
-    overtaken, threatened, deserted = [], [], []
+    """The findings about all groups, summed up."""
+    found = [of_group(one, groups.time, settings, disks) for one in groups.groups.values()]
+    for check, plural in _PLURALS.items():
+        yield from summed([one for one in found if one and one.check == check], plural)
     reasons = list(groups.unknown)
     for group in groups.groups.values():
-        if group.problem:
-            reasons.append(group.problem)
-        reasons += [one.note for one in group.positions if one.note and one.span is None]
-        reasons += [one.note for one in group.positions if one.note.startswith("not authorized")]
-        # A single offset is usually the marker after a transaction that the group has read.
-        if lost := [one for one in group.positions if one.deleted > 1]:
-            text = (
-                f"At most {sum(one.deleted for one in lost):,} records of {_topics(lost)} were "
-                f"deleted before group {group.id} read them."
-            )
-            advice = "Reset or delete the group, and raise the retention if it has to keep up."
-            overtaken.append(Finding("problem", "overtaken", text, advice, "group", group.id))
-        elif near := [one for one in group.positions if _is_near_deletion(one, settings, disks)]:
-            text = f"Retention will soon delete records of {_topics(near)} that group {group.id} "
-            advice = "Raise the topic's retention until the group has caught up."
-            text += "has not read."
-            threatened.append(Finding("warning", "retention", text, advice, "group", group.id))
-        elif _is_deserted(group, groups.time):
-            text = f"Group {group.id} has no members and is {group.lag} behind."
-            advice = "Start its consumers, or delete the group if it is no longer used."
-            deserted.append(Finding("warning", "no-members", text, advice, "group", group.id))
-    yield from summed(overtaken, "groups have lost records to retention")
-    yield from summed(threatened, "groups will soon lose records to retention")
-    yield from summed(deserted, "groups have no members and fall behind")
+        reasons += [group.problem] if group.problem else []
+        reasons += [
+            one.note
+            for one in group.positions
+            if one.note and (one.span is None or one.note.startswith("not authorized"))
+        ]
     yield from unchecked("groups", "the lag of all groups", "group", reasons)
+
+
+def of_group(
+    group: GroupState, now: float, settings: Settings | None, disks: Disks | None
+) -> Finding | None:
+    """The worst finding about a group. Without settings, retention is seen when it has struck."""
+    # A single offset is usually the marker after a transaction that the group has read.
+    if lost := [one for one in group.positions if one.deleted > 1]:
+        text = (
+            f"At most {sum(one.deleted for one in lost):,} records of {_topics(lost)} were "
+            f"deleted before group {group.id} read them."
+        )
+        advice = "Reset or delete the group, and raise the retention if it has to keep up."
+        return Finding("problem", "overtaken", text, advice, "group", group.id)
+    if near := [one for one in group.positions if _is_near_deletion(one, settings, disks)]:
+        text = f"Retention will soon delete records of {_topics(near)} that group {group.id} needs."
+        advice = "Raise the topic's retention until the group has caught up."
+        return Finding("warning", "retention", text, advice, "group", group.id)
+    if _is_deserted(group, now):
+        text = f"Group {group.id} has no members and is {group.lag} behind."
+        advice = "Start its consumers, or delete the group if it is no longer used."
+        return Finding("warning", "no-members", text, advice, "group", group.id)
+    return None
 
 
 def _topics(positions: list[Position]) -> str:

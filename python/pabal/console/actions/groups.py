@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 
+from pabal.arguments import offset, topic_partition
 from pabal.console.actions.action import Outcome, action, check_confirmed
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.visit import address
@@ -23,7 +24,10 @@ def plan_text(moves: Iterable[tuple[TopicPartition, int | None, int]]) -> str:
 def reset_group(source: Source, group: str, plan: str) -> Outcome:
     """Commit the offsets of a preview, unless the group has members or has moved since."""
     try:
-        moves = {TopicPartition(t, index): (old, new) for t, index, old, new in json.loads(plan)}
+        moves = {
+            TopicPartition(*topic_partition((topic, index))): (before, offset(after))
+            for topic, index, before, after in json.loads(plan)
+        }
     except (TypeError, ValueError, RecursionError):
         raise ValueError("nothing was reset: the preview is damaged; preview again") from None
     admin = source.admin

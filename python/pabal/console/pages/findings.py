@@ -76,6 +76,8 @@ def _link(finding: Finding) -> Child:
         return None
     if kind == "quorum":
         return link("See quorum", address("brokers"))
+    if kind == "group" and not name:
+        return link("See groups", address("groups", **{"groups.sort": "state"}))
     if not name or kind == "transaction":
         return link(f"See {kind}s", address(f"{kind}s"))
     return link(f"See {kind}", address(f"{kind}s", name))

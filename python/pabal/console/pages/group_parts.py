@@ -12,11 +12,14 @@ from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import NOTHING, Tone, badge, duration_text, link, muted, notice
 from pabal.console.markup.tables import Column, table
 from pabal.console.visit import Visit, address
+from pabal.health.finding import Finding
 from pabal.health.history import LagPoint
 from pabal.health.lag import Groups, GroupState, Lag
+from pabal.health.reader_findings import of_group
 
 __all__ = [
     "age_cell",
+    "finder",
     "group_columns",
     "groups_of_topic",
     "incomplete",
@@ -34,6 +37,12 @@ _TONES: dict[str, Tone] = {"Stable": "good", "Empty": "plain", "Dead": "plain", 
 _GAP_SECONDS = 90.0  # A longer time without a reading interrupts a line.
 _TREND_SECONDS = 300.0
 _MOST_SERIES = 6
+_UNITS = (("d", 86400), ("h", 3600), ("min", 60))
+_TROUBLES = {
+    "overtaken": "lost records",
+    "retention": "near deletion",
+    "no-members": "falls behind",
+}
 
 
 def kind_of(group: GroupState) -> str:
@@ -76,7 +85,8 @@ def legend(lags: Iterable[Lag | None]) -> Child:
         and "≤ is a difference of offsets, which may include markers and removed records.",
         not all(lag.is_age_exact for lag in known)
         and "≥ is the age in the partitions that were looked at.",
-        not all(lag.is_complete for lag in known) and "+ ? stands for partitions that are offline.",
+        not all(lag.is_complete for lag in known)
+        and "+ ? stands for partitions that do not answer.",
     ]
     text = " ".join(one for one in sentences if one)
     return tag("p", text, class_="muted footnote") if text else None
@@ -102,11 +112,30 @@ def lag_columns(lag: Callable[[R], Lag | None]) -> list[Column[R]]:
     ]
 
 
-def group_columns(groups: Groups, topic: str | None = None) -> list[Column[GroupState]]:
+def finder(visit: Visit, groups: Groups) -> Callable[[GroupState], Finding | None]:
+    """Return the function that says what needs attention in a group."""
+    settings, disks = visit.peek(subjects.settings).value, visit.peek(subjects.disks).value
+    return lambda group: of_group(group, groups.time, settings, disks)
+
+
+def group_columns(
+    visit: Visit, groups: Groups, topic: str | None = None
+) -> list[Column[GroupState]]:
     """Return the columns of a table of groups, with their lag in one topic or in all."""
 
     def name(group: GroupState) -> Child:
         return link(group.id or muted("(empty id)"), address("groups", group.id))
+
+    find = finder(visit, groups)
+
+    def state(group: GroupState) -> Child:
+        if (found := find(group)) is None:
+            return state_badge(group)
+        tone: Tone = "bad" if found.severity == "problem" else "warn"
+        return state_badge(group), " ", badge(tone, _TROUBLES[found.check])
+
+    def troubles_first(group: GroupState) -> tuple[bool, str]:
+        return find(group) is None, group.description.state
 
     def members(group: GroupState) -> int | None:
         return None if group.problem else len(group.description.members)
@@ -117,7 +146,7 @@ def group_columns(groups: Groups, topic: str | None = None) -> list[Column[Group
 
     return [
         Column("Group", lambda group: group.id, name),
-        Column("State", lambda group: group.description.state, state_badge),
+        Column("State", troubles_first, state),
         *lag_columns(lambda group: group.lag if topic is None else group.topics[topic]),
         Column("Last 5 min", None, trend),
         Column("Members", members, is_number=True),
@@ -128,12 +157,22 @@ def group_columns(groups: Groups, topic: str | None = None) -> list[Column[Group
 def lag_charts(histories: Mapping[str, Sequence[LagPoint]]) -> Element:
     """Return the lag over time, in records and as the age of the oldest unread one."""
     records = {name: _series(own, lambda point: point.records) for name, own in histories.items()}
-    seconds = {name: _series(own, lambda point: point.seconds) for name, own in histories.items()}
+    # In one unit, so that the axis has round numbers.
+    oldest = max((one.seconds or 0 for own in histories.values() for one in own), default=0)
+    unit, length = next(((u, n) for u, n in _UNITS if oldest >= 2 * n), ("s", 1))
+    ages = {
+        name: [(time, age / length) for time, age in _series(own, lambda point: point.seconds)]
+        for name, own in histories.items()
+    }
+
+    def age_text(age: float) -> str:
+        return f"{round(age, 1):,g} {unit}"
+
     return tag(
         "div",
         lines("Lag in records", records),
-        lines("Age of the oldest unread record", seconds, text=duration_text),
-        class_="charts",
+        lines("Age of the oldest unread record", ages, text=age_text),
+        class_="charts" if len(histories) > 1 else "charts single",
     )
 
 
@@ -146,7 +185,7 @@ def groups_of_topic(visit: Visit, topic: str) -> Element:
         lags = {group.id: group.topics[topic] for group in readers}
         largest = sorted(lags, key=lambda name: -(lags[name] or Lag(0)).records)[:_MOST_SERIES]
         histories = {name: groups.points(name, topic) for name in sorted(largest)}
-        columns = group_columns(groups, topic)
+        columns = group_columns(visit, groups, topic)
         return [
             incomplete(groups),
             table(visit, "groups", readers, columns, if_empty="No group reads this topic."),

@@ -24,8 +24,8 @@ from pabal.reset import parse_place
 __all__ = ["reset_form", "reset_page"]
 
 _PLACES = (
-    "earliest, latest, an offset, +N or -N records, a time like 2026-11-21 10:00, or PT1H for an "
-    "hour ago. A place outside the log becomes its start or its end."
+    "Write earliest, latest, an offset, +N or -N records, a time like 2026-11-21 10:00, or PT1H "
+    "for an hour ago. A place outside the log becomes its start or its end."
 )
 
 

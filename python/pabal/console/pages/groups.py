@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pabal.console import subjects
 from pabal.console.actions.groups import delete_group
+from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import field, form
 from pabal.console.markup.parts import NOTHING, badge, empty, figures, link, muted, notice
@@ -18,8 +19,7 @@ from pabal.console.pages.group_reset import reset_form, reset_page
 from pabal.console.visit import Visit, address
 from pabal.descriptions import GroupMember
 from pabal.health.finding import named
-from pabal.health.lag import GroupState, Position, total_lag
-from pabal.health.reader_findings import of_groups
+from pabal.health.lag import GroupState, Lag, Position, total_lag
 
 __all__ = ["ROUTES"]
 
@@ -33,7 +33,7 @@ def all_groups(visit: Visit) -> Page:
     def content() -> Child:
         groups = visit.get(subjects.groups)
         rows = list(groups.groups.values())
-        columns = [*parts.group_columns(groups), Column("Topics", None, _topics)]
+        columns = [*parts.group_columns(visit, groups), Column("Topics", None, _topics)]
         return [
             parts.incomplete(groups),
             table(
@@ -73,7 +73,17 @@ def one_group(visit: Visit, group: str) -> Page:
             may_change and visit.panel("Reset", lambda: reset_form(visit, state), kind="main"),
             may_change and visit.panel("Delete", lambda: _delete(visit, state), kind="side"),
         ],
-        beside=parts.state_badge(state),
+        beside=[parts.state_badge(state), _particulars(state)],
+    )
+
+
+def _particulars(group: GroupState) -> Child:
+    assignor, broker = group.description.assignor, group.description.coordinator
+    return muted(
+        f"{parts.kind_of(group)} · ",
+        assignor and f"{assignor} assignor · ",
+        "coordinator ",
+        link(f"broker {broker}", address("brokers", broker)),
     )
 
 
@@ -87,22 +97,16 @@ def _absent(visit: Visit, group: str) -> Child:
 
 def _summary(visit: Visit, group: GroupState) -> Child:
     groups, described = visit.get(subjects.groups), group.description
-    alone = replace(groups, groups={group.id: group}, unknown=())
-    found = [one for one in of_groups(alone, None, None) if one.severity != "unchecked"]
+    found = parts.finder(visit, groups)(group)
     values = {"Lag": parts.lag_cell(group.lag), "Oldest unread": parts.age_cell(group.lag)}
     if described.type == "share":
         for title, figure in _WORK[:2]:
             counts = [figure(one) for one in group.positions if one.committed is not None]
             values[title] = muted(NOTHING) if None in counts else f"{sum(filter(None, counts)):,}"
     values["Members"] = muted(NOTHING) if group.problem else f"{len(described.members):,}"
-    values["Type"] = parts.kind_of(group)
-    if described.assignor:
-        values["Assignor"] = described.assignor
-    coordinator = described.coordinator
-    values["Coordinator"] = link(f"Broker {coordinator}", address("brokers", coordinator))
     return [
         group.problem and notice("warn", f"The state of this group is unknown: {group.problem}"),
-        finding_list(found, with_links=False) if found else None,
+        finding_list([found], with_links=False) if found else None,
         figures(values),
         parts.lag_charts({group.id: groups.points(group.id)}) if group.positions else None,
     ]
@@ -130,12 +134,23 @@ def _partitions(visit: Visit, group: GroupState) -> Child:
     def readers(one: Position) -> str | None:
         return named([member.client_id for member in one.members]) or None
 
+    def share_of_lag(one: Position) -> Child:
+        return parts.lag_cell(one.lag), meter(one.lag.records / largest if one.lag else 0)
+
+    def lag_of(one: Position) -> Lag | None:
+        return one.lag
+
+    largest = max((one.lag.records for one in group.positions if one.lag), default=0) or 1
+    lag, age = parts.lag_columns(lag_of)
     columns: list[Column[Position]] = [
         Column("Topic", lambda one: one.place, topic),
         Column("Partition", lambda one: one.place.partition, is_number=True),
-        *parts.lag_columns(lambda one: one.lag),
+        replace(lag, cell=share_of_lag),
+        age,
         *(Column(title, figure, is_number=True) for title, figure in _WORK if is_queue),
-        Column("Start" if is_queue else "Committed", lambda one: one.committed, committed, True),
+        Column(
+            "Start offset" if is_queue else "Committed", lambda one: one.committed, committed, True
+        ),
         Column("Log end", lambda one: one.span.end if one.span else None, is_number=True),
         Column("Read by", readers),
     ]
