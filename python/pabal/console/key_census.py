@@ -58,6 +58,7 @@ class Census:
     split_keys: list[Key]  # Those in several partitions.
     keyless_count: int
     placement: Placement
+    fits: dict[PartitionerName, float]  # The share of keys that lie where it would put them now.
     period: tuple[int, int] | None  # The lowest and highest timestamp.
 
     @property
@@ -78,6 +79,7 @@ def census_of(sample: Sample, partition_count: int) -> Census:
             newest[one.key] = one
     keys = [Key(newest[key], sum(counts.values()), counts) for key, counts in places.items()]
     keys.sort(key=lambda key: (-key.record_count, key.newest.key))
+    pairs = [(key, one) for key, counts in places.items() for one in counts]
     times = [one.timestamp for one in sample.records if one.timestamp >= 0]
     return Census(
         sample,
@@ -85,7 +87,8 @@ def census_of(sample: Sample, partition_count: int) -> Census:
         keys,
         [key for key in keys if len(key.partitions) > 1],
         len(sample.records) - sum(key.record_count for key in keys),
-        explain([(key, one) for key, counts in places.items() for one in counts], partition_count),
+        explain(pairs, partition_count),
+        {name: _fit(pairs, Rule(name, partition_count)) / max(len(keys), 1) for name in HASHES},
         (min(times), max(times)) if times else None,
     )
 
@@ -125,6 +128,10 @@ def _best_rule(pairs: list[_Pair], partition_count: int, found: list[Rule]) -> R
         if not _unexplained(probe, rule) and not _unexplained(pairs, rule):
             return rule
     return min(rules, key=lambda rule: len(_unexplained(probe, rule)))
+
+
+def _fit(pairs: list[_Pair], rule: Rule) -> int:
+    return len({key for key, _ in set(pairs).difference(_unexplained(pairs, rule))})
 
 
 def _unexplained(pairs: list[_Pair], rule: Rule) -> list[_Pair]:

@@ -16,7 +16,7 @@ __all__ = ["MOST_BYTES", "Sample", "Sighting", "take_sample"]
 
 MOST_BYTES = 64 << 20
 _PATIENCE = 4.0  # Seconds for a leader that is silent.
-_MOST_MISSED = 0.1  # Of the offsets in a sample's period.
+_MOST_MISSED = 0.05  # Of a partition's offsets in the sample's period.
 
 
 class Sighting(NamedTuple):
@@ -43,7 +43,7 @@ def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
     records, report = _read(source, topic.name, limit=count)
     is_all, is_cut = report.ending == "end", report.ending == "max_bytes"
     sample = Sample(records, "all" if is_all else "time", is_cut, dict(report.problems))
-    if is_all or len(topic.partitions) == 1:
+    if is_all or not records or len(topic.partitions) == 1:
         return sample
     leaders = {
         TopicPartition(topic.name, one.index): one.leader
@@ -55,15 +55,23 @@ def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
         brokers = brokers_of(admin, _PATIENCE)
         offsets = offsets_at(brokers, leaders)
         firsts, _ = brokers.offsets(leaders, max(since, 0))
-    # Equal timestamps, or a late record at a partition's end, hide records of the same period.
-    in_period = missed = 0
-    for place, first in firsts.items():
-        if first >= 0 and place in offsets.spans:
-            in_period += offsets.spans[place].end - first
-            missed += max(report.rest.get(place.partition, -1) + 1 - first, 0)
-    if since >= 0 and missed <= _MOST_MISSED * in_period:
+    if since >= 0 and _covers_period(report, offsets, firsts):
         return sample
     return _by_offsets(source, topic.name, offsets, sample)
+
+
+def _covers_period(report: Report, offsets: Offsets, firsts: dict[TopicPartition, int]) -> bool:
+    """Equal timestamps, or a late record at a partition's end, hide records of the same period."""
+    periods = {
+        place.partition: range(first, offsets.spans[place].end)
+        for place, first in firsts.items()
+        if first >= 0 and place in offsets.spans
+    }
+    mean = sum(map(len, periods.values())) / max(len(periods), 1)
+    return all(
+        report.rest.get(partition, -1) - period.start <= _MOST_MISSED * max(len(period), mean)
+        for partition, period in periods.items()
+    )
 
 
 def _by_offsets(source: Source, topic: str, offsets: Offsets, unfair: Sample) -> Sample:
@@ -71,7 +79,10 @@ def _by_offsets(source: Source, topic: str, offsets: Offsets, unfair: Sample) ->
     # Half as many if they are large: the size limit would cut off whole partitions.
     count = len(unfair.records) / (2 if unfair.is_cut_by_size else 1)
     share = min(count / max(sum(end - start for start, end in spans.values()), 1), 1)
-    starts = {one: end - round(share * (end - start)) for one, (start, end) in spans.items()}
+    starts, passed = {}, 0
+    for one, (start, end) in spans.items():  # Rounded as a sum, so that small shares add up.
+        starts[one] = end - (round(share * (passed + end - start)) - round(share * passed))
+        passed += end - start
     records, report = _read(source, topic, limit=None, order="oldest", start=starts)
     unread = {place.partition: reason for place, reason in offsets.unknown.items()}
     cut_off = [one for one, offset in report.rest.items() if offset < spans[one].end]
@@ -85,4 +96,5 @@ def _read(source: Source, topic: str, **options: Any) -> tuple[list[Sighting], R
         topic=topic, max_bytes=MOST_BYTES, timeout=_PATIENCE, **options, **source.connection
     )
     records = [Sighting(one.key, one.partition, one.offset, one.timestamp) for one in search]
-    return records, search.report
+    # A partition that failed on the way would look quieter than it is.
+    return [one for one in records if one.partition not in search.report.problems], search.report

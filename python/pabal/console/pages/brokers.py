@@ -24,8 +24,8 @@ from pabal.console.markup.parts import (
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.faults import broker_buttons, outages
 from pabal.console.pages.frame import Page
-from pabal.console.pages.settings import settings_table
-from pabal.console.pages.topic_parts import answering_admin, missing, reasons
+from pabal.console.pages.settings import dotted, settings_table
+from pabal.console.pages.topic_parts import answering_admin, footnote, missing, reasons
 from pabal.console.source import TIMEOUT
 from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
@@ -133,8 +133,12 @@ def _brokers(visit: Visit) -> Child:
     return [
         missing("Sizes", disks),
         reasons("broker", disks.value.unknown if disks.value else {}, "No sizes from"),
-        table(visit, "brokers", layout.brokers, columns, if_empty="No broker is registered."),
-        empty(
+        tag(
+            "div",
+            table(visit, "brokers", layout.brokers, columns, if_empty=None),
+            class_="unbroken",
+        ),
+        footnote(
             "Leaders and replicas count the topics that this user may see. "
             "Disk use is that of a broker's fullest volume, with all its files."
         ),
@@ -159,7 +163,7 @@ def _quorum(visit: Visit) -> Child:
 
     def ago(moment: datetime | None) -> Child:
         if moment is None or now is None:
-            return muted("never")
+            return muted("unknown")
         seconds = (now - moment).total_seconds()
         return "just now" if seconds < 2 else f"{duration_text(seconds)} ago"
 
@@ -188,7 +192,7 @@ def _levels(visit: Visit) -> Child:
         return "{} to {}".format(*features.supported[name]) if name in features.supported else None
 
     columns: list[Column[str]] = [
-        Column("Feature", cell=lambda name: name),
+        Column("Feature", cell=dotted),
         Column("Level", cell=lambda name: features.finalized.get(name, 0), is_number=True),
         Column("Supported", cell=lambda name: muted(supported(name) or NOTHING), is_number=True),
     ]

@@ -7,6 +7,7 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, query_form
 from pabal.console.markup.parts import count_text, empty, figures, notice
 from pabal.console.pages.key_parts import Asked, census, key_link, load_chart, share_text
+from pabal.console.pages.topic_parts import footnote
 from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.explore import Growth, Spread, add_partitions
@@ -48,15 +49,17 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
     is_as_now = asked.partition_count == 1 or rules == ((partitioner, asked.partition_count),)
     return [
         question,
+        notice("warn", "The sample lacks partitions, so these figures leave out their keys.")
+        if found.sample.unread
+        else _verdict(asked, found, seen.value),
         _effect(seen.value),
-        _verdict(asked, found, seen.value),
         not is_as_now
-        and empty(
+        and footnote(
             f"Both charts assume that all producers use {HASHES[partitioner][0]}. "
             "The records in the sample lie differently."
         ),
         seen.value.after.partitions < asked.partition_count
-        and empty("A topic cannot lose partitions: this would take a new topic."),
+        and footnote("A topic cannot lose partitions: this would take a new topic."),
     ]
 
 
@@ -112,6 +115,6 @@ def _verdict(asked: Asked, found: Census, growth: Growth) -> Child:
     return notice(
         "info",
         f"The busiest partition would get {share_text(1 - after / before)} fewer records.",
-        limit and [" No number of partitions makes the load even: ", key, "."],
+        limit and [" The load stays uneven: ", key, "."],
         moves,
     )

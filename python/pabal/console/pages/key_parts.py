@@ -17,14 +17,14 @@ from pabal.console.watch import Reading, subject
 from pabal.display import size_text
 from pabal.errors import UnknownTopicOrPartitionError
 
-__all__ = ["SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
+__all__ = ["HOT", "SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
 
 SIZES = {str(size): size for size in (1_000, 20_000, 100_000)}
 
 _MOST_LETTERS = 40
 _LONGEST_IN_ADDRESS = 500  # Bytes.
 _MOST_BARS = 100
-_HOT = 1.5  # Times the mean.
+HOT = 1.5  # Times the mean.
 
 
 class Asked(NamedTuple):
@@ -71,7 +71,7 @@ def key_link(topic: str, key: Key) -> Child:
     view = view_of_bytes(data[:_LONGEST_IN_ADDRESS])
     shown: Child = view.line(_MOST_LETTERS)
     if view.kind != "hex" and text != text.strip(" "):
-        shown = '"', shown, '"'
+        shown = '"', shown, '"'  # Otherwise the spaces at its ends would be invisible.
     has_size = view.kind == "hex" or len(text) > _MOST_LETTERS
     return link(tag("code", shown), target), has_size and muted(f" ({size_text(len(data))})")
 
@@ -86,7 +86,7 @@ def load_chart(title: str, loads: Mapping[int, float], at_least: float = 0) -> E
         listed = [max(group, key=lambda entry: entry[1]) for group in groups]
     shares = {str(partition): 100 * load / total for partition, load in listed}
     mean = 100 / len(loads)
-    hot = {name for name, share in shares.items() if share > _HOT * mean}
+    hot = {name for name, share in shares.items() if share > HOT * mean}
     return bars(
         title, shares, hot=hot, text=lambda v: f"{v:.3g}%", at_least=100 * at_least, mark=mean
     )

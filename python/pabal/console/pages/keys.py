@@ -1,17 +1,26 @@
-"""A topic's keys: the skew, the hot keys, and keys that lie in several partitions."""
+"""A topic's keys: the sample, the skew and the hot keys."""
 
 from __future__ import annotations
 
-from pabal.console.key_census import HASHES, Census, Key, Rule
+from pabal.console.key_census import Census, Key
 from pabal.console.key_sample import MOST_BYTES
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, query_form
-from pabal.console.markup.parts import count_text, empty, figures, link, muted, notice, time_text
+from pabal.console.markup.parts import (
+    count_text,
+    empty,
+    facts,
+    figures,
+    notice,
+    time_text,
+)
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
 from pabal.console.pages.key_growth import what_if
+from pabal.console.pages.key_order import order, split_keys
 from pabal.console.pages.key_parts import (
+    HOT,
     SIZES,
     Asked,
     census,
@@ -20,8 +29,8 @@ from pabal.console.pages.key_parts import (
     share_text,
 )
 from pabal.console.pages.settings import is_compacted
-from pabal.console.pages.topic_parts import numbers_text, of_topic, reasons
-from pabal.console.visit import Visit, address
+from pabal.console.pages.topic_parts import footnote, numbers_text, of_topic, reasons
+from pabal.console.visit import Visit
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
 from pabal.plurals import counted
@@ -29,7 +38,6 @@ from pabal.plurals import counted
 __all__ = ["ROUTES"]
 
 _MOST_KEYS = 10
-_MOST_PLACES = 6
 _FEWEST_PER_PARTITION = 30  # With fewer records, chance alone gives a skew of about 1.3.
 
 
@@ -58,8 +66,10 @@ def _panels(visit: Visit, topic: TopicDescription) -> Child:
         return top
     return [
         top,
-        visit.panel("Hot keys", lambda: _hot_keys(visit, asked, found), kind="half"),
-        visit.panel("Order", lambda: _order(visit, asked, found), kind="half"),
+        visit.panel("Hot keys", lambda: _hot_keys(visit, asked, found), kind="main"),
+        visit.panel("Order", lambda: order(visit, asked, found), kind="side"),
+        bool(found.split_keys)
+        and visit.panel("Keys in several partitions", lambda: split_keys(visit, asked, found)),
         visit.panel("What if it had more partitions?", lambda: what_if(visit, asked, found)),
     ]
 
@@ -81,7 +91,7 @@ def _load(found: Census) -> Child:
         unread,
         figures(shown),
         load_chart("Share of the records by partition", found.loads),
-        empty(
+        footnote(
             "Skew is the busiest partition divided by the mean, the dashed line; 1 is even.",
             found.keyless_count > 0
             and " Producers spread records without key as they like, so those have no order.",
@@ -126,19 +136,19 @@ def _method(found: Census) -> Child:
         tag("p", ways[found.sample.way], "."),
         found.sample.is_cut_by_size
         and tag("p", f"The records are large, and a sample ends at {size_text(MOST_BYTES)}."),
-        bool(times)
-        and empty("Timestamps from ", tag("time", times[0]), " to ", tag("time", times[1]), "."),
-        empty("Tombstones and records of aborted transactions count too."),
+        bool(times) and facts({"From": times[0], "To": times[1]}),
+        footnote("Tombstones and records of aborted transactions count too."),
     ]
 
 
 def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
     top, rest = found.keys[:_MOST_KEYS], found.keys[_MOST_KEYS:]
+    scale = max(top[0].record_count / found.total, 1 / asked.partition_count)
 
     def share(key: Key) -> Child:
         is_hot = key.record_count > 1 and key.record_count * asked.partition_count > found.total
         part = key.record_count / found.total
-        return share_text(part), meter(part, "warn" if is_hot else "info")
+        return share_text(part), meter(part / scale, "warn" if is_hot else "info")
 
     columns: list[Column[Key]] = [
         Column("Key", cell=lambda key: key_link(asked.topic, key)),
@@ -149,88 +159,22 @@ def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
     others = share_text(sum(key.record_count for key in rest) / found.total)
     return [
         top[0].record_count == 1 and tag("p", "No key occurs twice in the sample."),
+        _crowding(asked, found),
         table(visit, "hot keys", top, columns, if_empty=None),
-        bool(rest) and empty(f"{counted(len(rest), 'more key', commas=True)}: {others} in all."),
+        bool(rest) and footnote(f"{counted(len(rest), 'more key', commas=True)}: {others} in all."),
     ]
 
 
-def _order(visit: Visit, asked: Asked, found: Census) -> Child:
-    split = found.split_keys
-    cause = [tag("h3", "Partitioner"), tag("p", _cause(asked, found))]
-    if not split:
-        whole = "" if found.sample.way == "all" else " Older records were not looked at."
-        text = f"Each key lies in one partition, so its records are read in order.{whole}"
-        return notice("good", text), cause
-
-    def places(key: Key) -> Child:
-        listed = sorted(key.partitions.items())
-        links = (
-            tag(
-                "span",
-                link(one, address("topics", asked.topic, "records", partition=one)),
-                muted(f" ({count:,})"),
-            )
-            for one, count in listed[:_MOST_PLACES]
-        )
-        more = len(listed) > _MOST_PLACES and muted(f"and {len(listed) - _MOST_PLACES:,} more")
-        return tag("div", links, more, class_="row")
-
-    columns: list[Column[Key]] = [
-        Column("Key", cell=lambda key: key_link(asked.topic, key)),
-        Column("Partitions (records)", cell=places),
-    ]
-    share = share_text(sum(key.record_count for key in split) / found.total)
-    shown = split[: _MOST_KEYS // 2]
-    return [
-        notice(
-            "warn",
-            f"{counted(len(split), 'key lies', 'keys lie', commas=True)} in several partitions, "
-            f"with {share} of the records. Order holds only within a partition, so a consumer can "
-            "get a newer record of such a key before an older one.",
-            is_compacted(visit, asked.topic)
-            and " Compaction keeps a value in each partition, and a tombstone deletes only one.",
-        ),
-        table(visit, "split keys", shown, columns, if_empty=None),
-        len(split) > len(shown) and empty(f"And {len(split) - len(shown):,} more."),
-        cause,
-    ]
-
-
-def _cause(asked: Asked, found: Census) -> str:
-    rules, is_certain = found.placement
-    if asked.partition_count == 1:
-        return "With one partition, all partitioners do the same."
-    if not rules:
-        return (
-            "No known partitioner explains where the keys are, nor do two together. Producers may "
-            "name the partition, use round robin, or have a partitioner of their own."
-        )
-    if rules[0].partition_count == 1:
-        return (
-            "All keys are in partition 0. The topic had one partition when they were written, or "
-            "producers name the partition."
-        )
-    fits = " and partly ".join(_rule_text(rule, asked.partition_count) for rule in rules)
-    text = f"The placement {'partly ' if rules[1:] else ''}fits {fits}."
-    if not is_certain:
-        return f"{text} With so few keys, that may be chance."
-    if len({rule.partitioner for rule in rules if rule.partition_count > 1}) > 1:
-        return f"{text} Give all producers the same partitioner."
-    if rules[-1].partition_count < asked.partition_count:
-        return (
-            f"{text} So the topic has grown. Consumers should finish the older records before "
-            "they read the newer ones."
-        )
-    return text
-
-
-def _rule_text(rule: Rule, partition_count: int) -> str:
-    name, clients = HASHES[rule.partitioner]
-    if rule.partition_count == 1:
-        return "a topic with one partition"
-    if rule.partition_count < partition_count:
-        return f"{name} with {rule.partition_count:,} partitions"
-    return f"{name} ({clients})"
+def _crowding(asked: Asked, found: Census) -> Child:
+    """Names the keys that make the busiest partition busy."""
+    partition, load = max(found.loads.items(), key=lambda entry: entry[1])
+    hot = [key for key in found.keys[:_MOST_KEYS] if partition in key.partitions][:3]
+    part = sum(key.partitions[partition] for key in hot) / load
+    if part < 0.5 or load * len(found.loads) <= HOT * found.total:
+        return None
+    names = [(at > 0 and ", ", key_link(asked.topic, key)) for at, key in enumerate(hot)]
+    start = f"Partition {partition} is the busiest, and {share_text(part)} of its records have the "
+    return tag("p", start, "keys " if hot[1:] else "key ", names, ".")
 
 
 ROUTES = {"topics/{topic}/keys": keys}

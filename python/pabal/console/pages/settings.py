@@ -11,13 +11,13 @@ from pabal.console.markup.forms import button, field, form
 from pabal.console.markup.parts import NOTHING, badge, duration_text, empty, link, muted, notice
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
-from pabal.console.pages.topic_parts import answering_admin, of_topic
+from pabal.console.pages.topic_parts import answering_admin, footnote, of_topic
 from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import ConfigEntry
 from pabal.display import size_text
 
-__all__ = ["ROUTES", "configs", "is_compacted", "readable", "settings_table"]
+__all__ = ["ROUTES", "configs", "dotted", "is_compacted", "readable", "settings_table"]
 
 Kind = Literal["topic", "broker"]
 _Row = tuple[str, ConfigEntry]
@@ -74,6 +74,11 @@ def readable(name: str, value: str | None) -> str:
     return text if int(count) * _UNITS[shown_unit] == milliseconds else f"about {text}"
 
 
+def dotted(name: str) -> Child:
+    """Return a name that may break after its dots."""
+    return [(part, tag("wbr")) for part in re.split(r"(?<=\.)", name)]
+
+
 def topic_settings(visit: Visit, topic: str) -> Page:
     """Return the settings tab of a topic."""
     return of_topic(
@@ -90,11 +95,9 @@ def settings_table(visit: Visit, kind: Kind, owner: str) -> Child:
     edited = visit.query.get("edit")
 
     def name(row: _Row) -> Child:
-        # A long name may break after a dot.
-        parts = [(part, tag("wbr")) for part in re.split(r"(?<=\.)", row[0])]
         if not may_change or row[1].read_only:
-            return tag("span", parts)
-        return link(parts, visit.here(edit=None if row[0] == edited else row[0]))
+            return dotted(row[0])
+        return link(dotted(row[0]), visit.here(edit=None if row[0] == edited else row[0]))
 
     def value(row: _Row) -> Child:
         if may_change and row[0] == edited and not row[1].read_only:
@@ -115,11 +118,11 @@ def settings_table(visit: Visit, kind: Kind, owner: str) -> Child:
     ]
     hint = "Choose a name to change its value."
     if any(entry.read_only for entry in entries.values()):
-        hint += " Settings without a link need a restart with another file."
+        hint += " Settings without a link change only in the broker's file, with a restart."
     return tag(
         "div",
-        may_change and empty(hint),
         table(visit, "settings", rows, columns, if_empty=None, find=_searched),
+        may_change and footnote(hint),
         class_="settings",
     )
 
@@ -158,14 +161,19 @@ def _editor(visit: Visit, kind: Kind, owner: str, name: str, entry: ConfigEntry)
         everywhere = target | {"owner": ""}
         undo = button(visit, "Take back on all brokers", take_back_setting, **everywhere)
     fallback = [
-        muted("to ", _value(other, value, entry.sensitive), f" ({_source_text(source)})")
+        muted(
+            "to ",
+            other != name and tag("code", f"{other}="),
+            _value(other, value, entry.sensitive),
+            f" ({_source_text(source)})",
+        )
         for other, value, source in entry.synonyms[1:2]
     ]
     return tag(
         "div",
-        form(visit, "Save", action, typed, **target),
         _DELETING.fullmatch(name)
-        and notice("warn", "Records that the new value does not keep are deleted for good."),
+        and notice("warn", "Records that a new value does not keep are deleted for good."),
+        form(visit, "Save", action, typed, **target),
         undo is not None and tag("div", undo, fallback, class_="row"),
         link("Cancel", back),
         class_="editor",

@@ -78,6 +78,7 @@ def _partitions(visit: Visit, topic: TopicDescription) -> Child:
 
     columns: list[Column[Figures]] = [
         Column("Partition", lambda row: row.state.index, number),
+        Column("State", lambda row: list(STATES).index(state(row)), state_cell),
         Column("Leader", lambda row: row.state.leader, leader),
         Column("Replicas", cell=lambda row: ", ".join(map(str, row.state.replicas))),
         Column("In sync", lambda row: len(row.state.isr), _in_sync),
@@ -85,7 +86,6 @@ def _partitions(visit: Visit, topic: TopicDescription) -> Child:
         Column("End offset", lambda row: row.span and row.span.end, is_number=True),
         Column("Size", lambda row: row.size_bytes, size, is_number=True),
         Column("Writes", lambda row: row.rate, _rate, is_number=True),
-        Column("State", lambda row: list(STATES).index(state(row)), state_cell),
     ]
     shown = {
         "Partitions": count_text(total.partition_count),
@@ -102,7 +102,7 @@ def _partitions(visit: Visit, topic: TopicDescription) -> Child:
         tag(
             "div",
             table(visit, "partitions", rows, columns, if_empty="It is being created."),
-            class_="topics",
+            class_="unbroken",
         ),
     ]
 

@@ -69,6 +69,6 @@ def rate_text(rate: float) -> str:
     >>> [rate_text(rate) for rate in (0, 0.01, 2.54, 1234.5)]
     ['0/s', '<0.1/s', '2.5/s', '1,234/s']
     """
-    if 0 < rate < 10:
+    if 0 < rate < 9.95:
         return "<0.1/s" if rate < 0.1 else f"{rate:.1f}/s"
     return f"{rate:,.0f}/s"

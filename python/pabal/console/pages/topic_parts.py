@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from pabal.admin import Admin
 from pabal.console import subjects
-from pabal.console.markup.elements import Child
+from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import NOTHING, Tone, empty, link, muted, notice
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.source import TIMEOUT, Source
@@ -21,6 +21,7 @@ __all__ = [
     "STATES",
     "Total",
     "answering_admin",
+    "footnote",
     "missing",
     "numbers_text",
     "of_topic",
@@ -107,6 +108,11 @@ def numbers_text(numbers: Sequence[int]) -> str:
     """Return the first few numbers, and how many more there are."""
     rest = len(numbers) - _MOST_NUMBERS
     return ", ".join(map(str, numbers[:_MOST_NUMBERS])) + (f" and {rest:,} more" * (rest > 0))
+
+
+def footnote(*text: Child) -> Child:
+    """Return small print that explains the figures above it."""
+    return tag("p", *text, class_="muted footnote")
 
 
 def missing(what: str, seen: Seen[Any]) -> Child:

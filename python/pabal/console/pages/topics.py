@@ -10,12 +10,12 @@ from pabal.console import subjects
 from pabal.console.actions.topics import create_topic
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import field, folded, form
-from pabal.console.markup.parts import badge, count_text, empty, link
+from pabal.console.markup.parts import badge, count_text, link
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.faults import outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_figures import Measures, rate_text
-from pabal.console.pages.topic_parts import STATES, Total, state_of, total_of
+from pabal.console.pages.topic_parts import STATES, Total, footnote, state_of, total_of
 from pabal.console.visit import Visit, address
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
@@ -99,7 +99,7 @@ def _own(visit: Visit) -> Child:
         measures.gaps(),
         _table(visit, "topics", own, measures),
         bool(own)
-        and empty(
+        and footnote(
             "Records and writes are counted by offsets: compaction and transactions leave fewer "
             "records. Size is that of one replica of each partition."
         ),
@@ -115,6 +115,7 @@ def _table(visit: Visit, name: str, listed: list[TopicDescription], measures: Me
     layout, out = visit.get(subjects.layout), outages(visit)
     columns: list[Column[Summary]] = [
         Column("Topic", lambda t: t.name, lambda t: link(t.name, address("topics", t.name))),
+        Column("State", lambda t: t.rank, Summary.badges),
         Column("Partitions", lambda t: t.partition_count, is_number=True),
         Column("Replication", lambda t: t.factors, lambda t: t.replication, True),
         Column(
@@ -122,7 +123,6 @@ def _table(visit: Visit, name: str, listed: list[TopicDescription], measures: Me
         ),
         Column("Size", lambda t: t.size.value, lambda t: t.size.show(size_text), True),
         Column("Writes", lambda t: t.rate.value, lambda t: t.rate.show(rate_text), True),
-        Column("State", lambda t: t.rank, Summary.badges),
     ]
     rows = [summary_of(layout, topic, measures, out) for topic in listed]
     shown = table(
@@ -133,7 +133,7 @@ def _table(visit: Visit, name: str, listed: list[TopicDescription], measures: Me
         if_empty="There are no topics that this user may see.",
         find=(lambda row: row.name) if name == "topics" else None,
     )
-    return tag("div", shown, class_="topics")
+    return tag("div", shown, class_="unbroken named")
 
 
 def _creation(visit: Visit) -> Child:

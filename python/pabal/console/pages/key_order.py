@@ -1,0 +1,132 @@
+"""Whether each key lies in one partition, and which partitioner explains where the keys are."""
+
+from __future__ import annotations
+
+from pabal.console.key_census import HASHES, Census, Key, Rule
+from pabal.console.markup.charts import meter
+from pabal.console.markup.elements import Child, tag
+from pabal.console.markup.parts import count_text, link, muted, notice
+from pabal.console.markup.tables import Column, table
+from pabal.console.pages.key_parts import Asked, key_link, share_text
+from pabal.console.pages.settings import is_compacted
+from pabal.console.pages.topic_parts import footnote
+from pabal.console.visit import Visit, address
+from pabal.plurals import counted
+from pabal.settings import PartitionerName
+
+__all__ = ["order", "split_keys"]
+
+_MOST_KEYS = 5
+_MOST_PLACES = 6
+
+
+def order(visit: Visit, asked: Asked, found: Census) -> Child:
+    """Return whether the keys keep their order, and why."""
+    if split := found.split_keys:
+        share = share_text(sum(key.record_count for key in split) / found.total)
+        verdict = notice(
+            "warn",
+            f"{counted(len(split), 'key lies', 'keys lie', commas=True)} in several partitions, "
+            f"with {share} of the records. A consumer can get a newer record of such a key before "
+            "an older one.",
+        )
+    elif found.sample.way == "all" and not found.sample.unread:
+        verdict = notice("good", "Each key lies in one partition, so it is read in order.")
+    else:
+        verdict = notice("good", "In the sample, each key lies in one partition and so in order.")
+
+    def fit(name: PartitionerName) -> Child:
+        return share_text(found.fits[name]), meter(found.fits[name])
+
+    columns: list[Column[PartitionerName]] = [
+        Column("Partitioner", cell=lambda name: HASHES[name][0]),
+        Column("Keys that fit", cell=fit, is_number=True),
+    ]
+    return [
+        verdict,
+        tag("p", _cause(asked, found)),
+        asked.partition_count > 1
+        and [
+            table(visit, "partitioners", HASHES, columns, if_empty=None),
+            footnote(
+                f"By chance, about {share_text(1 / asked.partition_count)} fit. ",
+                " ".join(f"{name} is {clients}." for name, clients in HASHES.values()),
+            ),
+        ],
+    ]
+
+
+def split_keys(visit: Visit, asked: Asked, found: Census) -> Child:
+    """Return the most frequent keys that lie in several partitions."""
+
+    def places(key: Key) -> Child:
+        listed = sorted(key.partitions.items())
+        links = (
+            tag(
+                "span",
+                link(one, address("topics", asked.topic, "records", partition=one)),
+                muted(f" ({count:,})"),
+            )
+            for one, count in listed[:_MOST_PLACES]
+        )
+        more = len(listed) > _MOST_PLACES and muted(f"and {len(listed) - _MOST_PLACES:,} more")
+        return tag("div", links, more, class_="row")
+
+    def newest(key: Key) -> Child:
+        _, partition, offset, _ = key.newest
+        target = address("topics", asked.topic, "records", partition, offset)
+        return link(f"partition {partition}, offset {offset:,}", target)
+
+    columns: list[Column[Key]] = [
+        Column("Key", cell=lambda key: key_link(asked.topic, key)),
+        Column("Partitions (records)", cell=places),
+        Column("Newest record", cell=newest),
+        Column("Records", cell=lambda key: count_text(key.record_count), is_number=True),
+    ]
+    rest = len(found.split_keys) - _MOST_KEYS
+    shown = table(visit, "split keys", found.split_keys[:_MOST_KEYS], columns, if_empty=None)
+    return [
+        is_compacted(visit, asked.topic)
+        and notice(
+            "warn", "Compaction keeps a value in each partition, and a tombstone deletes only one."
+        ),
+        tag("div", shown, class_="unbroken"),
+        rest > 0 and footnote(f"And {rest:,} more."),
+    ]
+
+
+def _cause(asked: Asked, found: Census) -> str:
+    rules, is_certain = found.placement
+    if asked.partition_count == 1:
+        return "With one partition, all partitioners do the same."
+    if not rules:
+        return (
+            "No known partitioner explains where the keys are, nor do two together. Producers may "
+            "name the partition, use round robin, or have a partitioner of their own."
+        )
+    if rules[0].partition_count == 1:
+        return (
+            "All keys are in partition 0. The topic had one partition when they were written, or "
+            "producers name the partition."
+        )
+    fits = " and partly ".join(_rule_text(rule, asked.partition_count) for rule in rules)
+    text = f"The placement {'partly ' if rules[1:] else ''}fits {fits}."
+    if not is_certain:
+        return f"{text} With so few keys, that may be chance."
+    if len({rule.partitioner for rule in rules if rule.partition_count > 1}) > 1:
+        return f"{text} Give all producers the same partitioner."
+    if rules[-1].partition_count < asked.partition_count:
+        return (
+            f"{text} So the topic has grown. Consumers should finish the older records before "
+            "they read the newer ones."
+        )
+    return text
+
+
+def _rule_text(rule: Rule, partition_count: int) -> str:
+    name = HASHES[rule.partitioner][0]
+    if rule.partition_count == 1:
+        return "a topic with one partition"
+    if rule.partition_count < partition_count:
+        return f"{name} with {rule.partition_count:,} partitions"
+    return name
