@@ -44,7 +44,15 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _run(options: Namespace) -> int:
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        _serve(options)
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+    return 0
+
+
+def _serve(options: Namespace) -> None:
     served = {"host": options.host, "port": options.port, "read_only": options.read_only}
     start = _of_demo if options.demo else _of_cluster
     with start(options, served) as console, suppress(KeyboardInterrupt):
@@ -54,7 +62,6 @@ def _run(options: Namespace) -> int:
             print("pabal: no browser was found; open this address in one", file=sys.stderr)
         while True:
             time.sleep(1)  # A signal that another thread received is handled after this.
-    return 0
 
 
 @contextmanager

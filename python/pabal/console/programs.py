@@ -72,7 +72,7 @@ def program(reading: Reading, program_id: str) -> Program:
     from pabal.streams.live.program_topic import ProgramTopic
 
     settings = {**reading.source.connection, "default_api_timeout_ms": TIMEOUT * 1000}
-    with Clients(settings["bootstrap_servers"], settings) as clients:
+    with Clients(settings.pop("bootstrap_servers"), settings) as clients:
         topic = ProgramTopic(clients, program_id, {program_id + _ENDING})
     try:
         return Program(topic.stores, topic.topics, topic.urls)

@@ -43,7 +43,11 @@ def connectors(visit: Visit) -> Page:
     layout = visit.peek(subjects.layout).value
     groups, foreign = find_groups(layout.topics if layout else ())
     panels: list[Child] = [
-        visit.panel(_title(group) if groups != [STANDALONE] else "", partial(_list, visit, group))
+        visit.panel(
+            _title(group) if groups != [STANDALONE] else "",
+            partial(_list, visit, group),
+            kind="service",
+        )
         for group in groups
     ]
     if foreign or not groups:
@@ -81,7 +85,7 @@ def _list(visit: Visit, group: str) -> Child:
         Column("Tasks running", _running_count, _running_text, is_number=True),
         Column("Records", lambda one: one.records, is_number=True),
         Column("Dead letters", lambda one: one.rejected, is_number=True),
-        Column("Lag", lambda one: one.lag, is_number=True),
+        Column("Lag", lambda one: one.lag, _lag, is_number=True),
     ]
     return [
         [
@@ -96,6 +100,7 @@ def _list(visit: Visit, group: str) -> Child:
             columns,
             if_empty="These workers have no connectors.",
             find=lambda one: f"{one.name} {one.state} {one.type}",
+            find_from=10,
         ),
     ]
 
@@ -118,9 +123,10 @@ def connector(visit: Visit, group: str, name: str) -> Page:
     status = found.statuses.get(name) if found else None
     panels: list[Child] = [visit.panel("", lambda: _summary(visit, group, name))]
     if found and status:
-        panels.append(visit.panel("Tasks", lambda: _tasks(visit, group, status)))
-        panels.append(visit.panel("Settings", lambda: _settings(found)))
-    return Page(name, panels, beside=status and _state(status.state))
+        panels.append(visit.panel("Tasks", lambda: _tasks(visit, group, status), kind="service"))
+        panels.append(visit.panel("Settings", lambda: _settings(found), kind="service"))
+    beside = [_state(status.state), _buttons(visit, group, status)] if status else None
+    return Page(name, panels, beside=beside)
 
 
 def _summary(visit: Visit, group: str, name: str) -> Child:
@@ -133,7 +139,7 @@ def _summary(visit: Visit, group: str, name: str) -> Child:
         "Records": count_text(status.records),
         "Records per second": f"{sum(task.rate for task in status.tasks):,.1f}",
         "Dead letters": count_text(status.rejected),
-        **({"Lag in offsets": count_text(status.lag)} if status.type == "sink" else {}),
+        **({"Lag in offsets": _lag(status)} if status.type == "sink" else {}),
     }
     topics = sorted({topic for task in status.tasks for topic in task.topics})
     about: dict[str, Child] = {"Type": status.type}
@@ -142,19 +148,18 @@ def _summary(visit: Visit, group: str, name: str) -> Child:
     if topics:
         listed = (link(topic, address("topics", topic)) for topic in topics)
         about["Topics"] = tag("div", listed, class_="row")
+    return [[notice(tone, text) for tone, text in _troubles(status)], figures(counts), facts(about)]
+
+
+def _buttons(visit: Visit, group: str, status: ConnectorStatus) -> Child:
     switch = ("Pause", actions.pause_connector)
     if status.target != "RUNNING":
         switch = ("Resume", actions.resume_connector)
-    buttons = [
-        button(visit, label, action, group=group, name=name)
+    buttons = (
+        button(visit, label, action, group=group, name=status.name)
         for label, action in (switch, ("Restart", actions.restart_connector))
-    ]
-    return [
-        [notice(tone, text) for tone, text in _troubles(status)],
-        figures(counts),
-        facts(about),
-        not visit.source.read_only and tag("div", buttons, class_="row"),
-    ]
+    )
+    return tag("div", buttons, class_="row switches")
 
 
 def _tasks(visit: Visit, group: str, status: ConnectorStatus) -> Child:
@@ -165,7 +170,7 @@ def _tasks(visit: Visit, group: str, status: ConnectorStatus) -> Child:
         Column("Records", lambda task: task.records, is_number=True),
         Column("Dead letters", lambda task: task.rejected, is_number=True),
         Column("Retries", lambda task: task.retries, is_number=True),
-        Column("Lag", lambda task: task.lag, is_number=True),
+        Column("Lag", lambda task: task.lag, _lag, is_number=True),
     ]
     if len(status.tasks) > 1 and not visit.source.read_only:
         restart = partial(button, visit, "Restart task", actions.restart_task, group=group)
@@ -181,7 +186,11 @@ def _tasks(visit: Visit, group: str, status: ConnectorStatus) -> Child:
             for task in status.tasks
             if task.error
         ],
-        empty("The counts of a task begin at 0 when it restarts or moves to another worker."),
+        tag(
+            "p",
+            "The counts of a task begin at 0 when it restarts or moves.",
+            class_="muted footnote",
+        ),
     ]
 
 
@@ -192,6 +201,13 @@ def _settings(found: WorkerGroup) -> Child:
             for name, one in found.settings.items()
         }
     )
+
+
+def _lag(one: ConnectorStatus | TaskStatus) -> Child:
+    """A task that does not run keeps reporting the lag that it measured last."""
+    is_old = one.lag is not None and one.state != "RUNNING"
+    bound = is_old and tag("span", "≥ ", class_="muted", title="at least")
+    return tag("span", bound, count_text(one.lag))
 
 
 def _state(state: str) -> Child:

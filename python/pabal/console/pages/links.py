@@ -33,7 +33,7 @@ __all__ = ["ROUTES"]
 
 _TONES: dict[str, Tone] = {
     "copying": "good",
-    "paused": "warn",
+    **dict.fromkeys(("paused", "retrying"), "warn"),
     **dict.fromkeys(("stopped", "disconnected", "offline"), "bad"),
 }
 _NO_COPIES = ("failed-over", "sealed")
@@ -48,7 +48,7 @@ def _statuses(reading: Reading) -> dict[str, LinkStatus]:
 
 def links(visit: Visit) -> Page:
     """Return the list of links."""
-    return Page("Links", [visit.panel("", lambda: _link_table(visit))])
+    return Page("Links", [visit.panel("", lambda: _link_table(visit), kind="service")])
 
 
 def _link_table(visit: Visit) -> Child:
@@ -83,9 +83,11 @@ def one_link(visit: Visit, name: str) -> Page:
         name,
         [
             visit.panel("", lambda: _summary(visit, name)),
-            status and visit.panel("Partitions", lambda: _partition_table(visit, status)),
+            visit.panel("Partitions", lambda: _partition_table(visit, status), kind="service")
+            if status
+            else None,
         ],
-        beside=status and _state(status.state),
+        beside=_state(status.state) if status else None,
     )
 
 
@@ -93,11 +95,13 @@ def _summary(visit: Visit, name: str) -> Child:
     status = visit.get(_statuses).get(name)
     if status is None:
         return empty(f"This cluster has no link {name}.")
-    is_behind = status.lag.records and status.state not in _NO_COPIES
+    size = size_text(status.lag.bytes)
     counts = {
         "Records behind": _records(status),
         "Time behind": _seconds(status),
-        "Bytes behind": f"about {size_text(status.lag.bytes)}" if is_behind else _nothing(status),
+        "Bytes behind": _bounded(
+            status.state, status.lag, f"≈ {size}" if status.lag.records else size
+        ),
         "Topics": count_text(_topic_count(status)),
         "Partitions": count_text(len(status.partitions)),
     }
@@ -132,7 +136,7 @@ def _partition_table(visit: Visit, status: LinkStatus) -> Child:
             lambda one: (one.topic, one.partition),
             lambda one: link(f"{one.topic}-{one.partition}", address("topics", one.topic)),
         ),
-        Column("State", lambda one: one.state, lambda one: _state(one.state)),
+        Column("State", _partition_state, lambda one: _state(_partition_state(one))),
         Column("Records behind", lambda one: one.lag.records, _records, is_number=True),
         Column("Time behind", lambda one: one.lag.seconds, _seconds, is_number=True),
         Column("End here", lambda one: one.end, is_number=True),
@@ -144,8 +148,13 @@ def _partition_table(visit: Visit, status: LinkStatus) -> Child:
         status.partitions,
         columns,
         if_empty="No topic has been copied yet.",
-        find=lambda one: f"{one.topic}-{one.partition} {one.state}",
+        find=lambda one: f"{one.topic}-{one.partition} {_partition_state(one)}",
+        find_from=10,
     )
+
+
+def _partition_state(one: PartitionLag) -> str:
+    return "retrying" if one.state == "copying" and one.problem else one.state
 
 
 def _state(state: str) -> Child:
@@ -154,10 +163,6 @@ def _state(state: str) -> Child:
 
 def _topic_count(status: LinkStatus) -> int:
     return len({one.topic for one in status.partitions})
-
-
-def _nothing(status: LinkStatus) -> str:
-    return "0 B" if status.lag.is_exact and status.state not in _NO_COPIES else NOTHING
 
 
 def _records(one: LinkStatus | PartitionLag) -> Child:

@@ -71,7 +71,7 @@ def security(visit: Visit) -> Page:
     return Page(
         "Security",
         [
-            visit.panel("Access control lists", lambda: _rule_table(visit)),
+            visit.panel("Access control lists", lambda: _rule_table(visit), kind="service"),
             visit.panel("SCRAM users", lambda: _user_table(visit), kind="half"),
             visit.panel("Quotas", lambda: _quota_table(visit), kind="half"),
         ],
@@ -103,9 +103,11 @@ def _rule_table(visit: Visit) -> Child:
     none = "There are no rules. Add one with ", tag("code", "pabal acl allow"), "."
     return [
         table(visit, "rules", rules, columns, if_empty=none, find=" ".join),
-        empty(
+        tag(
+            "p",
             "A denial always wins, and super users need no rules. ",
             (tag("code", "pabal acl explain"), " says what a user may do."),
+            class_="muted footnote",
         )
         if rules
         else None,
@@ -128,7 +130,7 @@ def _user_table(visit: Visit) -> Child:
         ("No user has a SCRAM password. Add one with ", tag("code", "pabal user create"), ". "),
         "Brokers do not list the users of other kinds of login.",
     )
-    return table(visit, "users", users, columns, if_empty=none, find=str)
+    return table(visit, "users", users, columns, if_empty=none, find=str, find_from=10)
 
 
 def _quota_table(visit: Visit) -> Child:
@@ -148,7 +150,9 @@ def _quota_table(visit: Visit) -> Child:
         ),
     ]
     none = "No client is limited. Set a quota with ", tag("code", "pabal quota set"), "."
-    return table(visit, "quotas", rows, columns, if_empty=none, find=lambda row: " ".join(row[:2]))
+    return table(
+        visit, "quotas", rows, columns, if_empty=none, find=lambda row: row[0], find_from=10
+    )
 
 
 def _entity_text(quota: Quota) -> str:

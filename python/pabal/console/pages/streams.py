@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from pabal.console import programs, subjects
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import (
-    NOTHING,
     Tone,
     badge,
     count_text,
-    duration_text,
     empty,
     facts,
     figures,
@@ -22,6 +20,7 @@ from pabal.console.markup.parts import (
 )
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
+from pabal.console.pages.group_parts import age_cell, incomplete, lag_cell, lag_columns, legend
 from pabal.console.visit import Visit, address
 
 if TYPE_CHECKING:
@@ -55,16 +54,30 @@ def _list(visit: Visit) -> Child:
             lambda name: _badge(groups.get(name)),
         ),
         Column("Instances", lambda name: _instance_count(groups.get(name)), is_number=True),
-        *_lag_columns(lag),
+        *lag_columns(lag),
     ]
     none = (
         "No Streams program has topics on this cluster that the console's user may see. ",
         (tag("code", "pabal streams run FILE.py:NAME"), " starts one."),
     )
     return [
-        [notice("warn", f"Some groups may be missing: {why}") for why in everything.unknown],
+        incomplete(everything),
+        [
+            notice("warn", f"The state of {name} is unknown: {groups[name].problem}")
+            for name in sorted(found.ids & groups.keys())
+            if groups[name].problem
+        ],
         [notice("warn", f"{name} may be a program: {why}") for name, why in found.unread.items()],
-        table(visit, "programs", sorted(found.ids | of_java), columns, if_empty=none, find=str),
+        table(
+            visit,
+            "programs",
+            sorted(found.ids | of_java),
+            columns,
+            if_empty=none,
+            find=str,
+            find_from=10,
+        ),
+        legend(map(lag, found.ids | of_java)),
     ]
 
 
@@ -77,10 +90,12 @@ def program(visit: Visit, name: str) -> Page:
         return Page(name, [visit.panel("", lambda: _missing(visit, name))])
     panels = [
         visit.panel("", lambda: _summary(visit, name)),
-        group and visit.panel("Instances", lambda: _instances(visit, group)),
-        visit.panel("State", lambda: _stores(visit, name)) if has_topic else None,
+        visit.panel("Instances", lambda: _instances(visit, group))
+        if group and not group.problem
+        else None,
+        visit.panel("State", lambda: _stores(visit, name), kind="service") if has_topic else None,
     ]
-    return Page(name, panels, beside=everything and _badge(group))
+    return Page(name, panels, beside=_badge(group) if everything else None)
 
 
 def _missing(visit: Visit, name: str) -> Child:
@@ -96,20 +111,22 @@ def _summary(visit: Visit, name: str) -> Child:
             f"There is no group {name} that the console's user may describe, so the program's "
             "instances and lag are unknown."
         )
+    if group.problem:
+        return notice("warn", f"Its instances and lag are unknown: {group.problem}")
     columns: list[Column[str]] = [
         Column("Topic", lambda topic: topic, lambda topic: link(topic, address("topics", topic))),
-        *_lag_columns(group.topics.get),
+        *lag_columns(group.topics.get),
     ]
     counts: dict[str, Child] = {
         "Instances": count_text(_instance_count(group)),
-        "Records behind": _records(group.lag),
-        "Time behind": _seconds(group.lag),
+        "Lag": lag_cell(group.lag),
+        "Oldest unread": age_cell(group.lag),
     }
     return [
-        notice("warn", group.problem) if group.problem else None,
         figures(counts),
         table(visit, "inputs", group.topics, columns, if_empty="It has not read a topic yet."),
-        empty(
+        legend(group.topics.values()),
+        _footnote(
             ("Its ", link("group", address("groups", name)), " has the lag of each partition. "),
             ("The cluster does not store the plan, which ", tag("code", "pabal streams plan")),
             " prints from the program's file.",
@@ -145,7 +162,7 @@ def _stores(visit: Visit, name: str) -> Child:
     return [
         table(visit, "stores", stored.stores, columns, if_empty="The program has no stores."),
         facts(about),
-        empty(
+        _footnote(
             "This includes earlier versions and killed instances. ",
             tag("code", f"pabal streams describe {name}"),
             " asks the running ones for their tasks, errors and dropped records.",
@@ -153,26 +170,12 @@ def _stores(visit: Visit, name: str) -> Child:
     ]
 
 
+def _footnote(*text: Child) -> Child:
+    return tag("p", text, class_="muted footnote")
+
+
 def _fields(fields: Mapping[str, str]) -> Child:
-    return [tag("div", tag("code", name, ": ", muted(str(fields[name])))) for name in fields]
-
-
-def _lag_columns(lag: Callable[[str], Lag | None]) -> list[Column[str]]:
-    def value(name: str, field: str) -> object:
-        return getattr(lag(name), field, None)
-
-    return [
-        Column("Records behind", lambda n: value(n, "records"), lambda n: _records(lag(n)), True),
-        Column("Time behind", lambda n: value(n, "seconds"), lambda n: _seconds(lag(n)), True),
-    ]
-
-
-def _records(lag: Lag | None) -> Child:
-    return NOTHING if lag is None else str(lag)
-
-
-def _seconds(lag: Lag | None) -> Child:
-    return duration_text(lag and lag.seconds)
+    return [tag("div", tag("code", name, " = ", muted(str(fields[name])))) for name in fields]
 
 
 def _instance_count(group: GroupState | None) -> int | None:
