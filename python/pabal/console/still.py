@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterable
 
 from pabal import real_time
@@ -17,7 +18,7 @@ _LIVE_PARTS = ("header", "footer", "nav", "form", "button")
 
 def still_page(site: Site, place: str, patience: float) -> Element:
     """Return a page without the parts that only work while the console runs."""
-    tree = site.render(place, patience, with_actions=False).tree
+    tree = copy.deepcopy(site.render(place, patience, with_actions=False).tree)
     for parent in list(tree.iter()):
         parent.attrib.pop("href", None)
         for child in list(parent):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterable
 from typing import TypeAlias
 from xml.etree.ElementTree import Element, tostring
@@ -50,6 +51,7 @@ def _append(parent: Element, children: Iterable[Child]) -> None:
         elif not isinstance(child, (str, int)):
             _append(parent, child)
         elif len(parent):
+            parent[-1] = copy.copy(parent[-1])  # A subject may keep it for the next rendering.
             parent[-1].tail = (parent[-1].tail or "") + _visible(str(child), parent.tag)
         else:
             parent.text = (parent.text or "") + _visible(str(child), parent.tag)

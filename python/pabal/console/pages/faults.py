@@ -9,10 +9,10 @@ from pabal.console.actions import faults
 from pabal.console.clicks import Clicks
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import button, choice, copy_button, field, folded, form
-from pabal.console.markup.parts import badge, empty
+from pabal.console.markup.parts import empty
 from pabal.console.visit import Visit
 
-__all__ = ["broker_buttons", "fault_panels", "outages"]
+__all__ = ["active_faults", "broker_buttons", "fault_panels", "outages"]
 
 
 def outages(visit: Visit) -> dict[int, str]:
@@ -41,6 +41,16 @@ def broker_buttons(visit: Visit, broker: int) -> Child:
     return tag("div", buttons, class_="controls", role="group", aria_label=f"Broker {broker}")
 
 
+def active_faults(visit: Visit) -> Child:
+    """Return the cuts, delays and other faults that are in effect, with a button to end them."""
+    cluster = visit.source.cluster
+    if cluster is None or cluster.is_closed or not (active := cluster.faults()):
+        return None
+    texts = tag("code", "; ".join(map(str, active)))
+    heal = button(visit, "Heal", faults.heal)
+    return tag("div", tag("span", "In effect: ", texts), heal, class_="notice warn row faults")
+
+
 def fault_panels(visit: Visit) -> Child:
     """Return the faults of the whole cluster, and the test that the clicks have written."""
     cluster = visit.source.cluster
@@ -48,20 +58,16 @@ def fault_panels(visit: Visit) -> Child:
         return None
     return [
         visit.panel("Your clicks as a test", lambda: _test(visit), kind="main"),
-        visit.panel("Faults", lambda: _faults(visit), kind="side"),
+        visit.panel("More faults", lambda: _faults(visit), kind="side"),
     ]
 
 
 def _faults(visit: Visit) -> Child:
     cluster = visit.source.cluster
     assert cluster is not None
-    active = [badge("warn", str(fault)) for fault in cluster.faults()]
     racks = {name: name for name in cluster.racks}
     number: dict[str, Any] = {"type": "number", "min": 0, "step": "any", "required": True}
     return [
-        tag("div", button(visit, "Heal", faults.heal), active, class_="row")
-        if active
-        else empty("The network is whole."),
         folded(
             "Delay the network",
             form(visit, "Delay", faults.delay, field("Seconds", "seconds", 0.2, **number)),

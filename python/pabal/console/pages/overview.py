@@ -6,7 +6,7 @@ from pabal.console import subjects
 from pabal.console.changes import Changes
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, empty, figures, time_text
-from pabal.console.pages.faults import broker_buttons, fault_panels, outages
+from pabal.console.pages.faults import active_faults, broker_buttons, fault_panels, outages
 from pabal.console.pages.findings import findings_panel
 from pabal.console.pages.frame import Page
 from pabal.console.pages.picture import picture
@@ -39,7 +39,8 @@ def _cluster(visit: Visit) -> Child:
         "Topics": count_text(len(topics)),
         "Partitions": count_text(sum(len(topic.partitions) for topic in topics)),
     }
-    return [figures(counts), picture(layout, out, lambda broker: broker_buttons(visit, broker))]
+    drawn = picture(layout, out, lambda broker: broker_buttons(visit, broker))
+    return [figures(counts), active_faults(visit), drawn]
 
 
 def _layout(visit: Visit, out: dict[int, str]) -> Layout:

@@ -1,0 +1,243 @@
+"""The console in Chromium. Every test also fails on a script error or a request to elsewhere."""
+
+import shutil
+from contextlib import ExitStack
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import expect, sync_playwright
+
+import pabal
+from clients_world import eventually
+from conformance.kafka import free_ports
+from conformance.propagation import await_applied_at
+from pabal.command.console_demo import airport
+
+pytestmark = pytest.mark.slow
+
+ONLY_LOOPBACK = [
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-gpu",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    "--no-proxy-server",
+]
+MARKUP = '<img src=x onerror="window.ran=1"><script>window.ran=1</script>'
+RIGHTS = [pabal.Acl("ann", "all", "topic", "orders"), pabal.Acl("ann", "all", "group", "billing")]
+
+expect.set_options(timeout=30_000)
+
+
+@pytest.fixture(scope="module")
+def browser():
+    if not (chromium := shutil.which("chromium")):
+        pytest.skip("NOT TESTED IN A BROWSER: Chromium is not installed")
+    with sync_playwright() as playwright:
+        yield playwright.chromium.launch(executable_path=chromium, args=ONLY_LOOPBACK)
+
+
+@pytest.fixture
+def page(browser):
+    with browser.new_context(permissions=["clipboard-read", "clipboard-write"]) as context:
+        page, trouble = context.new_page(), []
+        page.on("pageerror", trouble.append)
+        page.on("console", lambda line: "Security Policy" in line.text and trouble.append(line))
+        page.on("request", lambda one: "//127.0.0.1:" in one.url or trouble.append(one.url))
+        yield page
+    assert trouble == []
+
+
+def visit(page, console, address=""):
+    if page.url == "about:blank":
+        page.goto(console.url)
+        expect(page.locator("h1")).to_have_text("Overview")
+    page.evaluate("address => { location.hash = address }", f"#/{address}")
+
+
+def tab_to(page, target):
+    """Presses Tab until the focus is there."""
+    expect(target).to_be_visible()
+    for _ in range(200):
+        if target.evaluate("target => target === document.activeElement"):
+            return
+        page.keyboard.press("Tab")
+    raise AssertionError(f"the keyboard does not reach {target}")
+
+
+def press(page, role, name):
+    is_fold = role == "summary"
+    target = (
+        page.locator(role, has_text=name)
+        if is_fold
+        else page.get_by_role(role, name=name, exact=True)
+    )
+    tab_to(page, target.first)
+    page.keyboard.press("Enter")
+
+
+def type_into(page, label, text):
+    tab_to(page, page.get_by_role("textbox", name=label, exact=True))
+    page.keyboard.press("Control+A")
+    page.keyboard.type(text)
+
+
+@pytest.fixture(params=["pabal", pytest.param("kafka", marks=pytest.mark.reference)])
+def secured(request):
+    """An administrator, and the settings of a user who has only `RIGHTS`."""
+    with ExitStack() as stack:
+        if request.param == "pabal":
+            cluster = stack.enter_context(pabal.Cluster(security=pabal.Security(users=["ann"])))
+            admin, settings = stack.enter_context(cluster.admin()), cluster.client_settings("ann")
+        else:
+            (port,) = free_ports(1)
+            module = "org.apache.kafka.common.security.plain.PlainLoginModule"
+            config = {
+                "listeners": f"SASL_PLAINTEXT://127.0.0.1:{port}",
+                "listener.security.protocol.map": (
+                    "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
+                ),
+                "sasl.enabled.mechanisms": "PLAIN",
+                "listener.name.sasl_plaintext.plain.sasl.jaas.config": (
+                    f'{module} required user_ann="secret";'
+                ),
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "super.users": "User:ANONYMOUS",
+                "offsets.topic.num.partitions": "1",
+            }
+            broker = stack.enter_context(request.getfixturevalue("kafka").broker(config))
+            admin = stack.enter_context(pabal.Admin(broker.bootstrap_servers))
+            settings = {
+                "bootstrap_servers": f"127.0.0.1:{port}",
+                "security_protocol": "SASL_PLAINTEXT",
+                "sasl_mechanism": "PLAIN",
+                "sasl_username": "ann",
+                "sasl_password": "secret",
+            }
+        admin.create_topic("orders")
+        admin.create_acls(RIGHTS)
+        if request.param == "kafka":
+            await_applied_at(broker.port)
+        yield admin, settings
+
+
+def test_everyday_tasks_by_keyboard_alone(page, secured):
+    admin, settings = secured
+    with pabal.Producer(**settings) as producer:
+        producer.send_many("orders", [b'{"amount": %d}' % one for one in range(100)]).result()
+    admin.alter_group_offsets("billing", {("orders", 0): 100})
+    with pabal.Console(**settings) as console:
+        visit(page, console)
+        for link in ("orders", "Records"):
+            press(page, "link", link)
+        type_into(page, "Filter", "amount == 42\n")
+        expect(page.locator("main")).to_contain_text("1 match in 100 records")
+
+        press(page, "summary", "Send a record")
+        type_into(page, "Value", '{"amount": 1.10}')
+        press(page, "button", "Send")
+        expect(page.get_by_role("status")).to_contain_text("offset 100")
+
+        for link in ("Settings", "retention.ms"):
+            press(page, "link", link)
+        type_into(page, "New value", "86400000\n")
+        eventually(
+            lambda: admin.describe_configs("topic", "orders")["retention.ms"].value == "86400000"
+        )
+
+        for link in ("Groups", "billing"):
+            press(page, "link", link)
+        press(page, "button", "Preview")
+        press(page, "button", "Reset to these offsets")
+        eventually(lambda: admin.list_group_offsets("billing") == {("orders", 0): 0})
+
+        press(page, "link", "Security")
+        expect(page.locator("main")).to_contain_text("not authorized for DESCRIBE on the cluster")
+
+
+def test_a_kill_moves_the_leaders_and_becomes_a_test(page):
+    with pabal.Cluster(brokers=3) as cluster:
+        with cluster.admin() as admin:
+            admin.create_topic("orders", replicas=[[1, 2]])
+        visit(page, cluster.console())
+        tile = page.get_by_title("orders-0: in sync").element_handle()
+        page.get_by_role("group", name="Broker 1").get_by_text("Kill").click()
+        page.wait_for_function("tile => tile.isConnected && tile.matches('.leader')", arg=tile)
+        expect(page.locator("pre.test")).to_contain_text("is_served_by(cluster, {0, 2})")
+        page.get_by_text("Copy as test").click()
+        expect(page.get_by_role("status")).to_contain_text("Copied")
+    program = {}
+    exec(page.evaluate("navigator.clipboard.readText()"), program)
+    program["test_faults"]()
+
+
+def test_records_stay_text_and_numbers_stay_exact(page, cluster):
+    numbers = b'{"id": 9223372036854775807, "price": 1.10, "huge": 1e400}'
+    large = b'{"text": "%s"}' % (b"x" * 5_000_000)
+    cluster.create_topic("odd", config={"max.message.bytes": 2**23})
+    with cluster.producer(max_request_size=2**23) as producer:
+        producer.send("odd", MARKUP + "\u202e\x1b", key=MARKUP, headers=[(MARKUP, b"\xff")])
+        producer.send_many("odd", [numbers, large]).result()
+    with cluster.admin() as admin:
+        admin.alter_group_offsets(MARKUP, {("odd", 0): 1})
+    console, main = cluster.console(), page.locator("main")
+    visit(page, console, "groups")
+    page.get_by_role("link", name=MARKUP).first.click()
+    expect(page.locator("h1")).to_have_text(MARKUP)
+    visit(page, console, "topics/odd/records/0/0")
+    for text in (MARKUP + "\\u202e\\x1b", "\\xff"):
+        expect(main).to_contain_text(text)
+    assert page.evaluate("[window.ran, document.images.length]") == [None, 0]
+    visit(page, console, "topics/odd/records/0/1")
+    expect(main).to_contain_text('"id": 9223372036854775807, "price": 1.10, "huge": 1e400')
+    visit(page, console, "topics/odd/records/0/2")
+    expect(main).to_contain_text("Only the first 64 KiB")
+    with page.expect_download() as download:
+        page.get_by_role("button", name="Download").click()
+    assert download.value.path().read_bytes() == large
+
+
+def test_typed_text_and_focus_outlast_a_change_of_the_page(page, cluster):
+    visit(page, cluster.console(), "topics")
+    page.locator("summary", has_text="Create").click()
+    name = page.get_by_role("textbox", name="Name")
+    name.fill("half typed")
+    cluster.create_topic("late-comer")
+    expect(page.get_by_role("link", name="late-comer")).to_be_visible()
+    expect(name).to_have_value("half typed")
+    expect(name).to_be_focused()
+
+
+def test_the_page_says_when_it_is_not_live(page, cluster):
+    console = cluster.console()
+    page.goto(console.url.partition("#")[0])
+    expect(page.get_by_role("alert")).to_contain_text("with its token")
+    page.goto(console.url)
+    expect(page.locator("h1")).to_have_text("Overview")
+    assert "token" not in page.url
+    console.close()
+    expect(page.get_by_role("alert")).to_contain_text("is it still running?")
+
+
+def test_pages_are_accessible_and_fit_a_phone(page):
+    addresses = {
+        "": "Brokers up",
+        "topics": "flights",
+        "topics/flights": "billing",
+        "topics/flights/records": "Offset",
+        "topics/arrivals/keys": "Hot keys",
+        "topics/flights/settings?edit=retention.ms": "New value",
+        "groups": "nightly-report",
+        "groups/nightly-report/reset?to=latest": "Skipped",
+        "brokers": "Quorum",
+    }
+    with airport() as demo:
+        console = demo.console()
+        for number, (address, text) in enumerate(addresses.items()):
+            visit(page, console, address)
+            expect(page.locator("main")).to_contain_text(text, ignore_case=True)
+            expect(page.locator(".pending")).to_have_count(0)
+            page.emulate_media(color_scheme=["light", "dark"][number % 2], reduced_motion="reduce")
+            page.set_viewport_size({"width": 390, "height": 800})
+            assert page.evaluate("document.documentElement.scrollWidth") <= 390, address
+            violations = Axe().run(page).response["violations"]
+            assert [one for one in violations if one["impact"] in ("serious", "critical")] == []
