@@ -188,6 +188,7 @@ class Watch:
         finally:
             with self._lock:
                 del self._entries[what, args]
+            entry.publish(entry.seen, math.inf)  # No further reading is worth waiting for.
 
     def _read(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
         began_at = real_time.monotonic()
