@@ -38,9 +38,9 @@ _CONFIG = {
     "auto.create.topics.enable": False,
     "group.initial.rebalance.delay.ms": 0,
     "group.streams.initial.rebalance.delay.ms": 0,
+    "log.cleaner.backoff.ms": 300_000,  # A jump of the clock takes a step for each round.
     "log.cleaner.dedupe.buffer.size": 4 * _MIB,
     "log.retention.bytes": 2 * _MIB,
-    "log.retention.check.interval.ms": 10_000,
     "log.retention.hours": 6,
     "log.roll.ms": 600_000,
     "log.segment.bytes": _MIB,
@@ -110,6 +110,7 @@ def airport() -> Iterator[Airport]:
             thread = threading.Thread(target=_play, args=(role, cluster, ended), daemon=True)
             thread.start()
             stack.callback(thread.join)
+        stack.callback(_repair, cluster)
         stack.callback(ended.set)
         yield Airport(cluster, registry.url, origin)
 
@@ -140,6 +141,12 @@ def _prepare(cluster: Cluster, flights: Sequence[Flight]) -> None:
     with cluster.admin() as admin:
         ends = admin.list_offsets("flights")
         admin.alter_group_offsets("nightly-report", {at: (ends[at] or 0) // 2 for at in ends})
+
+
+def _repair(cluster: Cluster) -> None:
+    """Without brokers, the clients would end only after their time-outs."""
+    with suppress(PabalError, TimeoutError, RuntimeError):
+        cluster._repair()
 
 
 def _json(flight: Flight) -> str:
