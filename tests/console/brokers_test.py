@@ -41,18 +41,8 @@ def test_a_secret_is_neither_shown_nor_repeated(viewer):
     assert page.find(".//input[@type='password']").get("value") == ""
     with pytest.raises(RefusedError, match="type its new value"):
         viewer.press(page, "Save")
-    assert (
-        "hunter2"
-        not in viewer.site.act(
-            "change_secret",
-            {
-                "kind": "broker",
-                "owner": "0",
-                "name": f"listener.name.plaintext.{name}",
-                "value": "hunter2",
-            },
-        )["html"]
-    )
+    answer = viewer.press(page, "Save", value="hunter2")
+    assert "hunter2" not in answer["html"] + text_of(viewer.page(answer["go"], "this broker"))
 
 
 def test_a_dead_broker_leaves_the_rest_on_the_pages():

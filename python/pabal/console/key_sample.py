@@ -8,6 +8,7 @@ from typing import Any, Literal, NamedTuple
 from pabal.admin import Admin
 from pabal.console.source import Source
 from pabal.descriptions import TopicDescription, TopicPartition
+from pabal.errors import PabalError
 from pabal.health.layout import brokers_of
 from pabal.health.offsets import Offsets, offsets_at
 from pabal.search import Report, Search
@@ -36,6 +37,17 @@ class Sample:
     way: Literal["all", "time", "offsets"]  # "offsets": the same share of each partition.
     is_cut_by_size: bool
     unread: dict[int, str]  # Partitions, each with the reason.
+
+
+class _Running(set[Search]):
+    """The searches of samples, which the console would otherwise wait for when it closes."""
+
+    def __init__(self, _: Source) -> None:
+        super().__init__()
+
+    def close(self) -> None:
+        for search in list(self):
+            search.cancel()
 
 
 def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
@@ -95,6 +107,13 @@ def _read(source: Source, topic: str, **options: Any) -> tuple[list[Sighting], R
     search = Search(
         topic=topic, max_bytes=MOST_BYTES, timeout=_PATIENCE, **options, **source.connection
     )
-    records = [Sighting(one.key, one.partition, one.offset, one.timestamp) for one in search]
+    running = source.kept(_Running)
+    running.add(search)
+    try:
+        records = [Sighting(one.key, one.partition, one.offset, one.timestamp) for one in search]
+    finally:
+        running.discard(search)
+    if search.report.ending == "cancelled":
+        raise PabalError("the console is closed")
     # A partition that failed on the way would look quieter than it is.
     return [one for one in records if one.partition not in search.report.problems], search.report

@@ -77,6 +77,7 @@ def bars(
     The axis reaches ``at_least``, so that charts can have the same scale.
     """
     top, step = _round_up(max([at_least, *values.values()])), 100 / max(len(values), 1)
+    label_count = _MOST_LABELS / (2 if any(len(name) > 2 for name in values) else 1)
     drawn: list[Child] = []
     for index, (name, value) in enumerate(values.items()):
         height = 100 * value / top
@@ -91,7 +92,7 @@ def bars(
                 class_="bar hot" if name in hot else "bar",
             )
         )
-        if index % math.ceil(len(values) / _MOST_LABELS) == 0:
+        if index % math.ceil(len(values) / label_count) == 0:
             middle = f"{(index + 0.5) * step:.3f}%"
             drawn.append(tag("text", name, x=middle, y="100%", dy=16, text_anchor="middle"))
     if mark is not None:

@@ -10,7 +10,8 @@ from pabal.console.pages.key_parts import Asked, census, key_link, load_chart, s
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
-from pabal.explore import Growth, Spread, add_partitions
+from pabal.explore.distribution import Spread
+from pabal.explore.growth import Growth, add_partitions
 from pabal.plurals import counted
 from pabal.settings import PartitionerName
 
@@ -31,7 +32,7 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
     rules = found.placement.rules
     typed = visit.query.get("partitions") or str(min(2 * asked.partition_count, _MOST_PARTITIONS))
     named = visit.query.get("partitioner") or (rules[0].partitioner if rules else "java")
-    hashes: dict[str, str] = {name: f"{text[0]} ({name})" for name, text in HASHES.items()}
+    hashes: dict[str, str] = {name: text[0] for name, text in HASHES.items()}
     question = query_form(
         "Show",
         visit.here(),

@@ -11,6 +11,7 @@ from pabal.console.pages.key_parts import Asked, key_link, share_text
 from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.visit import Visit, address
+from pabal.display import percent
 from pabal.plurals import counted
 from pabal.settings import PartitionerName
 
@@ -35,6 +36,9 @@ def order(visit: Visit, asked: Asked, found: Census) -> Child:
     else:
         verdict = notice("good", "In the sample, each key lies in one partition and so in order.")
 
+    place_count = len(found.keys) + sum(len(key.partitions) - 1 for key in split)
+    chance = place_count / len(found.keys) / asked.partition_count
+
     def fit(name: PartitionerName) -> Child:
         return share_text(found.fits[name]), meter(found.fits[name])
 
@@ -49,7 +53,7 @@ def order(visit: Visit, asked: Asked, found: Census) -> Child:
         and [
             table(visit, "partitioners", HASHES, columns, if_empty=None),
             footnote(
-                f"By chance, about {share_text(1 / asked.partition_count)} fit. ",
+                f"By chance, about {percent(chance)} fit. ",
                 " ".join(f"{name} is {clients}." for name, clients in HASHES.values()),
             ),
         ],

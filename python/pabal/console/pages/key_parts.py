@@ -24,6 +24,7 @@ SIZES = {str(size): size for size in (1_000, 20_000, 100_000)}
 _MOST_LETTERS = 40
 _LONGEST_IN_ADDRESS = 500  # Bytes.
 _MOST_BARS = 100
+_MILLION = 1e6  # Charts count in millionths, because their axes end at whole numbers.
 HOT = 1.5  # Times the mean.
 
 
@@ -54,11 +55,13 @@ def share_text(share: float) -> str:
     Examples
     --------
     >>> [share_text(share) for share in (0, 0.0001, 0.1234, 0.9999, 1)]
-    ['0%', '<0.1%', '12.3%', '>99.9%', '100%']
+    ['0%', '0.01%', '12.3%', '>99.9%', '100%']
     """
     if share in (0, 1):
         return f"{share:.0%}"
-    return "<0.1%" if share < 0.001 else ">99.9%" if share > 0.999 else f"{share:.1%}"
+    if share < 0.001:
+        return f"{100 * share:.2g}%"
+    return ">99.9%" if share > 0.999 else f"{share:.1%}"
 
 
 def key_link(topic: str, key: Key) -> Child:
@@ -84,9 +87,14 @@ def load_chart(title: str, loads: Mapping[int, float], at_least: float = 0) -> E
         title += f"; each bar is the busiest of {step}"
         groups = (listed[first : first + step] for first in range(0, len(listed), step))
         listed = [max(group, key=lambda entry: entry[1]) for group in groups]
-    shares = {str(partition): 100 * load / total for partition, load in listed}
-    mean = 100 / len(loads)
+    shares = {str(partition): _MILLION * load / total for partition, load in listed}
+    mean = _MILLION / len(loads)
     hot = {name for name, share in shares.items() if share > HOT * mean}
     return bars(
-        title, shares, hot=hot, text=lambda v: f"{v:.3g}%", at_least=100 * at_least, mark=mean
+        title,
+        shares,
+        hot=hot,
+        text=lambda value: f"{100 * value / _MILLION:.3g}%",
+        at_least=_MILLION * at_least,
+        mark=mean,
     )

@@ -92,7 +92,8 @@ def _load(found: Census) -> Child:
         figures(shown),
         load_chart("Share of the records by partition", found.loads),
         footnote(
-            "Skew is the busiest partition divided by the mean, the dashed line; 1 is even.",
+            "Skew is the busiest partition divided by the mean, the dashed line; 1 is even. "
+            f"Orange is over {HOT} times the mean.",
             found.keyless_count > 0
             and " Producers spread records without key as they like, so those have no order.",
         ),
@@ -111,7 +112,7 @@ def _sample(visit: Visit, asked: Asked, found: Census | None, unknown_size: bool
         unknown_size and notice("warn", f"That size is not offered; this is {asked.size:,}."),
         _method(found) if found and found.total else None,
         is_compacted(visit, asked.topic)
-        and tag("p", "The topic is compacted, so keys were written more often than they appear."),
+        and tag("p", "The topic is compacted, so keys may have been written more often than this."),
         again,
     ]
 
@@ -128,7 +129,7 @@ def _method(found: Census) -> Child:
         "offsets": [
             records,
             ": the same share of each partition's offsets, from its end. The timestamps are equal"
-            " or out of order, so they do not tell which records are the newest",
+            " or out of order, so the load is that of the whole log, not of its last period",
         ],
     }
     times = [time_text(one / 1000) for one in found.period or ()]
@@ -145,10 +146,12 @@ def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
     top, rest = found.keys[:_MOST_KEYS], found.keys[_MOST_KEYS:]
     scale = max(top[0].record_count / found.total, 1 / asked.partition_count)
 
+    def is_hot(key: Key) -> bool:
+        return key.record_count > 1 and key.record_count * asked.partition_count > found.total
+
     def share(key: Key) -> Child:
-        is_hot = key.record_count > 1 and key.record_count * asked.partition_count > found.total
         part = key.record_count / found.total
-        return share_text(part), meter(part / scale, "warn" if is_hot else "info")
+        return share_text(part), meter(part / scale, "warn" if is_hot(key) else "info")
 
     columns: list[Column[Key]] = [
         Column("Key", cell=lambda key: key_link(asked.topic, key)),
@@ -160,8 +163,13 @@ def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
     return [
         top[0].record_count == 1 and tag("p", "No key occurs twice in the sample."),
         _crowding(asked, found),
-        table(visit, "hot keys", top, columns, if_empty=None),
-        bool(rest) and footnote(f"{counted(len(rest), 'more key', commas=True)}: {others} in all."),
+        tag(
+            "div", table(visit, "hot keys", top, columns, if_empty=None), class_="unbroken hot-keys"
+        ),
+        footnote(
+            bool(rest) and f"{counted(len(rest), 'more key', commas=True)}: {others} in all. ",
+            is_hot(top[0]) and "An orange key alone has more than a partition's even share.",
+        ),
     ]
 
 

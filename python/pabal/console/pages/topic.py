@@ -22,7 +22,7 @@ from pabal.console.pages.faults import outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_parts import groups_of_topic
 from pabal.console.pages.settings import is_compacted
-from pabal.console.pages.topic_figures import Figures, Measures, rate_text
+from pabal.console.pages.topic_figures import Figures, Measures, rate_text, slow_down
 from pabal.console.pages.topic_parts import STATES, numbers_text, of_topic, state_of
 from pabal.console.pages.topics import summary_of
 from pabal.console.visit import Visit, address
@@ -48,6 +48,7 @@ def topic(visit: Visit, topic: str) -> Page:
 
 def _partitions(visit: Visit, topic: TopicDescription) -> Child:
     layout, measures, out = visit.get(subjects.layout), Measures(visit), outages(visit)
+    slow_down(visit, len(topic.partitions))
     total = summary_of(layout, topic, measures, out)
     rows = [measures.of(topic.name, state) for state in topic.partitions]
     largest = max((row.size_bytes or 0 for row in rows), default=0)

@@ -11,7 +11,9 @@ from pabal.console.visit import Visit
 from pabal.descriptions import PartitionState, TopicPartition
 from pabal.health.offsets import Span
 
-__all__ = ["Figures", "Measures", "rate_text"]
+__all__ = ["Figures", "Measures", "rate_text", "slow_down"]
+
+_PARTITIONS_PER_SECOND = 3000  # Adding them up takes about a hundredth of a core.
 
 
 class Figures(NamedTuple):
@@ -53,12 +55,23 @@ class Measures:
             for place, reason in (offsets.unknown if offsets else {}).items()
             if topic in (None, place.topic)
         }
+        # Other replicas give the sizes that a broker does not.
+        has_gap = any(
+            place not in self._sizes
+            for place in (*self._spans, *(offsets.unknown if offsets else ()))
+            if topic in (None, place.topic)
+        )
         return [
             missing("Offsets", self._offsets),
             reasons("partition", unknown, "No offsets for"),
             missing("Sizes", self._disks),
-            reasons("broker", disks.unknown if disks else {}, "No sizes from"),
+            reasons("broker", disks.unknown if disks and has_gap else {}, "No sizes from"),
         ]
+
+
+def slow_down(visit: Visit, partition_count: int) -> None:
+    """Render a page with many partitions less often, but before its subjects are dropped."""
+    visit.interval = max(visit.interval, min(partition_count / _PARTITIONS_PER_SECOND, 2.5))
 
 
 def rate_text(rate: float) -> str:

@@ -126,7 +126,7 @@ def missing(what: str, seen: Seen[Any]) -> Child:
 def reasons(noun: str, why: Mapping[Any, str], start: str) -> list[Child]:
     """Return a notice for each reason, with the partitions or brokers that it applies to."""
     affected: dict[str, list[object]] = {}
-    for name, reason in why.items():
+    for name, reason in sorted(why.items()):
         affected.setdefault(reason, []).append(name)
     notices: list[Child] = [
         notice("warn", f"{start} {noun}{'s' * (len(names) > 1)} {named(names)}: {reason}")

@@ -14,7 +14,7 @@ from pabal.console.markup.parts import badge, count_text, link
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.faults import outages
 from pabal.console.pages.frame import Page
-from pabal.console.pages.topic_figures import Measures, rate_text
+from pabal.console.pages.topic_figures import Measures, rate_text, slow_down
 from pabal.console.pages.topic_parts import STATES, Total, footnote, state_of, total_of
 from pabal.console.visit import Visit, address
 from pabal.descriptions import TopicDescription
@@ -124,6 +124,7 @@ def _table(visit: Visit, name: str, listed: list[TopicDescription], measures: Me
         Column("Size", lambda t: t.size.value, lambda t: t.size.show(size_text), True),
         Column("Writes", lambda t: t.rate.value, lambda t: t.rate.show(rate_text), True),
     ]
+    slow_down(visit, sum(len(topic.partitions) for topic in listed))
     rows = [summary_of(layout, topic, measures, out) for topic in listed]
     shown = table(
         visit,
@@ -131,7 +132,8 @@ def _table(visit: Visit, name: str, listed: list[TopicDescription], measures: Me
         rows,
         columns,
         if_empty="There are no topics that this user may see.",
-        find=(lambda row: row.name) if name == "topics" else None,
+        find=lambda row: row.name,
+        find_from=10,
     )
     return tag("div", shown, class_="unbroken named")
 
