@@ -187,6 +187,22 @@ def _fields(
     return {field.name: found[field.name] for field in fields if field.name in found}
 
 
+def _rows(
+    fields: tuple[Field, ...], version: int, flexible: bool, cursor: Cursor, count: int
+) -> list[dict[str, Any]] | None:
+    """Structs that consist of numbers, all at once; None for others, or if any has tags."""
+    runs = _runs(fields, version)
+    if len(runs) != 1 or runs[0].form is None:
+        return None
+    names, form = runs[0].names, runs[0].form.format + "x" * flexible
+    size = runs[0].form.size + flexible
+    data = cursor._content[cursor.at : cursor.at + count * size]
+    if len(data) < count * size or (flexible and any(data[size - 1 :: size])):
+        return None
+    cursor.at += len(data)
+    return [dict(zip(names, row, strict=False)) for row in struct.iter_unpack(form, data)]
+
+
 def _tagged(field: Field, version: int) -> bool:
     return field.tag is not None and field.tag[1] <= version <= field.tag[2]
 
@@ -204,7 +220,8 @@ def _value(field: Field, version: int, flexible: bool, cursor: Cursor, *, tagged
         if count > cursor.remaining() + 1:
             raise Malformed(f"{count} entries of {field.name} do not fit")
         if field.type == "struct":
-            return [_fields(field.fields, version, flexible, cursor) for _ in range(count)]
+            rows = _rows(field.fields, version, flexible, cursor, count) if count > 1 else None
+            return rows or [_fields(field.fields, version, flexible, cursor) for _ in range(count)]
         return [_scalar(field, version, flexible, cursor) for _ in range(count)]
     if field.type == "struct" and _nullable(field, version):
         present = cursor.unsigned() if tagged else cursor.number(">b")
@@ -284,6 +301,11 @@ def _encode(
                 parts.append(b"\xff")
                 continue
             items: Any = (value or ()) if field.array else (value,)
+            inner = _runs(field.fields, version) if field.array else ()
+            if len(inner) == 1 and (row := inner[0]).form:
+                pack, tags = row.form.pack, b"\0" * flexible
+                parts += [pack(*map(item.get, row.names, row.defaults)) + tags for item in items]
+                continue
             for item in items:
                 if field.type == "struct":
                     _encode(field.fields, version, flexible, item, parts)

@@ -131,6 +131,13 @@ def test_a_user_without_rights_is_told_what_was_not_checked():
     assert "Nothing needs attention" not in text
 
 
+def test_a_cluster_that_is_gone_is_the_only_finding(cluster, viewer):
+    viewer.page("#/")
+    cluster.broker(0).kill()
+    (panel,) = with_class(viewer.page("#/", "The cluster cannot be read"), "attention")
+    assert len(panel.findall(".//li")) == 1
+
+
 def test_an_unknown_lag_interrupts_its_line():
     chart = lines("Lag", {"kitchen": [(0, 1), (1, 2), (2, float("nan")), (3, 1), (4, 1)]})
     assert len(chart.findall(".//polyline")) == 2

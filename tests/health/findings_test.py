@@ -9,14 +9,13 @@ import pytest
 
 import pabal
 from clients_world import eventually
-from health.looking import WAIT, findings, groups_of
+from health.looking import WAIT, findings, groups_of, layout_of
 from pabal import errors
 from pabal.command.cli import main
 from pabal.descriptions import LogDir, Reassignment
 from pabal.health.disks import Disks, read_disks
 from pabal.health.findings import findings_of
 from pabal.health.groups import read_groups
-from pabal.health.layout import read_layout
 from pabal.health.offsets import read_offsets
 from pabal.health.transactions import read_transactions
 
@@ -71,7 +70,7 @@ def test_a_paused_broker_costs_only_its_own_part():
                 admin.alter_group_offsets(f"group-{number}", {("orders", 1): 0})
             before = groups_of(admin)
             paused.pause()
-            layout = read_layout(admin, WAIT)
+            layout = layout_of(admin)
             assert layout.running == [0, 1, 2] and layout.controller is not None
 
             def is_partial():
@@ -83,13 +82,15 @@ def test_a_paused_broker_costs_only_its_own_part():
 
             eventually(is_partial)
             eventually(lambda: list(read_disks(admin, layout, 0.3).unknown) == [paused.id])
-            after = read_groups(admin, layout, 0.3, before)
+            after = read_groups(admin, layout, 1, before)
             assert list(after.groups) == list(before.groups) and after.unknown
             assert any(one.problem and one.lag is None for one in after.groups.values())
+            found = [(one.check, one.name) for one in findings_of(layout, groups=after)]
+            assert ("broker-silent", str(paused.id)) in found
             paused.resume()
 
 
-def test_what_a_user_may_not_see_is_named(capsys):
+def test_what_a_user_may_not_see_is_named():
     with pabal.Cluster(security=pabal.Security(users=["viewer"])) as cluster:
         cluster.create_topic("orders")
         cluster.allow("viewer", "describe", topic="orders")
@@ -102,7 +103,7 @@ def test_what_a_user_may_not_see_is_named(capsys):
 
 
 def test_a_group_without_members_is_reported_when_it_falls_behind(cluster, admin):
-    layout = read_layout(admin, WAIT)
+    layout = layout_of(admin)
     admin.alter_group_offsets("kitchen", {("orders", 0): 0})
     first = groups_of(admin)
     send_old(cluster, 0)
@@ -117,7 +118,7 @@ def test_a_reader_that_commits_without_joining_is_not_reported(cluster, admin):
     admin.alter_group_offsets("kitchen", {("orders", 0): 0})
     first = groups_of(admin)
     admin.alter_group_offsets("kitchen", {("orders", 0): 1})
-    assert findings_of(read_layout(admin, WAIT), groups=groups_of(admin, first)) == []
+    assert findings_of(layout_of(admin), groups=groups_of(admin, first)) == []
 
 
 def test_similar_findings_are_summed_up(cluster, admin, capsys):
@@ -146,7 +147,7 @@ def test_retention_approaches_and_overtakes_a_group(cluster, admin, limit):
 
 
 def test_a_transaction_is_reported_when_it_has_blocked_readers_for_long(cluster, admin):
-    layout = read_layout(admin, WAIT)
+    layout = layout_of(admin)
     with cluster.producer(transactional_id="till") as producer, producer.transaction():
         producer.send_many("orders", [b"tea"] * 2, partition=1).result()
         read = read_transactions(admin, layout, WAIT)
@@ -162,17 +163,19 @@ def test_a_transaction_is_reported_when_it_has_blocked_readers_for_long(cluster,
     eventually(lambda: not read_transactions(admin, layout, WAIT).open)
 
 
-@pytest.mark.parametrize(
-    ("total", "free", "expected"),
-    [(100, 20, []), (1000, 100, []), (50, 5, ["warning"]), (100, 1, ["problem"])],
-)
-def test_a_full_disk(admin, total, free, expected):
-    disks = Disks({0: (LogDir("/data", None, total * GIB, free * GIB, {}),)}, {})
-    assert [one.severity for one in findings_of(read_layout(admin, WAIT), disks=disks)] == expected
+def test_a_full_disk(admin):
+    layout = layout_of(admin)
+
+    def severities(total, free):
+        disks = Disks({0: (LogDir("/data", None, total * GIB, free * GIB, {}),)}, {})
+        return [one.severity for one in findings_of(layout, disks=disks)]
+
+    assert severities(100, 20) == severities(1000, 100) == []
+    assert (severities(50, 5), severities(100, 1)) == (["warning"], ["problem"])
 
 
 def test_a_failed_disk_and_a_voter_that_is_behind(admin):
-    layout = read_layout(admin, WAIT)
+    layout = layout_of(admin)
     (leader,) = layout.quorum.voters
     late = leader.last_fetch - timedelta(minutes=1)
     voters = (
@@ -189,7 +192,7 @@ def test_a_failed_disk_and_a_voter_that_is_behind(admin):
 
 
 def test_a_replica_that_is_being_added_is_not_out_of_sync(admin):
-    layout = read_layout(admin, WAIT)
+    layout = layout_of(admin)
     topic = layout.topics["orders"]
     growing = replace(topic, partitions=(replace(topic.partitions[0], replicas=(0, 1)),))
     layout = replace(layout, topics={"orders": growing})

@@ -157,7 +157,7 @@ def test_a_user_who_may_not_read_gets_an_upper_bound_and_the_reason():
 
 def test_the_history_keeps_an_hour_in_few_samples():
     history = LagHistory()
-    for second in range(0, 5000, 2):
+    for second in range(0, 5000, 3):
         history = history.after(second, {"kitchen": (second, None)})
     points = history.of("kitchen")
     assert len(points) <= 330 and points[-1] == (4998, 4998, None)

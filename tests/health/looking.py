@@ -7,8 +7,12 @@ from pabal.health.layout import read_layout
 WAIT = 20
 
 
+def layout_of(admin):
+    return read_layout(admin, WAIT, controller_wait=WAIT)
+
+
 def groups_of(admin, previous=None):
-    return read_groups(admin, read_layout(admin, WAIT), WAIT, previous)
+    return read_groups(admin, layout_of(admin), WAIT, previous)
 
 
 def lag_of(admin, group):

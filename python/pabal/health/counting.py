@@ -23,6 +23,7 @@ SMALL_LAG = 1000  # Offsets. Of a larger lag, only the first record is looked fo
 _FIRST_FETCH_BYTES = 8 << 10
 _LARGEST_FETCH_BYTES = 4 << 20
 _BYTES_PER_READING = 8 << 20
+_MARKS_AT_FIRST, _MARKS_PER_READING = 1000, 4000  # The first reading is waited for.
 _FETCHES_PER_BROKER = 64  # In one round. A request can name each partition only once.
 _ROUNDS = 4
 _DECODED_PER_READING = 10_000  # Records. The last batch may exceed that.
@@ -70,7 +71,8 @@ def count_records(
         for mark, end in ends.items()
     }
     counter = _Counter(layout, ends, tallies)
-    marks = list(ends)
+    marks = [mark for mark, end in ends.items() if _wants_more(mark, tallies[mark], end)]
+    del marks[_MARKS_PER_READING if earlier else _MARKS_AT_FIRST :]
     for _ in range(_ROUNDS):
         fetches = counter.plan(marks)
         answers = brokers.ask([counter.request(*fetch) for fetch in fetches])
@@ -85,6 +87,11 @@ def count_records(
         if not fetches:
             break
     return tallies
+
+
+def _wants_more(mark: Mark, tally: Tally, end: int) -> bool:
+    is_enough = end - mark.offset > SMALL_LAG and tally.records > 0
+    return tally.until < end and not is_enough and not tally.refusal
 
 
 _Fetch = tuple[int, dict[TopicPartition, Mark]]
@@ -107,8 +114,7 @@ class _Counter:
             if self._bytes_left < _FIRST_FETCH_BYTES:
                 break
             tally, end, turn = self._tallies[mark], self._ends[mark], turns.get(mark.place, 0)
-            is_enough = end - mark.offset > SMALL_LAG and tally.records > 0
-            if tally.until >= end or is_enough or tally.refusal:
+            if not _wants_more(mark, tally, end):
                 continue
             if turn < _FETCHES_PER_BROKER and tally.fetch_bytes <= self._bytes_left:
                 self._bytes_left -= tally.fetch_bytes
@@ -140,7 +146,8 @@ class _Counter:
                     continue
                 self._bytes_left += tally.fetch_bytes - len(part["records"] or b"")
                 tally = self._counted(tally, part, self._ends[mark])
-                if tally.until < part["lastStableOffset"] and not tally.refusal:
+                is_stable = tally.until < part["lastStableOffset"]
+                if is_stable and _wants_more(mark, tally, self._ends[mark]):
                     larger = min(tally.fetch_bytes * 8, _LARGEST_FETCH_BYTES)
                     tally = tally._replace(fetch_bytes=larger)
                     yield mark

@@ -38,7 +38,7 @@ def check_cluster(admin: Admin, timeout: float) -> list[Finding]:
     >>> [one for one in check_cluster(admin, 5) if one.check != "disk-full"]
     []
     """
-    layout = read_layout(admin, timeout)
+    layout = read_layout(admin, 2 * timeout, controller_wait=timeout)
     return findings_of(
         layout,
         groups=read_groups(admin, layout, timeout),
@@ -64,7 +64,7 @@ def findings_of(
     >>> findings_of(read_layout(admin, 5))
     []
     """
-    found = [*_of_brokers(layout), *_of_quorum(layout), *_of_partitions(layout, settings)]
+    found = [*_of_brokers(layout, groups), *_of_quorum(layout), *_of_partitions(layout, settings)]
     if disks:
         found += _of_disks(layout, disks)
     if settings:
@@ -76,7 +76,7 @@ def findings_of(
     return sorted(found, key=lambda one: SEVERITIES.index(one.severity))
 
 
-def _of_brokers(layout: Layout) -> list[Finding]:
+def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:
     advice = "Start it again; if it is running, check its connection to the controllers."
     down = [
         Finding(
@@ -85,7 +85,19 @@ def _of_brokers(layout: Layout) -> list[Finding]:
         for one in layout.brokers
         if one.is_fenced
     ]
-    return summed(down, "brokers are down")
+    silent = [
+        Finding(
+            "problem",
+            "broker-silent",
+            f"Broker {broker} does not answer: {reason.removeprefix(f'broker {broker}: ')}.",
+            "Check that it is running, and that its advertised address can be reached from here.",
+            "broker",
+            str(broker),
+        )
+        for broker, reason in (groups.silent.items() if groups else ())
+        if broker in layout.running
+    ]
+    return summed(down, "brokers are down") + summed(silent, "brokers do not answer")
 
 
 def _of_quorum(layout: Layout) -> Iterator[Finding]:

@@ -92,7 +92,8 @@ def read_groups(
         if 1 < len(state.topics) <= _MOST_TOPICS_WITH_HISTORY:
             lags |= {(name, topic): _point(lag) for topic, lag in state.topics.items()}
     history = previous.history.after(offsets.time, lags)
-    return Groups(groups, tuple(unknown), offsets.time, history, tallies)
+    silent = {broker: str(error) for broker, error in sorted(brokers.silent.items())}
+    return Groups(groups, tuple(unknown), offsets.time, silent, history, tallies)
 
 
 def _point(lag: Lag | None) -> Figures:

@@ -165,6 +165,8 @@ class Groups:
         The reasons why some groups may be missing.
     time : float
         Seconds since 1970.
+    silent : dict of int to str
+        The brokers that were asked and did not answer, with the reasons.
     history : LagHistory
         The lags of this reading and the earlier ones.
     """
@@ -172,6 +174,7 @@ class Groups:
     groups: dict[str, GroupState]
     unknown: tuple[str, ...]
     time: float
+    silent: dict[int, str] = field(default_factory=dict)
     history: LagHistory = field(default=LagHistory(), repr=False, compare=False)
     tallies: dict[Mark, Tally] = field(default_factory=dict, repr=False, compare=False)
 

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 __all__ = ["Layout", "brokers_of", "read_layout"]
 
 _FIRST_WAIT_SECONDS = 0.4
-_CONTROLLER_WAIT_SECONDS = 1.0
 
 # Most partitions of a large cluster look alike, and few change between two readings.
 _state = lru_cache(maxsize=2**14)(PartitionState)
@@ -80,8 +79,8 @@ class Layout:
         return [broker.id for broker in self.brokers if not broker.is_fenced]
 
 
-def read_layout(admin: Admin, timeout: float) -> Layout:
-    """Ask any broker that answers.
+def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -> Layout:
+    """Ask any broker that answers, and wait at most ``controller_wait`` seconds for the controller.
 
     Raises
     ------
@@ -106,7 +105,7 @@ def read_layout(admin: Admin, timeout: float) -> Layout:
     # Brokers forward both requests to the controller, which may be away. Topics are read last, so
     # that they are fresh even then.
     try:
-        quorum = admin.describe_quorum(timeout=min(left() / 2, _CONTROLLER_WAIT_SECONDS))
+        quorum = admin.describe_quorum(timeout=min(left() / 2, controller_wait))
         controller = quorum.leader
     except errors.UnsupportedVersionError:
         controller = cluster.controller  # With ZooKeeper, metadata names the real one.
@@ -115,7 +114,7 @@ def read_layout(admin: Admin, timeout: float) -> Layout:
         is_silent = isinstance(error, errors.RequestTimedOutError | errors.NotControllerError)
     if not unknown:
         try:
-            limit = min(left() / 2, _CONTROLLER_WAIT_SECONDS)
+            limit = min(left() / 2, controller_wait)
             moves = admin.list_partition_reassignments(timeout=limit)
         except errors.KafkaError as error:
             unknown["moves"] = str(error)

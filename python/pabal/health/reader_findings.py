@@ -38,7 +38,7 @@ def of_groups(groups: Groups, settings: Settings | None, disks: Disks | None) ->
             for one in group.positions
             if one.note and (one.span is None or one.note.startswith("not authorized"))
         ]
-    yield from unchecked("groups", "the lag of all groups", "group", reasons)
+    yield from unchecked("groups", "the lag of some groups", "group", reasons)
 
 
 def of_group(
@@ -102,7 +102,7 @@ def of_transactions(transactions: Transactions) -> Iterator[Finding]:
         if one.seconds and one.seconds >= LONG_SECONDS and (one.holds or one.description)
     ]
     yield from summed(blocking, "transactions block readers of committed records")
-    yield from unchecked("transactions", "all transactions", "transaction", transactions.unknown)
+    yield from unchecked("transactions", "some transactions", "transaction", transactions.unknown)
 
 
 def _blocking(transaction: OpenTransaction, seconds: float) -> Finding:

@@ -28,6 +28,11 @@ def findings_panel(visit: Visit) -> Element:
 
 
 def _findings(visit: Visit) -> Child:
+    if error := visit.peek(subjects.layout).error:  # Earlier findings say nothing now.
+        text = f"The cluster cannot be read: {str(error).rstrip('.')}."
+        advice = "Start the brokers, or check the address and the login."
+        lost = Finding("problem", "cluster", text, advice, "cluster")
+        return tag("h2", "Needs attention"), finding_list([lost])
     layout = visit.get(subjects.layout)
     seen: dict[str, Seen[Any]] = {
         "groups": visit.peek(subjects.groups),

@@ -83,7 +83,7 @@ def legend(lags: Iterable[Lag | None]) -> Child:
     sentences = [
         not all(lag.is_exact for lag in known)
         and "≤ is a difference of offsets, which may include markers and removed records.",
-        not all(lag.is_age_exact for lag in known)
+        not all(lag.is_age_exact or lag.seconds is None for lag in known)
         and "≥ is the age in the partitions that were looked at.",
         not all(lag.is_complete for lag in known)
         and "+ ? stands for partitions that do not answer.",
@@ -166,7 +166,7 @@ def lag_charts(histories: Mapping[str, Sequence[LagPoint]]) -> Element:
     }
 
     def age_text(age: float) -> str:
-        return f"{round(age, 1):,g} {unit}"
+        return f"{round(age, 1):,g} {unit}" if age >= 1 else duration_text(age * length)
 
     return tag(
         "div",
