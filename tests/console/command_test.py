@@ -12,7 +12,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 import pytest
 from pabal.errors import PabalError
 
-from console.viewer import Viewer
+from console.viewer import Viewer, rows_of
 from pabal.command import demo
 from pabal.command.cli import main
 from pabal.command.console_demo import airport
@@ -96,6 +96,9 @@ def test_the_demonstration_needs_no_package_and_outlasts_its_brokers(monkeypatch
     def missing():
         raise PabalError("the demonstration's data is missing")
 
+    def has_copied(connectors):
+        return any(row[1] == "running" and row[4] != "0" for row in connectors)
+
     monkeypatch.setattr(demo, "flights", missing)
     with airport() as world:
         cluster, viewer = world.cluster, Viewer(world.console())
@@ -104,7 +107,7 @@ def test_the_demonstration_needs_no_package_and_outlasts_its_brokers(monkeypatch
             assert json.loads(consumer.poll(timeout=30)[0].value)["made_up"]
         viewer.page("#/schemas", until="flights-value JSON Schema 2")
         viewer.page("#/streams", until="delays running")
-        viewer.page("#/connectors", until="delays-to-sqlite running")
+        viewer.page("#/connectors", until=lambda tree: has_copied(rows_of(tree, "connectors")))
 
         for broker in cluster.brokers:
             broker.kill()

@@ -32,7 +32,7 @@ _TICK = 0.5  # Seconds between two steps of a client.
 _FLIGHTS_PER_TICK = 10
 _EARLIER_FLIGHTS = 3000
 _BRIEF = 0.5  # Seconds that a client waits for brokers that may be down.
-_PARTITIONS = {"flights": 8, "arrivals": 4, "rebookings": 2}
+_PARTITIONS = {"flights": 6, "arrivals": 4, "rebookings": 2}
 # Small segments and a limit for each partition keep the disk's use bounded.
 _CONFIG = {
     "auto.create.topics.enable": False,
@@ -69,7 +69,6 @@ class Airport:
 
 @dataclass
 class _Departure:
-    carrier: str
     dep_delay: int | None
 
 
@@ -81,7 +80,7 @@ def airport() -> Iterator[Airport]:
     --------
     >>> with airport() as demo:
     ...     demo.cluster.topic("flights").partitions
-    8
+    6
     """
     flights, origin = sample_flights()
     late = [one for one in flights if one["dep_delay"] is None or one["dep_delay"] > 60]
@@ -214,15 +213,16 @@ def _rebook(cluster: Cluster, ended: threading.Event) -> None:
 
 def _sum_up_delays(cluster: Cluster, ended: threading.Event) -> None:
     try:
-        from pabal.streams import Streams, col
+        from pabal.streams import Streams, col, record
     except ImportError:  # The build of `make demo` lacks Streams.
         ended.wait()
         return
     program = Streams("delays")
     flights = program.stream("flights", _Departure)
-    by_carrier = flights.group_by("carrier")
+    by_carrier = flights.group_by(carrier=record.key)
     minutes = col("dep_delay")
-    by_carrier.agg(flights=minutes.len(), mean_delay=minutes.mean()).to("carrier-delays")
+    sums = by_carrier.agg(flights=minutes.len(), mean_delay=minutes.mean(), name="mean")
+    sums.to("carrier-delays")
     running = program.start(cluster, commit_interval_ms=2000, memory=64 * _MIB)
     try:
         while running.state != "failed" and not ended.wait(4 * _TICK):
