@@ -38,6 +38,7 @@ MODULES = (
     "pabal.connect",
     "pabal.streams",
     "pabal.explore",
+    "pabal.search",
     "pabal.faults",
     "pabal.balancing",
     "pabal.links",

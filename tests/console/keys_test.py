@@ -6,8 +6,8 @@ import pytest
 
 from console.viewer import rows_of, text_of
 from pabal import explore
-from pabal.console import key_sample
-from pabal.console.key_census import explain
+from pabal.console.readings import key_sample
+from pabal.console.readings.key_census import explain
 
 KEYS = [f"customer-{number}".encode() for number in range(200)]
 

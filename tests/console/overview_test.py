@@ -6,9 +6,9 @@ import pytest
 
 import pabal
 from console.viewer import Viewer, text_of, with_class
-from pabal.console.changes import differences
 from pabal.console.markup.elements import tag
 from pabal.console.pages.picture import picture
+from pabal.console.readings.changes import differences
 from pabal.descriptions import BrokerNode, PartitionState, Reassignment, TopicDescription
 from pabal.health.layout import Layout
 

@@ -70,9 +70,9 @@ def test_security_lists_rules_users_and_quotas():
             admin.alter_quotas({"user": "bob"}, {"producer_byte_rate": 1_000_001})
         tree = Viewer(cluster.console()).page("#/security", until="1,000,001")
     assert rows_of(tree, "rules") == [
-        ["User:alice", "allow", "read", "group <kitchen>", "anywhere"],
-        ["User:alice", "deny", "write", "topic prefix logs-", "192.0.2.7"],
-        ["User:alice", "allow", "describe, read", "topic orders", "anywhere"],
+        ["User:alice", "allow", "group <kitchen>", "read", "anywhere"],
+        ["User:alice", "deny", "topic prefix logs-", "write", "192.0.2.7"],
+        ["User:alice", "allow", "topic orders", "describe, read", "anywhere"],
     ]
     assert ["alice", "SCRAM-SHA-256, SCRAM-SHA-512", "4,096"] in rows_of(tree, "users")
     assert rows_of(tree, "quotas") == [

@@ -112,7 +112,7 @@ def test_settings_are_changed_one_by_one(admin: pabal.Admin) -> None:
         admin.describe_configs("topic", fresh())
     with pytest.raises(TypeError, match="needs changes"):
         admin.alter_configs("topic", topic)
-    with pytest.raises(ValueError, match="'topic', 'broker', 'group'"):
+    with pytest.raises(ValueError, match="'topic', 'broker', .*'group'"):
         admin.describe_configs("user", topic)  # type: ignore[arg-type]
 
 

@@ -1,6 +1,6 @@
 """The console: a cluster in a browser or a notebook. See docs/console.md.
 
-A `watch` reads `subjects` from the `source` in the background. The `pages` turn the last readings
+A `watch` takes `readings` from the `source` in the background. The `pages` turn the last ones
 into `markup`, and `actions` change the cluster. The `site` joins these, for the `server` and the
 notebook's widget alike. The script in ``static/`` knows no page: it asks for one, and shows it.
 """

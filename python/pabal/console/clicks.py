@@ -12,7 +12,7 @@ from pabal.console.source import Source
 from pabal.health.layout import Layout, read_layout
 
 if TYPE_CHECKING:
-    from pabal.console.local_cluster import LocalCluster
+    from pabal.console.breakable import Breakable
 
 __all__ = ["Clicks"]
 
@@ -49,7 +49,7 @@ class Clicks:
         assert source.cluster is not None
         self.cut_off: set[int] = set()
         self._source = source
-        self._cluster: LocalCluster = source.cluster
+        self._cluster: Breakable = source.cluster
         self._lock = threading.Lock()  # Puts clicks in an order.
         self._opening = ""
         self._steps: tuple[str, ...] = ()
@@ -59,7 +59,8 @@ class Clicks:
         """Add a step to the test, unless the block raises."""
         with self._lock:
             try:
-                layout = read_layout(self._source.admin, _LOOK_SECONDS)
+                with self._source.new_admin() as admin:
+                    layout = read_layout(admin, _LOOK_SECONDS)
             except errors.KafkaError:
                 layout = None
             if self._steps:

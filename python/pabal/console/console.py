@@ -23,7 +23,7 @@ from pabal.registry_client import RegistryClient
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-    from pabal.console.local_cluster import LocalCluster
+    from pabal.console.breakable import Breakable
     from pabal.settings import AdminSettings
 
 __all__ = ["Console"]
@@ -62,7 +62,7 @@ class Console(Connected):
         registry: str | RegistryClient | None = None,
         host: str = "127.0.0.1",
         port: int = 0,
-        cluster: LocalCluster | None = None,
+        cluster: Breakable | None = None,
         **config: Unpack[AdminSettings],
     ) -> None:
         if registry is not None and not isinstance(registry, RegistryClient):

@@ -73,7 +73,7 @@ class _Output:
         self._display = library("IPython.display", "ipython")
         self._still, self._still_at = "", 0.0
         first = self._new_still(_PATIENCE)
-        self._widget = _widget(self._id) if importlib.util.find_spec("anywidget") else None
+        self._widget: Any = _widget(self._id) if importlib.util.find_spec("anywidget") else None
         if self._widget:
             self._widget.on_msg(self._received)
             self._push()

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import copy
 import threading
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from pabal.admin import Admin
 from pabal.client_config import SECURITY, bootstrap_text
 from pabal.errors import PabalError
+from pabal.health.layout import brokers_of
 
 if TYPE_CHECKING:
-    from pabal.console.local_cluster import LocalCluster
+    from pabal.console.breakable import Breakable
     from pabal.registry_client import RegistryClient
 
 __all__ = ["TIMEOUT", "Source"]
@@ -35,28 +36,51 @@ class Source:
         self,
         settings: Mapping[str, Any],
         *,
-        cluster: LocalCluster | None,
+        cluster: Breakable | None,
         registry: RegistryClient | None,
         read_only: bool,
     ) -> None:
         self.cluster = cluster
         self.registry = registry
         self.read_only = read_only
-        self.admin = Admin(**{"client_id": _CLIENT_ID, **settings})
+        self._settings = {"client_id": _CLIENT_ID, **settings}
         self.servers = bootstrap_text(settings["bootstrap_servers"])
         self.connection: dict[str, Any] = {  # The arguments of any further client.
             "bootstrap_servers": settings["bootstrap_servers"],
-            "client_id": settings.get("client_id", _CLIENT_ID),
+            "client_id": self._settings["client_id"],
             **{name: value for name, value in settings.items() if name in SECURITY},
         }
-        self._lock = threading.RLock()  # Guards _kept, which is None after `close`.
-        self._kept: dict[object, object] | None = {}
+        self._lock = threading.RLock()  # Guards the next three.
+        self._is_closed = False
+        self._kept: dict[object, object] = {}
+        self._admins: set[Admin] = set()
+        with self.new_admin():
+            pass  # Wrong settings are an error now, not on every page.
+
+    @contextmanager
+    def new_admin(self) -> Iterator[Admin]:
+        """Yield a client for one thread, whose calls end when the console does."""
+        with self._lock:
+            self._check_open()
+            self._admins.add(admin := Admin(**self._settings))
+        try:
+            with admin:
+                yield admin
+        finally:
+            with self._lock:
+                self._admins.discard(admin)
+
+    @contextmanager
+    def admin(self) -> Iterator[Admin]:
+        """Yield a `new_admin` that is connected to a broker that answers."""
+        with self.new_admin() as admin:
+            brokers_of(admin, TIMEOUT)
+            yield admin
 
     def kept(self, make: Callable[[Source], T]) -> T:
         """Return the one result of ``make``, which must not wait. It is closed with the console."""
         with self._lock:
-            if self._kept is None:
-                raise PabalError("the console is closed")
+            self._check_open()
             if make not in self._kept:
                 self._kept[make] = make(self)
             return cast("T", self._kept[make])
@@ -70,8 +94,13 @@ class Source:
     def close(self) -> None:
         """Close all clients, which ends the calls that wait for the cluster."""
         with self._lock:
-            kept, self._kept = self._kept or {}, None
+            things = [] if self._is_closed else [*self._admins, *self._kept.values()]
+            self._is_closed = True
         with ExitStack() as stack:
-            for thing in (self.admin, *kept.values()):
+            for thing in things:
                 if hasattr(thing, "close"):
                     stack.callback(cast("_Closable", thing).close)
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise PabalError("the console is closed")

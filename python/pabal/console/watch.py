@@ -10,12 +10,15 @@ import math
 import threading
 import time
 from collections.abc import Callable, Generator, Hashable
-from contextlib import closing
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
 from pabal import errors, real_time
+from pabal.admin import Admin
 from pabal.console.source import TIMEOUT, Source
+from pabal.health.layout import brokers_of
 
 __all__ = ["EXPECTED", "Reading", "Seen", "Subject", "Watch", "progressive", "subject"]
 
@@ -88,12 +91,22 @@ class Seen(Generic[T]):
         return self.read_at is None and self.error is None
 
 
-@dataclass(frozen=True)
 class Reading:
-    """What the function of a subject works with."""
+    """What the function of a subject works with, for as long as the subject is watched."""
 
-    source: Source
-    _watch: Watch
+    def __init__(self, source: Source, watch: Watch, clients: ExitStack) -> None:
+        self.source = source
+        self._watch, self._clients = watch, clients
+
+    @cached_property
+    def admin(self) -> Admin:
+        """The subject's own client: one carries out a call at a time."""
+        return self._clients.enter_context(self.source.new_admin())
+
+    def answering_admin(self) -> Admin:
+        """Return `admin` once it is connected to a broker that answers, not to a paused one."""
+        brokers_of(self.admin, TIMEOUT)
+        return self.admin
 
     def need(self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:
         """Return the last value of another subject, or wait for its first; or raise its error."""
@@ -126,7 +139,7 @@ class Watch:
     """The subjects that are being watched, with their last readings."""
 
     def __init__(self, source: Source) -> None:
-        self._reading = Reading(source, self)
+        self._source = source
         self._lock = threading.Lock()  # Guards _entries and _is_closed.
         self._entries: dict[Hashable, _Entry] = {}
         self._is_closed = False
@@ -170,7 +183,7 @@ class Watch:
             self._is_closed = True
             entries = list(self._entries.values())
         self.hurry()
-        self._reading.source.close()
+        self._source.close()
         for entry in entries:
             entry.thread.join()
 
@@ -179,21 +192,26 @@ class Watch:
         return not self._is_closed and unwatched < _UNWATCHED_SECONDS
 
     def _follow(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
+        clients = ExitStack()
+        reading = Reading(self._source, self, clients)
         try:
             while self._is_wanted(entry):
                 entry.wake.clear()
                 began = time.thread_time()
-                self._read(what, args, entry)
+                self._read(what, what.read(reading, *args), entry)
                 self._rest(what.every, time.thread_time() - began, entry)
         finally:
+            clients.close()
             with self._lock:
                 del self._entries[what, args]
             entry.publish(entry.seen, math.inf)  # No further reading is worth waiting for.
 
-    def _read(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
+    def _read(
+        self, what: Subject[..., Any], values: Generator[Any, None, None], entry: _Entry
+    ) -> None:
         began_at = real_time.monotonic()
         try:
-            with closing(what.read(self._reading, *args)) as values:
+            with closing(values):
                 for value in values:
                     entry.publish(Seen(value, real_time.monotonic()), began_at)
                     if not self._is_wanted(entry):

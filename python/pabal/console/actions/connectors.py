@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pabal.console.actions.action import action
+from pabal.console.readings.worker_groups import connectors_of
 from pabal.console.source import Source
-from pabal.console.worker_groups import connectors_of
 
 __all__ = ["pause_connector", "restart_connector", "restart_task", "resume_connector"]
 

@@ -11,7 +11,7 @@ from pabal.console.clicks import Clicks
 from pabal.console.source import Source
 
 if TYPE_CHECKING:
-    from pabal.console.local_cluster import LocalCluster
+    from pabal.console.breakable import Breakable
 
 __all__ = [
     "add_broker",
@@ -29,7 +29,7 @@ __all__ = [
 
 
 @contextmanager
-def _clicked(source: Source, what: Action, **arguments: object) -> Iterator[LocalCluster]:
+def _clicked(source: Source, what: Action, **arguments: object) -> Iterator[Breakable]:
     assert source.cluster is not None
     with source.kept(Clicks).recording(what.python(arguments)):
         yield source.cluster

@@ -30,19 +30,19 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
         }
     except (TypeError, ValueError, RecursionError):
         raise ValueError("nothing was reset: the preview is damaged; preview again") from None
-    admin = source.admin
-    if members := admin.describe_group(group, timeout=TIMEOUT).members:
-        count = counted(len(members), "member")
-        raise ValueError(f"nothing was reset: group {group} has {count}; stop them first")
-    committed = admin.list_group_offsets(group, timeout=TIMEOUT)
-    for place, (before, _) in moves.items():
-        if committed.get(place) != before:
-            raise ValueError(
-                f"nothing was reset: group {group} has moved in {place.topic}-{place.partition} "
-                "since the preview; preview again"
-            )
-    offsets = {(topic, index): after for (topic, index), (_, after) in moves.items()}
-    admin.alter_group_offsets(group, offsets, timeout=TIMEOUT)
+    with source.admin() as admin:
+        if members := admin.describe_group(group, timeout=TIMEOUT).members:
+            count = counted(len(members), "member")
+            raise ValueError(f"nothing was reset: group {group} has {count}; stop them first")
+        committed = admin.list_group_offsets(group, timeout=TIMEOUT)
+        for place, (before, _) in moves.items():
+            if committed.get(place) != before:
+                raise ValueError(
+                    f"nothing was reset: group {group} has moved in "
+                    f"{place.topic}-{place.partition} since the preview; preview again"
+                )
+        offsets = {(topic, index): after for (topic, index), (_, after) in moves.items()}
+        admin.alter_group_offsets(group, offsets, timeout=TIMEOUT)
     return Outcome(
         f"Reset group {group} in {counted(len(offsets), 'partition', commas=True)}.",
         reset_group.python({"group": group, "offsets": offsets}),
@@ -54,5 +54,6 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
 def delete_group(source: Source, group: str, confirm: str) -> Outcome:
     """Delete a group with its offsets."""
     check_confirmed(group, confirm)
-    source.admin.delete_group(group, timeout=TIMEOUT)
+    with source.admin() as admin:
+        admin.delete_group(group, timeout=TIMEOUT)
     return Outcome(f"Deleted group {group}.", go=address("groups"))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from pabal.console.actions.action import Outcome, action
-from pabal.console.record_fields import Header, bytes_of, headers_of
-from pabal.console.searches import Searches, records_at
+from pabal.console.markup.record_fields import Header, bytes_of, headers_of
+from pabal.console.readings.searches import Searches, records_at
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.visit import address
 from pabal.plurals import counted
@@ -101,7 +101,8 @@ def _send(
     value: bytes | None,
     headers: list[Header],
 ) -> Outcome:
-    count = len(source.admin.describe_topic(topic, timeout=TIMEOUT).partitions)  # Creates none.
+    with source.admin() as admin:
+        count = len(admin.describe_topic(topic, timeout=TIMEOUT).partitions)  # Creates none.
     if partition is not None and not 0 <= partition < count:
         raise ValueError(f"{topic} has no partition {partition}; it has {count}")
     patience_ms = int(TIMEOUT * 1000)

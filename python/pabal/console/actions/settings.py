@@ -38,5 +38,6 @@ def _alter(source: Source, kind: str, owner: str, name: str, value: str | None) 
     if kind not in ("topic", "broker"):
         raise ValueError(f"kind must be 'topic' or 'broker', not {kind!r}")
     resource: Literal["topic", "broker"] = "topic" if kind == "topic" else "broker"
-    source.admin.alter_configs(resource, owner, {name: value}, timeout=TIMEOUT)
+    with source.admin() as admin:
+        admin.alter_configs(resource, owner, {name: value}, timeout=TIMEOUT)
     return f"{name} of {kind} {owner}" if owner else f"{name} of all brokers"

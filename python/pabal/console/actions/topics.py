@@ -22,9 +22,10 @@ def create_topic(
 ) -> Outcome:
     """Create a topic. ``settings`` are the lines of a properties file."""
     config = _core.parse_properties(settings.encode())
-    source.admin.create_topic(
-        topic_name(name), partitions, replication, config=config, timeout=TIMEOUT
-    )
+    with source.admin() as admin:
+        admin.create_topic(
+            topic_name(name), partitions, replication, config=config, timeout=TIMEOUT
+        )
     given = {"name": name, "partitions": partitions, "replication": replication, "settings": config}
     return Outcome(f"Created topic {name}.", create_topic.python(given), address("topics", name))
 
@@ -32,7 +33,8 @@ def create_topic(
 @action("admin.create_partitions({topic}, {total})")
 def add_partitions(source: Source, topic: str, total: int) -> str:
     """Give a topic more partitions."""
-    source.admin.create_partitions(topic, whole(total, "total", 1), timeout=TIMEOUT)
+    with source.admin() as admin:
+        admin.create_partitions(topic, whole(total, "total", 1), timeout=TIMEOUT)
     return f"Topic {topic} now has {counted(total, 'partition', commas=True)}."
 
 
@@ -40,5 +42,6 @@ def add_partitions(source: Source, topic: str, total: int) -> str:
 def delete_topic(source: Source, topic: str, confirm: str) -> Outcome:
     """Delete a topic with its records."""
     check_confirmed(topic, confirm)
-    source.admin.delete_topic(topic, timeout=TIMEOUT)
+    with source.admin() as admin:
+        admin.delete_topic(topic, timeout=TIMEOUT)
     return Outcome(f"Deleted topic {topic}.", go=address("topics"))

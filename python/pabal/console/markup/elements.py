@@ -5,11 +5,12 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterable
 from typing import TypeAlias
-from xml.etree.ElementTree import Element, tostring
+from xml.etree.ElementTree import Element as Element
+from xml.etree.ElementTree import tostring
 
 from pabal.display import printable
 
-__all__ = ["Child", "Element", "html_of", "tag"]
+__all__ = ["html_of", "tag"]
 
 Child: TypeAlias = "Element | str | int | Iterable[Child] | None"
 

@@ -11,7 +11,6 @@ from pabal.display import duration_text
 
 __all__ = [
     "NOTHING",
-    "Tone",
     "badge",
     "count_text",
     "duration_text",

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable
 from datetime import datetime
 
-from pabal.console import subjects
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import (
@@ -25,7 +24,8 @@ from pabal.console.markup.tables import Column, table
 from pabal.console.pages.faults import broker_buttons, outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.settings import dotted, settings_table
-from pabal.console.pages.topic_parts import answering_admin, footnote, missing, reasons
+from pabal.console.pages.topic_parts import footnote, missing, reasons
+from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT
 from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
@@ -40,7 +40,7 @@ _FULL = 0.9
 
 @subject(every=10.0)
 def _features(reading: Reading) -> FeatureDescription:
-    return answering_admin(reading).describe_features(timeout=TIMEOUT)
+    return reading.answering_admin().describe_features(timeout=TIMEOUT)
 
 
 def brokers(visit: Visit) -> Page:

@@ -6,7 +6,6 @@ import json
 from functools import partial
 from typing import TYPE_CHECKING
 
-from pabal.console import subjects
 from pabal.console.actions import connectors as actions
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import button, folded
@@ -22,8 +21,9 @@ from pabal.console.markup.parts import (
 )
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
+from pabal.console.readings import subjects
+from pabal.console.readings.worker_groups import STANDALONE, WorkerGroup, find_groups, worker_group
 from pabal.console.visit import Visit, address
-from pabal.console.worker_groups import STANDALONE, WorkerGroup, find_groups, worker_group
 
 if TYPE_CHECKING:
     from pabal.connect import ConnectorStatus, TaskStatus

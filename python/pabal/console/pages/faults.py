@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from pabal.console import subjects
 from pabal.console.actions import faults
 from pabal.console.clicks import Clicks
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import button, choice, copy_button, field, folded, form
 from pabal.console.markup.parts import empty
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit
 
 __all__ = ["active_faults", "broker_buttons", "fault_panels", "outages"]

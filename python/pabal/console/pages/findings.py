@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from pabal.console import subjects
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import Tone, badge, link, muted
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
 from pabal.console.watch import Seen
 from pabal.health.finding import Finding, unchecked

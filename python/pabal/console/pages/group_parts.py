@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
 from typing import TypeVar
 
-from pabal.console import subjects
 from pabal.console.markup.charts import lines, sparkline
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import NOTHING, Tone, badge, duration_text, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
 from pabal.health.finding import Finding
 from pabal.health.history import LagPoint

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from pabal.console import subjects
 from pabal.console.actions.groups import plan_text, reset_group
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form, query_form
@@ -13,6 +12,7 @@ from pabal.console.markup.parts import NOTHING, empty, figures, link, muted, not
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages import group_parts as parts
 from pabal.console.pages.frame import Page
+from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT
 from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
@@ -39,7 +39,7 @@ class _Move(NamedTuple):
 @subject(every=None)
 def _preview(reading: Reading, group: str, topic: str, to: str, _turn: str) -> tuple[_Move, ...]:
     """It is read once, so that it cannot change between the viewer's look and click."""
-    admin, place = reading.source.admin, parse_place(to.strip())
+    admin, place = reading.answering_admin(), parse_place(to.strip())
     before = admin.list_group_offsets(group, timeout=TIMEOUT)
     topics = [topic] if topic else []
     after = admin.reset_group_offsets(group, *topics, to=place, dry_run=True, timeout=TIMEOUT)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from pabal.console import subjects
 from pabal.console.actions.groups import delete_group
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
@@ -16,6 +15,7 @@ from pabal.console.pages import group_parts as parts
 from pabal.console.pages.findings import finding_list
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_reset import reset_form, reset_page
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
 from pabal.descriptions import GroupMember
 from pabal.health.finding import named

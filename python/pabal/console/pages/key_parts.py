@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from pabal.console import subjects
-from pabal.console.key_census import Census, Key, census_of
-from pabal.console.key_sample import take_sample
 from pabal.console.markup.charts import bars
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import link, muted
-from pabal.console.record_views import view_of_bytes
+from pabal.console.markup.record_views import view_of_bytes
+from pabal.console.readings import subjects
+from pabal.console.readings.key_census import Census, Key, census_of
+from pabal.console.readings.key_sample import take_sample
 from pabal.console.visit import address
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text

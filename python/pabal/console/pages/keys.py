@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pabal.console.key_census import Census, Key
-from pabal.console.key_sample import MOST_BYTES
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, query_form
@@ -30,6 +28,8 @@ from pabal.console.pages.key_parts import (
 )
 from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_parts import footnote, numbers_text, of_topic, reasons
+from pabal.console.readings.key_census import Census, Key
+from pabal.console.readings.key_sample import MOST_BYTES
 from pabal.console.visit import Visit
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text

@@ -42,7 +42,7 @@ _MOST_REMARKS = 20
 
 @subject(every=2.0)
 def _statuses(reading: Reading) -> dict[str, LinkStatus]:
-    found = reading.source.admin.links(timeout=TIMEOUT)
+    found = reading.answering_admin().links(timeout=TIMEOUT)
     return {name: one.status(timeout=TIMEOUT) for name, one in found.items()}
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from pabal.console import subjects
-from pabal.console.changes import Changes
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, empty, figures, time_text
 from pabal.console.pages.faults import active_faults, broker_buttons, fault_panels, outages
 from pabal.console.pages.findings import findings_panel
 from pabal.console.pages.frame import Page
 from pabal.console.pages.picture import picture
+from pabal.console.readings import subjects
+from pabal.console.readings.changes import Changes
 from pabal.console.visit import Visit
 from pabal.descriptions import BrokerNode
 from pabal.health.layout import Layout

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import groupby
@@ -18,6 +19,8 @@ __all__ = ["picture"]
 _MOST_REPLICAS = 600  # Above this, a tile stands for all replicas of a topic on a broker.
 _MOST_IN_A_ROW = 40  # The same, for one topic's replicas on a broker.
 _MOST_ROWS = 24
+# Topics that are named like those of a registry, of workers or of Streams come last.
+_PLUMBING = re.compile("_.*|connect-.*(configs|offsets|status)|.*-(changelog|repartition|program)")
 
 # Each has a shape of its own, besides its colour.
 _ROLES = {
@@ -38,9 +41,9 @@ def picture(layout: Layout, outages: Mapping[int, str], controls: Callable[[int]
     states = {one.id: "down" for one in brokers if one.is_fenced} | dict(outages)
     down = set(states)
     roles = {name: _roles(layout, topic, down) for name, topic in layout.topics.items()}
-    own = [name for name, topic in layout.topics.items() if not topic.internal]
+    own = {name for name, topic in layout.topics.items() if not topic.internal}
     is_dense = sum(len(held) for name in own for held in roles[name].values()) > _MOST_REPLICAS
-    names = [*own, *(name for name, topic in layout.topics.items() if topic.internal)]
+    names = sorted(layout.topics, key=lambda one: (one not in own, bool(_PLUMBING.fullmatch(one))))
     if len(names) > _MOST_ROWS:
         names.sort(key=lambda name: not _is_failing(roles[name]))
     rows = [

@@ -10,10 +10,17 @@ from pabal.console.actions.records import download_record, resend_record
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.forms import button, copy_button, folded
 from pabal.console.markup.parts import NOTHING, empty, link, muted, notice, time_text
+from pabal.console.markup.record_views import (
+    FORMATS,
+    MOST_SHOWN,
+    View,
+    marked,
+    view_of,
+    view_of_bytes,
+)
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record_form import record_form
-from pabal.console.record_views import FORMATS, MOST_SHOWN, View, marked, view_of, view_of_bytes
-from pabal.console.searches import decoder_of, records_at
+from pabal.console.readings.searches import decoder_of, records_at
 from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text

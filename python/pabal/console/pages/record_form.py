@@ -6,8 +6,8 @@ from pabal.console.actions.records import send_record
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form
 from pabal.console.markup.parts import empty
-from pabal.console.record_fields import SPELLINGS, field_of, headers_of, lines_of
-from pabal.console.record_views import MOST_SHOWN
+from pabal.console.markup.record_fields import SPELLINGS, field_of, headers_of, lines_of
+from pabal.console.markup.record_views import MOST_SHOWN
 from pabal.console.visit import Visit
 from pabal.records import Record
 from pabal.search.merging import size_of

@@ -39,14 +39,14 @@ class _Rule(NamedTuple):
 
 @subject(every=5.0)
 def _users(reading: Reading) -> dict[str, dict[str, int]]:
-    return reading.source.admin.describe_users(timeout=TIMEOUT)
+    return reading.answering_admin().describe_users(timeout=TIMEOUT)
 
 
 @subject(every=5.0)
 def _rules(reading: Reading) -> tuple[_Rule, ...] | None:
     """None without an authorizer."""
     try:
-        acls = reading.source.admin.describe_acls(timeout=TIMEOUT)
+        acls = reading.answering_admin().describe_acls(timeout=TIMEOUT)
     except errors.SecurityDisabledError:
         return None
     alike: dict[tuple[str, ...], list[Acl]] = {}
@@ -63,7 +63,7 @@ def _rule(acls: list[Acl]) -> _Rule:
 
 @subject(every=5.0)
 def _quotas(reading: Reading) -> tuple[Quota, ...]:
-    return tuple(reading.source.admin.describe_quotas(timeout=TIMEOUT))
+    return tuple(reading.answering_admin().describe_quotas(timeout=TIMEOUT))
 
 
 def security(visit: Visit) -> Page:
@@ -92,8 +92,8 @@ def _rule_table(visit: Visit) -> Child:
             lambda rule: rule.permission,
             lambda rule: badge("good" if rule.permission == "allow" else "bad", rule.permission),
         ),
-        Column("Operations", lambda rule: rule.operations),
         Column("Resource", lambda rule: rule.resource),
+        Column("Operations", lambda rule: rule.operations),
         Column(
             "From",
             lambda rule: rule.host,

@@ -11,7 +11,7 @@ from pabal.console.markup.forms import button, field, form
 from pabal.console.markup.parts import NOTHING, badge, duration_text, empty, link, muted, notice
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
-from pabal.console.pages.topic_parts import answering_admin, footnote, of_topic
+from pabal.console.pages.topic_parts import footnote, of_topic
 from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import ConfigEntry
@@ -41,7 +41,7 @@ _SIZE = re.compile(r"\.bytes$|\.buffer\.size$|\.bytes\.per\.second$|\.throttled\
 @subject(every=5.0)
 def configs(reading: Reading, kind: Kind, owner: str) -> dict[str, ConfigEntry]:
     """All settings of a topic or broker."""
-    return answering_admin(reading).describe_configs(kind, owner, timeout=_PATIENCE)
+    return reading.answering_admin().describe_configs(kind, owner, timeout=_PATIENCE)
 
 
 def is_compacted(visit: Visit, topic: str) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from pabal.console import programs, subjects
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import (
     Tone,
@@ -21,6 +20,7 @@ from pabal.console.markup.parts import (
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_parts import age_cell, incomplete, lag_cell, lag_columns, legend
+from pabal.console.readings import programs, subjects
 from pabal.console.visit import Visit, address
 
 if TYPE_CHECKING:

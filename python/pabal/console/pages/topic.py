@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pabal.console import subjects
 from pabal.console.actions.topics import add_partitions, delete_topic
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
@@ -25,6 +24,7 @@ from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_figures import Figures, Measures, rate_text, slow_down
 from pabal.console.pages.topic_parts import STATES, numbers_text, of_topic, state_of
 from pabal.console.pages.topics import summary_of
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.display import size_text

@@ -5,22 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from pabal.admin import Admin
-from pabal.console import subjects
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import NOTHING, Tone, empty, link, muted, notice
 from pabal.console.pages.frame import Page, topic_page
-from pabal.console.source import TIMEOUT, Source
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
-from pabal.console.watch import Reading, Seen
+from pabal.console.watch import Seen
 from pabal.descriptions import PartitionState, TopicDescription, TopicPartition
 from pabal.health.finding import named
-from pabal.health.layout import Layout, brokers_of
+from pabal.health.layout import Layout
 
 __all__ = [
     "STATES",
     "Total",
-    "answering_admin",
     "footnote",
     "missing",
     "numbers_text",
@@ -41,18 +38,6 @@ STATES: dict[str, Tone] = {
 
 _MOST_NUMBERS = 6
 _MOST_REASONS = 3
-
-
-def _own_admin(source: Source) -> Admin:
-    """A client carries out one call at a time, and actions must not wait for a reading."""
-    return Admin(**source.connection)
-
-
-def answering_admin(reading: Reading) -> Admin:
-    """Return a client for the subjects of these pages, connected to a broker that answers."""
-    admin = reading.source.kept(_own_admin)
-    brokers_of(admin, TIMEOUT)
-    return admin
 
 
 def of_topic(visit: Visit, topic: str, panels: Callable[[TopicDescription], Child]) -> Page:

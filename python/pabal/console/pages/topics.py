@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Collection
 from typing import NamedTuple
 
-from pabal.console import subjects
 from pabal.console.actions.topics import create_topic
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import field, folded, form
@@ -16,6 +15,7 @@ from pabal.console.pages.faults import outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_figures import Measures, rate_text, slow_down
 from pabal.console.pages.topic_parts import STATES, Total, footnote, state_of, total_of
+from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text

@@ -15,9 +15,7 @@ from pabal.streams.settings import checked_settings
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    from pabal.cluster import Cluster
-
-    Servers = str | Sequence[str] | Cluster
+    Servers = str | Sequence[str] | LocalCluster
 
 
 class Clients(clients.Clients):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 
-__all__ = ["LocalCluster"]
+__all__ = ["Breakable"]
 
 
 class _Broker(Protocol):
@@ -29,7 +29,7 @@ class _Clock(Protocol):
     def advance(self, *, minutes: float) -> None: ...
 
 
-class LocalCluster(Protocol):
+class Breakable(Protocol):
     """A cluster whose brokers this process has started."""
 
     @property

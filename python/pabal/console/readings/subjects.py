@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import threading
 from collections import deque
 
-from pabal.admin import Admin
-from pabal.console.changes import Changes
+from pabal.console.readings.changes import Changes
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import TopicPartition
-from pabal.errors import PabalError
 from pabal.health.disks import Disks, read_disks
 from pabal.health.groups import read_groups
 from pabal.health.lag import Groups
@@ -25,39 +22,18 @@ _WAIT_SECONDS = 3.0  # For a silent broker, where the figures of the others shou
 _RATE_SECONDS = 10.0
 
 
-class _Readers:
-    """A client for each subject, because one carries out a call at a time; and earlier readings."""
+class _Earlier:
+    """The readings that later ones build on."""
 
-    def __init__(self, source: Source) -> None:
-        self._connection = source.connection
-        self._lock = threading.Lock()  # Guards _admins, which is None after `close`.
-        self._admins: dict[str, Admin] | None = {}
+    def __init__(self, _: Source) -> None:
         self.groups: Groups | None = None
         self.offsets: deque[Offsets] = deque()
-
-    def admin(self, name: str) -> Admin:
-        with self._lock:
-            if self._admins is None:
-                raise PabalError("the console is closed")
-            if name not in self._admins:
-                self._admins[name] = Admin(**self._connection)
-            return self._admins[name]
-
-    def close(self) -> None:
-        with self._lock:
-            admins, self._admins = self._admins or {}, None
-        for admin in admins.values():
-            admin.close()
-
-
-def _admin(reading: Reading, name: str) -> Admin:
-    return reading.source.kept(_Readers).admin(name)
 
 
 @subject(every=1.0)
 def layout(reading: Reading) -> Layout:
     """The brokers, and where the replicas are."""
-    now = read_layout(_admin(reading, "layout"), TIMEOUT)
+    now = read_layout(reading.admin, TIMEOUT)
     reading.source.kept(Changes).compare(now)
     return now
 
@@ -65,13 +41,13 @@ def layout(reading: Reading) -> Layout:
 @subject(every=2.0)
 def offsets(reading: Reading) -> Offsets:
     """Where the log of each partition starts and ends."""
-    return read_offsets(_admin(reading, "offsets"), reading.need(layout), _WAIT_SECONDS)
+    return read_offsets(reading.admin, reading.need(layout), _WAIT_SECONDS)
 
 
 @subject(every=1.0)
 def rates(reading: Reading) -> dict[TopicPartition, float]:
     """Offsets per second in the last ten seconds. A partition needs two readings to have a rate."""
-    earlier, now = reading.source.kept(_Readers).offsets, reading.need(offsets)
+    earlier, now = reading.source.kept(_Earlier).offsets, reading.need(offsets)
     if not earlier or earlier[-1] is not now:
         earlier.append(now)
     while len(earlier) > 2 and now.time - earlier[0].time > _RATE_SECONDS:
@@ -89,25 +65,24 @@ def rates(reading: Reading) -> dict[TopicPartition, float]:
 @subject(every=2.0)
 def groups(reading: Reading) -> Groups:
     """All groups with their members, their lag and its history."""
-    readers = reading.source.kept(_Readers)
-    admin = readers.admin("groups")
-    readers.groups = read_groups(admin, reading.need(layout), _WAIT_SECONDS, readers.groups)
-    return readers.groups
+    earlier = reading.source.kept(_Earlier)
+    earlier.groups = read_groups(reading.admin, reading.need(layout), _WAIT_SECONDS, earlier.groups)
+    return earlier.groups
 
 
 @subject(every=5.0)
 def transactions(reading: Reading) -> Transactions:
     """The open transactions."""
-    return read_transactions(_admin(reading, "transactions"), reading.need(layout), _WAIT_SECONDS)
+    return read_transactions(reading.admin, reading.need(layout), _WAIT_SECONDS)
 
 
 @subject(every=10.0)
 def disks(reading: Reading) -> Disks:
     """The log directories, and the sizes of the replicas."""
-    return read_disks(_admin(reading, "disks"), reading.need(layout), TIMEOUT / 2)
+    return read_disks(reading.admin, reading.need(layout), TIMEOUT / 2)
 
 
 @subject(every=10.0)
 def settings(reading: Reading) -> Settings:
     """Retention, throttles, and the problems of links."""
-    return read_settings(_admin(reading, "settings"), reading.need(layout), TIMEOUT / 2)
+    return read_settings(reading.admin, reading.need(layout), TIMEOUT / 2)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from pabal import real_time
 from pabal.console.markup.elements import Element
-from pabal.console.record_views import FORMATS, view_of
+from pabal.console.markup.record_views import FORMATS, view_of
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, progressive
 from pabal.errors import PabalError

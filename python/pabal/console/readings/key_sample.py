@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
-from pabal.admin import Admin
 from pabal.console.source import Source
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.errors import PabalError
@@ -63,7 +62,7 @@ def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
         if one.index not in report.problems
     }
     since = min(one.timestamp for one in records)
-    with Admin(**source.connection) as admin:
+    with source.new_admin() as admin:
         brokers = brokers_of(admin, _PATIENCE)
         offsets = offsets_at(brokers, leaders)
         firsts, _ = brokers.offsets(leaders, max(since, 0))

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from pabal.console import subjects
+from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, subject
 from pabal.errors import KafkaError, PabalError

@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pabal.console.key_sample import Sample, Sighting
+from pabal.console.readings.key_sample import Sample, Sighting
 from pabal.partitioners import partitions_for
 from pabal.settings import PartitionerName
 
