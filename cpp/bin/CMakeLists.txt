@@ -2,7 +2,7 @@ find_package(CLI11 REQUIRED)
 add_executable(pabal-server pabal_server.cc outside_settings.cc)
 target_compile_definitions(pabal-server PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
 if(PABAL_SHARED)
-    target_compile_options(pabal-server PRIVATE $<$<CONFIG:Release>:-O1>)  # It only parses options.
+    target_compile_options(pabal-server PRIVATE $<$<CONFIG:Release>:-Os>)  # It only parses options.
 endif()
 target_link_libraries(pabal-server PRIVATE pabal CLI11::CLI11)
 set(programs pabal-server)
@@ -13,7 +13,13 @@ if(PABAL_SIMULATOR)
     target_compile_definitions(pabal-sim PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
     target_link_libraries(pabal-sim PRIVATE pabal_sim_node)
     if(PABAL_SHARED AND NOT APPLE)
-        target_link_options(pabal-sim PRIVATE -no-pie)  # The wheel then needs no relocations for it.
+        # For the wheel: no relocations, similar functions side by side, and equal ones only once.
+        target_link_options(pabal-sim PRIVATE -no-pie LINKER:--sort-section=name)
+        include(CheckLinkerFlag)
+        check_linker_flag(CXX "-fuse-ld=gold;LINKER:--icf=safe" PABAL_HAS_GOLD)
+        if(PABAL_HAS_GOLD)
+            target_link_options(pabal-sim PRIVATE -fuse-ld=gold LINKER:--icf=safe)
+        endif()
     endif()
 endif()
 
