@@ -59,6 +59,8 @@ FIRST = (
     "simulation",
     "clients",
     "queues",
+    "search",
+    "console",
     "formats",
     "cli",
     "streams",
