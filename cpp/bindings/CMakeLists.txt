@@ -25,9 +25,6 @@ function(pabal_extension target headers suffix component)
         target_link_libraries(${part} PRIVATE pabal pybind11::pybind11_headers)
     endforeach()
     target_link_libraries(${target} PRIVATE pabal pybind11::python_link_helper)
-    if(PABAL_SHARED AND NOT APPLE)  # Similar functions side by side compress better.
-        target_link_options(${target} PRIVATE LINKER:--sort-section=name)
-    endif()
     set_target_properties(${target} PROPERTIES
         OUTPUT_NAME _core PREFIX "" SUFFIX ${suffix} INSTALL_RPATH "${PABAL_ORIGIN}/lib")
     install(TARGETS ${target} DESTINATION pabal COMPONENT ${component})
