@@ -129,6 +129,7 @@ def test_each_error_is_in_the_response_of_each_version(cluster, kind):
                 error = pabal.errors.InvalidProducerEpochError
             if kind.name == "ShareAcknowledge" and not is_whole:
                 response = response["responses"]  # The rest of the request has no session.
+                error = pabal.errors.InvalidShareSessionEpochError
             assert len(errors_in(response)) == 1, (version, name, response)
             assert (logged.error, logged.fault) == (error, "failed"), version
 

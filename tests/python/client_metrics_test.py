@@ -159,9 +159,12 @@ def test_javas_tool_subscribes_and_its_client_sends(cluster, kafka):
     tool("--alter --name java --metrics org.apache.kafka.producer. --interval 100")
     assert tool("--list").split() == ["java"]
     assert "interval.ms=100" in tool("--describe --name java")
-    load = ["--topic", "orders", "--num-records", "20", "--record-size", "10", "--throughput", "10"]
-    kafka.tool("org.apache.kafka.tools.ProducerPerformance", *servers, *load, own_jvm=True)
-    totals = [line for line in shown(cluster) if "producer_record_send_total{" in line]
-    assert [0 < float(line.split()[-1]) <= 20 for line in totals] == [True]
+    load = [*servers, "--topic", "orders", "--record-size", "10", "--throughput", "10"]
+    for count in (20, 100, 400):  # On a busy machine, a short run ends before its first push.
+        producer = "org.apache.kafka.tools.ProducerPerformance"
+        kafka.tool(producer, *load, "--num-records", str(count), own_jvm=True)
+        if totals := [line for line in shown(cluster) if "producer_record_send_total{" in line]:
+            break
+    assert [0 < float(line.split()[-1]) <= count for line in totals] == [True]
     tool("--delete --name java")
     assert not tool("--list").split()

@@ -198,7 +198,8 @@ def test_a_poll_returns_no_job_that_has_timed_out(own_office, caplog):
     assert tried(take(queue)) == [("tea", 2)]
 
 
-def test_a_group_that_starts_at_the_end_gets_the_jobs_after_an_empty_run(office):
+def test_a_group_that_starts_at_the_end_gets_the_jobs_after_an_empty_run(own_office):
+    office = own_office  # Apache Kafka forgets such a start when the last worker leaves.
     office.send("earlier")
     with office.queue(auto_offset_reset="latest") as queue:
         assert drain(queue) == []

@@ -31,7 +31,11 @@ AT_LEAST_ONE_HERE = {
     "controller.quorum.retry.backoff.ms",
 }
 # Kafka declares these together with its quotas instead of its settings.
-QUOTAS = {"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
+QUOTAS = {
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
+}
 # Kafka's authorizer reads these without declaring them.
 OF_THE_AUTHORIZER = {"super.users", "allow.everyone.if.no.acl.found"}
 # Kafka 4.5 has these (KIP-1395).
