@@ -6,9 +6,10 @@ import pytest
 
 import pabal
 from console.viewer import Viewer, text_of, with_class
+from pabal import real_time
 from pabal.console.markup.elements import tag
 from pabal.console.pages.picture import picture
-from pabal.console.readings.changes import differences
+from pabal.console.readings.changes import Changes, differences
 from pabal.descriptions import BrokerNode, PartitionState, Reassignment, TopicDescription
 from pabal.health.layout import Layout
 
@@ -62,7 +63,9 @@ def test_the_picture_follows_a_kill(viewer):
 def test_brokers_can_be_started_when_none_has_ever_answered(cluster):
     for broker in cluster.brokers:
         broker.kill()
-    assert text_of(Viewer(cluster.console()).site.render("#/").tree).count("down Start") == 3
+    text = text_of(Viewer(cluster.console()).site.render("#/").tree)
+    assert text.count("down Start all") == 3
+    assert "no topics" not in text and "Topics 0" not in text
 
 
 def test_the_last_picture_stays_with_its_age(cluster):
@@ -75,28 +78,78 @@ def test_the_last_picture_stays_with_its_age(cluster):
         assert len(tiles(page)[0]) == 2
 
 
+def copied_test(viewer, until):
+    """Runs the test of the clicks, once the page has this text, and returns it."""
+    for _ in real_time.attempts(real_time.monotonic() + 30, 0.01, 0.05):
+        if until in text_of(page := viewer.site.render("#/").tree):
+            break
+    assert until in text_of(page)
+    (test,) = with_class(page, "test")
+    program = {}
+    exec(test.text, program)
+    program["test_faults"]()
+    return test.text
+
+
 @pytest.mark.parametrize(
-    "clicks",
+    ("clicks", "ending"),
     [
-        [(1, "Kill"), (1, "Start"), (2, "Stop")],
-        [(0, "Cut"), (None, "Heal"), (2, "Pause"), (2, "Resume")],
-        [(0, "Kill"), (1, "Kill")],
+        ([(1, "Kill"), (1, "Start"), (2, "Stop")], "{0, 1})) assert"),
+        ([(0, "Cut"), (None, "Heal"), (2, "Pause"), (2, "Resume")], "{0, 1, 2})) assert"),
+        ([(0, "Kill"), (1, "Kill")], "had not recovered"),
+        ([(0, "Kill"), (1, "Kill"), (2, "Kill"), (1, "Start all")], "{0, 1, 2})) assert"),
     ],
-    ids=["restart", "network", "no majority"],
+    ids=["restart", "network", "no majority", "all down"],
 )
-def test_the_copied_test_passes(cluster, viewer, clicks):
+def test_the_copied_test_passes(cluster, viewer, clicks, ending):
     for broker, label in clicks:
-        page = viewer.site.render("#/").tree
+        page = viewer.site.render("#/", 0.5).tree
         controls = page.find(f".//div[@aria-label='Broker {broker}']")
         viewer.press(page if broker is None else controls, label)
         if label in ("Start", "Heal", "Resume"):
             cluster.wait_until_in_sync()
-    (test,) = with_class(viewer.site.render("#/").tree, "test")
-    assert "admin.create_topic('orders', replicas=[[0, 1], [1, 2], [2, 0]])" in test.text
-    assert "assert " in test.text
-    program = {}
-    exec(test.text, program)
-    program["test_faults"]()
+    test = copied_test(viewer, ending)
+    assert "admin.create_topic('orders', replicas=[[0, 1], [1, 2], [2, 0]])" in test
+
+
+def test_a_fault_from_python_ends_the_test_and_opens_the_next(cluster, viewer):
+    press(viewer, 1, "Kill")
+    cluster.broker(1).start()
+    cluster.add_broker()
+    cluster.broker(2).kill()
+    assert "broker(2)" not in copied_test(viewer, "The next click begins a new test")
+    press(viewer, 2, "Start")
+    assert "broker(1)" not in copied_test(viewer, "{0, 1, 2, 3})) assert")
+
+
+@pytest.mark.parametrize("topics", [[], [("single", [[0], [1]])]], ids=["none", "one replica"])
+def test_the_copied_test_always_writes(cluster, viewer, topics):
+    with cluster.admin() as admin:
+        admin.delete_topic("orders")
+        for name, replicas in topics:
+            admin.create_topic(name, replicas=replicas)
+    viewer.page("#/", until=lambda tree: "orders-0: leader" not in tiles(tree).get(0, []))
+    press(viewer, 1, "Kill")
+    assert "create_topic(" in copied_test(viewer, "producer.send")
+
+
+def test_a_broker_that_could_not_join_is_refused_at_once(cluster, viewer):
+    with cluster.partition([0], [1, 2]):
+        assert "Broker 0 cut off Kill Stop Pause Broker 1" in text_of(viewer.page("#/"))
+    cluster.broker(0).kill()
+    cluster.partition([0], [1, 2])
+    assert "press Heal" in viewer.site.act("start", {"broker": "0"})["html"]
+    cluster.broker(1).pause()
+    assert "majority" in viewer.site.act("add_broker", {})["html"]
+    assert len(cluster.brokers) == 3
+
+
+def test_the_console_outlasts_the_broker_whose_address_it_was_given(cluster):
+    with pabal.Console(cluster.broker(0).address) as console:
+        viewer = Viewer(console)
+        viewer.page("#/")
+        cluster.broker(0).stop()
+        viewer.page("#/security", until="no authorizer")
 
 
 def test_a_click_that_fails_is_not_part_of_the_test(viewer):
@@ -129,3 +182,16 @@ def test_a_topic_that_was_created_again_is_noticed():
     before = layout_of({"t": (state(),)})
     after = replace(before, topics={"t": replace(before.topics["t"], id="other")})
     assert [text for _, text in differences(before, after)] == ["Deleted t", "Created t"]
+
+
+def test_a_removed_broker_is_not_called_down():
+    before = layout_of({})
+    after = replace(before, brokers=before.brokers[:1])
+    assert list(differences(before, after)) == [("info", "Broker 1 has left")]
+
+
+def test_a_controller_that_was_silent_for_a_moment_is_not_a_new_one():
+    changes, layout = Changes(), layout_of({})
+    for controller in (None, 0, None, 0, None, 1):
+        changes.compare(replace(layout, controller=controller))
+    assert [one.text for one in changes.latest] == ["Broker 1 is the active controller"]

@@ -6,6 +6,7 @@ import logging
 import subprocess
 import sys
 import threading
+import traceback
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -17,6 +18,7 @@ from console.viewer import Viewer, text_of
 from pabal.console import watch
 from pabal.console.actions import ACTIONS
 from pabal.console.pages import ROUTES
+from pabal.console.visit import Visit
 
 PAGE = {"address": "#/", "version": ""}
 
@@ -114,11 +116,12 @@ def test_a_wrong_action_is_explained(viewer, name, fields, error):
     assert (answer["ok"], error in answer["html"]) == (False, True)
 
 
-def test_looking_at_every_page_changes_nothing(cluster, viewer):
+def test_looking_at_every_page_changes_nothing(cluster, viewer, caplog):
     for path in ROUTES:
         viewer.page("#/" + "/".join("0" if "{" in part else part for part in path.split("/")))
     with cluster.admin() as admin:
         assert (admin.list_topics(internal=True), admin.list_groups()) == ([], [])
+    assert "has a bug" not in caplog.text
 
 
 def test_a_console_without_a_viewer_asks_nothing(cluster, viewer, monkeypatch):
@@ -134,6 +137,45 @@ def test_the_console_of_a_cluster_does_not_use_up_its_faults(cluster):
     fault = cluster.fail("Metadata", error="LeaderNotAvailable")
     Viewer(cluster.console()).page("#/")
     assert fault.fired == 0
+
+
+@pytest.mark.parametrize(
+    ("broken", "kept"),
+    [("pages.overview._changes", "Brokers up"), ("pages.overview.fault_panels", "Security")],
+    ids=["panel", "page"],
+)
+def test_a_bug_leaves_the_rest_and_is_logged_once(viewer, monkeypatch, caplog, broken, kept):
+    monkeypatch.setattr(f"pabal.console.{broken}", lambda visit: 1 / 0)
+    for _ in range(3):
+        assert "a bug in pabal" in text_of(viewer.page("#/", until=kept))
+    assert [one.exc_info[0] for one in caplog.records] == [ZeroDivisionError]
+
+
+def test_an_error_that_stays_on_a_page_does_not_keep_earlier_renderings(viewer):
+    @watch.subject(every=None)
+    def failing(reading):
+        raise ValueError("no")
+
+    visit = Visit("#/", viewer.site.source, viewer.site._watch, 30)
+    for _ in range(100):
+        visit.panel("", lambda: visit.get(failing))
+    assert len(traceback.extract_tb(visit.peek(failing).error.__traceback__)) < 10
+
+
+def test_a_subject_that_is_ending_is_read_anew(viewer, monkeypatch):
+    counts, is_ending, may_end = iter(range(9)), threading.Event(), threading.Event()
+
+    @watch.subject(every=60)
+    def count(reading):
+        reading._clients.callback(lambda: (is_ending.set(), may_end.wait(30)))
+        return next(counts)
+
+    monkeypatch.setattr(watch, "_UNWATCHED_SECONDS", 0.01)
+    assert viewer.site._watch.look(count, (), 0.5).value == 0
+    is_ending.wait()
+    again = viewer.site._watch.look(count, (), 5).value
+    may_end.set()
+    assert again == 1
 
 
 def test_closing_does_not_wait_for_a_paused_broker(cluster):
@@ -161,3 +203,26 @@ def test_the_files_of_the_page_are_small():
 def test_a_cluster_does_not_import_the_console():
     program = "import pabal, sys; pabal.Cluster().close(); print('pabal.console' in sys.modules)"
     assert subprocess.check_output([sys.executable, "-c", program], text=True) == "False\n"
+
+
+def test_closing_ends_the_wait_for_a_reading_that_will_not_come(viewer):
+    watched, began, released = viewer.site._watch, threading.Event(), threading.Event()
+
+    @watch.subject(every=60)
+    def slow(reading):
+        began.set()
+        released.wait()
+
+    class Release:
+        def close(self):
+            released.set()
+
+    viewer.site.source.kept(lambda source: Release())
+    watched.look(slow, (), 0)
+    began.wait()
+    watched.hurry()
+    waiting = threading.Thread(target=watched.look, args=(slow, (), 600), daemon=True)
+    waiting.start()
+    watched.close()
+    waiting.join(30)
+    assert not waiting.is_alive()

@@ -1,11 +1,13 @@
-"""What the console needs of a `pabal.Cluster` for its faults."""
+"""What the console needs of a `pabal.Cluster` for its faults, and what it can tell from one."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 
-__all__ = ["Breakable"]
+__all__ = ["CUT_OFF", "Breakable", "can_join", "outages_of"]
+
+CUT_OFF = "cut off"
 
 
 class _Broker(Protocol):
@@ -17,6 +19,8 @@ class _Broker(Protocol):
     def is_running(self) -> bool: ...
     @property
     def is_paused(self) -> bool: ...
+    @property
+    def _is_controller(self) -> bool: ...
     def start(self) -> None: ...
     def stop(self) -> None: ...
     def kill(self) -> None: ...
@@ -24,8 +28,14 @@ class _Broker(Protocol):
     def resume(self) -> None: ...
 
 
+class _Fault(Protocol):
+    @property
+    def id(self) -> int: ...
+    @property
+    def _cuts(self) -> Sequence[tuple[int, int]]: ...
+
+
 class _Clock(Protocol):
-    def timestamp(self) -> int: ...
     def advance(self, *, minutes: float) -> None: ...
 
 
@@ -42,7 +52,37 @@ class Breakable(Protocol):
     def clock(self) -> _Clock: ...
     def broker(self, broker_id: int) -> _Broker: ...
     def add_broker(self, *, rack: str | None) -> _Broker: ...
-    def faults(self) -> Sequence[object]: ...
+    def start(self) -> None: ...
+    def faults(self) -> Sequence[_Fault]: ...
     def partition(self, one: Collection[int], other: Collection[int]) -> object: ...
     def delay(self, duration: float) -> object: ...
     def heal(self) -> None: ...
+
+
+def outages_of(cluster: Breakable) -> dict[int, str]:
+    """Return the brokers that are down, paused or cut off, sooner than the cluster notices it."""
+    everyone = [one.id for one in cluster.brokers]
+    connected = _reaching_a_leader(cluster, everyone)
+    return {
+        one.id: "paused" if one.is_paused else CUT_OFF if one.is_running else "down"
+        for one in cluster.brokers
+        if one.is_paused or not one.is_running or one.id not in connected
+    }
+
+
+def can_join(cluster: Breakable, *brokers: int) -> bool:
+    """Return whether these brokers, once they run, reach a controller that has a majority."""
+    running = {one.id for one in cluster.brokers if one.is_running and not one.is_paused}
+    return _reaching_a_leader(cluster, running.union(brokers)) >= set(brokers)
+
+
+def _reaching_a_leader(cluster: Breakable, running: Collection[int]) -> set[int]:
+    faults = () if cluster.is_closed else cluster.faults()
+    cuts = {frozenset(pair) for fault in faults for pair in fault._cuts}
+    voters = {one.id for one in cluster.brokers if one._is_controller}
+    reached: set[int] = set()
+    for leader in voters.intersection(running):
+        followers = {one for one in running if frozenset((leader, one)) not in cuts}
+        if 2 * len(followers & voters) > len(voters):
+            reached |= followers
+    return reached

@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import os
 from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -123,9 +124,8 @@ class Console(Connected):
     def close(self) -> None:
         """Stop serving, and close the connections. Closing again has no effect."""
         _open_consoles.discard(self)
-        self._views.close()
-        self._site.close()
-        self._server.close()
+        with closing(self._server), closing(self._site):
+            self._views.close()
 
     def __enter__(self) -> Self:
         return self

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import importlib.util
 import logging
+import sys
 import threading
 import uuid
 from typing import Any
@@ -18,6 +19,7 @@ from pabal.console.markup.elements import html_of
 from pabal.console.markup.parts import muted
 from pabal.console.site import Site
 from pabal.console.still import still_html, still_page
+from pabal.errors import PabalError
 from pabal.libraries import library
 
 __all__ = ["View", "Views"]
@@ -35,20 +37,28 @@ class Views:
     def __init__(self, site: Site) -> None:
         self._site = site
         self._live: list[_Output] = []
+        self._is_closed = False
 
     def display(self, place: str) -> None:
         """Show a page below the running cell."""
+        if self._is_closed:
+            raise PabalError("the console is closed")
+        if not _is_in_kernel():  # A terminal would print a line for each change.
+            print("A view needs a notebook. For a browser, call open() of the console.")
+            return
         self._site.refresh()
         self._live.append(_Output(self._site, place))
         if len(self._live) > _MOST_LIVE:
-            self._live.pop(0).end(f"only the last {_MOST_LIVE} views move; run the cell again")
+            self._live.pop(0).end(f"only the last {_MOST_LIVE} views move; run the cell again", 0)
 
     def close(self) -> None:
         """Bring all outputs up to date for the last time."""
+        self._is_closed = True
         if self._live:
             self._site.refresh()
+        deadline = real_time.monotonic() + _PATIENCE
         while self._live:
-            self._live.pop().end("the console is closed")
+            self._live.pop().end("the console is closed", real_time.time_until(deadline))
 
 
 class View:
@@ -82,11 +92,11 @@ class _Output:
         self._thread = threading.Thread(target=self._follow, name="pabal-view", daemon=True)
         self._thread.start()
 
-    def end(self, reason: str) -> None:
+    def end(self, reason: str, patience: float) -> None:
         self._has_ended = True
         self._wake.set()
         self._thread.join()
-        self._update_still(_PATIENCE)
+        self._update_still(patience)
         if self._widget:
             self._push()
             self._widget.trouble = f"Not live: {reason}"
@@ -141,6 +151,11 @@ class _Output:
             outcome = self._site.act(message["name"], message["fields"])
         self._widget.send({"id": message["id"], **outcome})
         self._wake.set()
+
+
+def _is_in_kernel() -> bool:
+    ipython = sys.modules.get("IPython")
+    return hasattr(ipython and ipython.get_ipython(), "kernel")
 
 
 def _widget(still_id: str) -> Any:

@@ -7,27 +7,24 @@ from __future__ import annotations
 
 import base64
 import hashlib
-import logging
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pabal.console.actions import ACTIONS
 from pabal.console.actions.action import Outcome
 from pabal.console.markup.elements import Element, html_of, tag
-from pabal.console.markup.parts import empty, link
+from pabal.console.markup.parts import empty, link, notice
 from pabal.console.pages import ROUTES
 from pabal.console.pages.frame import Page, framed
 from pabal.console.source import Source
 from pabal.console.visit import Visit, address
-from pabal.console.watch import EXPECTED, Watch
+from pabal.console.watch import Watch
 from pabal.http.server import Route
 
 __all__ = ["Rendered", "Site"]
 
 _PATIENCE = 0.15  # A first reading that is this quick spares the viewer an empty panel.
 _QUICK_INTERVAL = 0.1
-
-_log = logging.getLogger("pabal.console")
 
 
 class Rendered(NamedTuple):
@@ -53,7 +50,10 @@ class Site:
         """Return the page at an address, from the last readings."""
         source = self.source if with_actions else self.source.as_read_only()
         visit = Visit(place, source, self._watch, patience)
-        page = self._page(visit)
+        try:
+            page = self._page(visit)
+        except Exception as error:  # Outside its panels. The menu stays.
+            page = Page("Error", [notice("bad", self._watch.explain(error))])
         is_quick = self._watch.is_hurried or not visit.is_complete
         interval = _QUICK_INTERVAL if is_quick else visit.interval
         return Rendered(page.title, framed(visit, page), visit.is_complete, interval)
@@ -76,9 +76,8 @@ class Site:
         try:
             outcome = self._run(name, texts)
         except Exception as error:
-            if not isinstance(error, (*EXPECTED, RuntimeError)):
-                _log.exception("the action %r has failed", name)
-            text = str(error) or type(error).__name__
+            is_refusal = isinstance(error, RuntimeError | IndexError)  # Those of a `Cluster`.
+            text = str(error) if is_refusal else self._watch.explain(error)
             return {"ok": False, "html": html_of(tag("div", tag("p", text), class_="bad"))}
         shown = tag("p", outcome.message), outcome.python and tag("code", outcome.python)
         message = {"ok": True, "html": html_of(tag("div", shown, class_="good")), "go": outcome.go}

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import copy
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from pabal.admin import Admin
-from pabal.client_config import SECURITY, bootstrap_text
+from pabal.admin_cluster import address_text
+from pabal.client_config import SECURITY, bootstrap_protocol, bootstrap_text
 from pabal.errors import PabalError
 from pabal.health.layout import brokers_of
 
 if TYPE_CHECKING:
     from pabal.console.breakable import Breakable
+    from pabal.descriptions import BrokerNode
     from pabal.registry_client import RegistryClient
 
 __all__ = ["TIMEOUT", "Source"]
@@ -50,6 +52,8 @@ class Source:
             "client_id": self._settings["client_id"],
             **{name: value for name, value in settings.items() if name in SECURITY},
         }
+        protocol = bootstrap_protocol(settings["bootstrap_servers"])
+        self._prefix = f"{protocol}://" if protocol else ""
         self._lock = threading.RLock()  # Guards the next three.
         self._is_closed = False
         self._kept: dict[object, object] = {}
@@ -62,7 +66,7 @@ class Source:
         """Yield a client for one thread, whose calls end when the console does."""
         with self._lock:
             self._check_open()
-            self._admins.add(admin := Admin(**self._settings))
+            self._admins.add(admin := Admin(**self._settings | self.connection))
         try:
             with admin:
                 yield admin
@@ -76,6 +80,13 @@ class Source:
         with self.new_admin() as admin:
             brokers_of(admin, TIMEOUT)
             yield admin
+
+    def learn(self, brokers: Sequence[BrokerNode]) -> None:
+        """Let further clients also begin at these brokers: the given ones may go down."""
+        fenced = {address_text(one.host, one.port): one.is_fenced for one in brokers if one.host}
+        addresses = dict.fromkeys([*self.servers.split(","), *fenced])
+        ordered = sorted(addresses, key=lambda address: fenced.get(address, False))
+        self.connection["bootstrap_servers"] = ",".join(self._prefix + one for one in ordered)
 
     def kept(self, make: Callable[[Source], T]) -> T:
         """Return the one result of ``make``, which must not wait. It is closed with the console."""

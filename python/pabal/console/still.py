@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 
 from pabal import real_time
 from pabal.console.assets import style_sheet
@@ -21,6 +22,8 @@ def still_page(site: Site, place: str, patience: float) -> Element:
     tree = copy.deepcopy(site.render(place, patience, with_actions=False).tree)
     for parent in list(tree.iter()):
         parent.attrib.pop("href", None)
+        if parent.get("class") == "empty pending":
+            parent.text = "Not read in time."
         for child in list(parent):
             if child.tag in _LIVE_PARTS and child.get("class") != "pager":
                 # Removing it would take the text that follows it along.
@@ -31,7 +34,9 @@ def still_page(site: Site, place: str, patience: float) -> Element:
 def still_html(pages: Iterable[Element], **attributes: object) -> str:
     """Return pages with their style and the time."""
     foot = tag("footer", f"As of {time_text(real_time.since_1970(), '%Y-%m-%d %H:%M:%S %Z')}")
-    still = tag("div", pages, foot, class_="pabal-console still", **attributes)
+    # Jupyter would typeset whatever stands between two dollar signs.
+    classes = "pabal-console still mathjax_ignore tex2jax_ignore"
+    still = tag("div", pages, foot, class_=classes, **attributes)
     return f"<style>{style_sheet()}</style>{html_of(still)}"
 
 
@@ -39,7 +44,10 @@ def still_file(site: Site, places: Iterable[str], timeout: float) -> str:
     """Return a document with these pages. Panels that are not read in time say so."""
     site.refresh()
     deadline = real_time.monotonic() + timeout
-    pages = [still_page(site, place, real_time.time_until(deadline)) for place in places]
+    with ThreadPoolExecutor() as pool:  # A silent broker would use up the time of later pages.
+        pages = list(
+            pool.map(lambda place: still_page(site, place, real_time.time_until(deadline)), places)
+        )
     return (
         '<!doctype html><html lang="en"><meta charset="utf-8"><title>pabal</title>'
         '<meta name="viewport" content="width=device-width, initial-scale=1">'

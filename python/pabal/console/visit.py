@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, ParamSpec, TypeVar
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 from pabal import real_time
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import duration_text, notice
 from pabal.console.source import Source
-from pabal.console.watch import EXPECTED, Seen, Subject, Watch
+from pabal.console.watch import Seen, Subject, Watch
 
 __all__ = ["Visit", "address"]
 
@@ -56,25 +56,24 @@ class Visit:
     def get(self, what: Subject[P, T], /, *args: P.args, **_: P.kwargs) -> T:
         """Return the last value of a subject. Without one, the `panel` says why."""
         seen = self._look(what, args)
-        if seen.read_at is None:
-            raise seen.error or _Pending
+        value = seen.value_or(_Pending())
         if seen.error or seen.is_overdue:
             self._outdated.append(seen)
-        return cast("T", seen.value)
+        return value
 
     def peek(self, what: Subject[P, T], /, *args: P.args, **_: P.kwargs) -> Seen[T]:
         """Return the last reading of a subject that a panel can do without."""
         return self._look(what, args)
 
     def panel(self, title: str, content: Callable[[], Child], *, kind: str = "") -> Element:
-        """Return a section of the page. A problem with its subjects empties only this one."""
+        """Return a section of the page. A failed reading or a bug empties only this one."""
         self._outdated = []
         try:
             body = content()
         except _Pending:
             body = tag("p", "Reading…", class_="empty pending")
-        except EXPECTED as error:
-            body = notice("bad", str(error) or type(error).__name__)
+        except Exception as error:
+            body = notice("bad", self._watch.explain(error))
         heading = title and tag("h2", title)
         return tag("section", heading, self._age(), body, class_=f"panel {kind}".strip())
 

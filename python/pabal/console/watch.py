@@ -9,11 +9,13 @@ import logging
 import math
 import threading
 import time
+import traceback
 from collections.abc import Callable, Generator, Hashable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from weakref import WeakSet
 
 from pabal import errors, real_time
 from pabal.admin import Admin
@@ -90,6 +92,12 @@ class Seen(Generic[T]):
         """Whether the first reading has not ended."""
         return self.read_at is None and self.error is None
 
+    def value_or(self, pending: Exception) -> T:
+        """Return the value. Without one, raise the error, or else ``pending``."""
+        if self.read_at is None:
+            raise (self.error or pending).with_traceback(None)  # It would grow with each raise.
+        return cast("T", self.value)
+
 
 class Reading:
     """What the function of a subject works with, for as long as the subject is watched."""
@@ -111,17 +119,16 @@ class Reading:
     def need(self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:
         """Return the last value of another subject, or wait for its first; or raise its error."""
         seen = self._watch.look(other, args, TIMEOUT + 1)
-        if seen.read_at is None:
-            raise seen.error or errors.RequestTimedOutError("the cluster does not answer")
-        return cast("U", seen.value)
+        return seen.value_or(errors.RequestTimedOutError("the cluster does not answer"))
 
 
 class _Entry:
-    def __init__(self) -> None:
+    def __init__(self, what: Subject[..., Any], args: tuple[object, ...]) -> None:
+        self.key = what, args
+        self.waiting_count = 0
         self.seen: Seen[Any] = Seen()
         self.wanted_at = self.due_at = real_time.monotonic()
         self.wake = threading.Event()
-        self.thread: threading.Thread
         self._began_at = -math.inf  # Of the reading in `seen`.
         self._changed = threading.Condition()
 
@@ -140,10 +147,12 @@ class Watch:
 
     def __init__(self, source: Source) -> None:
         self._source = source
-        self._lock = threading.Lock()  # Guards _entries and _is_closed.
+        self._lock = threading.Lock()  # Guards the next three, and who wants an entry.
         self._entries: dict[Hashable, _Entry] = {}
+        self._threads: WeakSet[threading.Thread] = WeakSet()
         self._is_closed = False
         self._outdated_at = -_HURRY_SECONDS
+        self._logged: set[Hashable] = set()
 
     @property
     def is_hurried(self) -> bool:
@@ -159,14 +168,20 @@ class Watch:
             if entry is None:
                 if len(self._entries) >= _MOST_SUBJECTS:
                     return Seen(error=errors.PabalError("too many pages are open; close some"))
-                entry = self._entries[what, args] = _Entry()
-                entry.thread = threading.Thread(
-                    target=self._follow, args=(what, args, entry), name="pabal-console", daemon=True
+                entry = _Entry(what, args)
+                thread = threading.Thread(
+                    target=self._follow, args=[entry], name="pabal-console", daemon=True
                 )
-                entry.thread.start()
-            entry.wanted_at = real_time.monotonic() + patience
-        entry.wait_for_reading(0 if what.every is None else self._outdated_at, patience)
-        entry.wanted_at = now = real_time.monotonic()
+                thread.start()
+                self._threads.add(thread)
+                self._entries[entry.key] = entry
+            entry.waiting_count += 1
+        try:
+            entry.wait_for_reading(0 if what.every is None else self._outdated_at, patience)
+        finally:
+            with self._lock:
+                entry.waiting_count -= 1
+                entry.wanted_at = now = real_time.monotonic()
         is_overdue = what.every is not None and now > entry.due_at + _UNWATCHED_SECONDS
         return replace(entry.seen, is_overdue=is_overdue)
 
@@ -177,34 +192,49 @@ class Watch:
             for entry in self._entries.values():
                 entry.wake.set()
 
+    def explain(self, error: Exception) -> str:
+        """Return an error as a page shows it. A bug is logged, once for each place."""
+        if isinstance(error, EXPECTED):
+            return str(error) or type(error).__name__
+        place = tuple(
+            (one.filename, one.lineno) for one in traceback.extract_tb(error.__traceback__)
+        )
+        if place not in self._logged and not self._is_closed:
+            self._logged.add(place)
+            _log.error("the console has a bug", exc_info=error)
+        return f"This failed because of a bug in pabal, which its log describes: {error!r}"
+
     def close(self) -> None:
         """End all threads, and close the source."""
         with self._lock:
             self._is_closed = True
-            entries = list(self._entries.values())
+            threads = list(self._threads)
         self.hurry()
         self._source.close()
-        for entry in entries:
-            entry.thread.join()
+        for thread in threads:
+            thread.join()
 
     def _is_wanted(self, entry: _Entry) -> bool:
-        unwatched = real_time.monotonic() - entry.wanted_at
-        return not self._is_closed and unwatched < _UNWATCHED_SECONDS
+        """Once this is false it stays so, and the next look begins a new entry."""
+        with self._lock:
+            if self._entries.get(entry.key) is not entry:
+                return False
+            is_recent = real_time.monotonic() - entry.wanted_at < _UNWATCHED_SECONDS
+            if self._is_closed or not (is_recent or entry.waiting_count):
+                del self._entries[entry.key]
+            return entry.key in self._entries
 
-    def _follow(self, what: Subject[..., Any], args: tuple[object, ...], entry: _Entry) -> None:
-        clients = ExitStack()
-        reading = Reading(self._source, self, clients)
-        try:
+    def _follow(self, entry: _Entry) -> None:
+        what, args = entry.key
+        with ExitStack() as clients:
+            # When this ends, no further reading is worth waiting for.
+            clients.callback(lambda: entry.publish(entry.seen, math.inf))
+            reading = Reading(self._source, self, clients)
             while self._is_wanted(entry):
                 entry.wake.clear()
                 began = time.thread_time()
                 self._read(what, what.read(reading, *args), entry)
                 self._rest(what.every, time.thread_time() - began, entry)
-        finally:
-            clients.close()
-            with self._lock:
-                del self._entries[what, args]
-            entry.publish(entry.seen, math.inf)  # No further reading is worth waiting for.
 
     def _read(
         self, what: Subject[..., Any], values: Generator[Any, None, None], entry: _Entry
@@ -219,10 +249,9 @@ class Watch:
                     began_at = real_time.monotonic()  # Each value is a reading of its own.
                     entry.due_at = began_at + (what.every or 0)
         except Exception as error:
-            if not isinstance(error, EXPECTED) and not self._is_closed:
-                _log.exception("reading the cluster has failed")
+            shown = error if isinstance(error, EXPECTED) else errors.PabalError(self.explain(error))
             kept = entry.seen if isinstance(error, _OUTAGES) else Seen()
-            entry.publish(replace(kept, error=error), began_at)
+            entry.publish(replace(kept, error=shown), began_at)
 
     def _rest(self, every: float | None, work: float, entry: _Entry) -> None:
         """Return when the next reading is due, or when nobody looks any more."""

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from pabal.console.actions.action import Action, Outcome, action
+from pabal.console.breakable import Breakable, can_join
 from pabal.console.clicks import Clicks
 from pabal.console.source import Source
-
-if TYPE_CHECKING:
-    from pabal.console.breakable import Breakable
+from pabal.errors import PabalError
 
 __all__ = [
+    "MOST_MINUTES",
     "add_broker",
     "advance_clock",
     "cut",
@@ -24,8 +23,11 @@ __all__ = [
     "pause",
     "resume_broker",
     "start",
+    "start_all",
     "stop",
 ]
+
+MOST_MINUTES = 1440  # Brokers work through a jump, and other clicks wait meanwhile.
 
 
 @contextmanager
@@ -33,6 +35,15 @@ def _clicked(source: Source, what: Action, **arguments: object) -> Iterator[Brea
     assert source.cluster is not None
     with source.kept(Clicks).recording(what.python(arguments)):
         yield source.cluster
+
+
+def _check_majority(cluster: Breakable, *brokers: int) -> None:
+    """Without one, a start would wait for half a minute and fail."""
+    if not can_join(cluster, *brokers):
+        raise PabalError(
+            "a broker starts only if it reaches a majority of the controllers; "
+            "first start or resume the others, or press Heal"
+        )
 
 
 @action("cluster.broker({broker}).kill()", is_fault=True)
@@ -55,8 +66,18 @@ def stop(source: Source, broker: int) -> str:
 def start(source: Source, broker: int) -> str:
     """Start a broker again."""
     with _clicked(source, start, broker=broker) as cluster:
+        _check_majority(cluster, cluster.broker(broker).id)
         cluster.broker(broker).start()
     return f"Started broker {broker}."
+
+
+@action("cluster.start()", is_fault=True)
+def start_all(source: Source) -> str:
+    """Start all brokers that are down, at once."""
+    with _clicked(source, start_all) as cluster:
+        _check_majority(cluster, *(one.id for one in cluster.brokers if not one.is_running))
+        cluster.start()
+    return "Started all brokers at once, because one alone would have had no majority."
 
 
 @action("cluster.broker({broker}).pause()", is_fault=True)
@@ -82,7 +103,6 @@ def cut(source: Source, broker: int) -> Outcome:
     others = [one.id for one in source.cluster.brokers if one.id != broker]
     with _clicked(source, cut, broker=broker, others=others) as cluster:
         cluster.partition([broker], others)
-        source.kept(Clicks).cut_off.add(broker)
     python = cut.python({"broker": broker, "others": others})
     return Outcome(f"Cut broker {broker} off from the others. Clients still reach it.", python)
 
@@ -92,7 +112,7 @@ def delay(source: Source, seconds: float) -> str:
     """Delay the traffic between all brokers."""
     with _clicked(source, delay, seconds=seconds) as cluster:
         cluster.delay(seconds)
-    return f"Traffic between brokers now takes {seconds:g} s longer."
+    return f"Traffic between brokers is now delayed by {seconds:g} s."
 
 
 @action("cluster.heal()", is_fault=True)
@@ -100,13 +120,14 @@ def heal(source: Source) -> str:
     """End all cuts, delays and faults of requests."""
     with _clicked(source, heal) as cluster:
         cluster.heal()
-        source.kept(Clicks).cut_off.clear()
-    return "Ended all cuts and delays."
+    return "Ended all cuts, delays and faults of requests."
 
 
 @action("cluster.clock.advance(minutes={minutes})", is_fault=True)
 def advance_clock(source: Source, minutes: float) -> str:
     """Move the brokers' clock forward."""
+    if minutes > MOST_MINUTES:
+        raise ValueError(f"advance the clock by at most {MOST_MINUTES} minutes at a time")
     with _clicked(source, advance_clock, minutes=minutes) as cluster:
         cluster.clock.advance(minutes=minutes)
     return f"The brokers' clock has jumped by {minutes:g} min."
@@ -116,6 +137,7 @@ def advance_clock(source: Source, minutes: float) -> str:
 def add_broker(source: Source, rack: str | None = None) -> str:
     """Start another broker."""
     with _clicked(source, add_broker, rack=rack) as cluster:
+        _check_majority(cluster, cluster.brokers[-1].id + 1)
         added = cluster.add_broker(rack=rack)
     return f"Added broker {added.id}. cluster.balance() gives it replicas."
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from pabal.console.breakable import outages_of
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, empty, figures, time_text
-from pabal.console.pages.faults import active_faults, broker_buttons, fault_panels, outages
+from pabal.console.pages.faults import active_faults, broker_buttons, fault_panels
 from pabal.console.pages.findings import findings_panel
 from pabal.console.pages.frame import Page
 from pabal.console.pages.picture import picture
@@ -31,25 +34,22 @@ def overview(visit: Visit) -> Page:
 
 
 def _cluster(visit: Visit) -> Child:
-    out = outages(visit)
-    layout = _layout(visit, out)
+    cluster, buttons = visit.source.cluster, partial(broker_buttons, visit)
+    out = outages_of(cluster) if cluster else {}
+    if cluster and out and visit.peek(subjects.layout).value is None:
+        # The buttons that bring brokers back must be there even if none has ever answered.
+        brokers = (BrokerNode(one.id, "", -1, one.rack, is_fenced=False) for one in cluster.brokers)
+        drawn = picture(Layout("", None, tuple(brokers), {}, {}), out, buttons)
+        return [active_faults(visit), drawn, empty("No broker has named the topics yet.")]
+    layout = visit.get(subjects.layout)
     topics = [topic for topic in layout.topics.values() if not topic.internal]
     counts = {
         "Brokers up": f"{len(set(layout.running) - out.keys())} of {len(layout.brokers)}",
         "Topics": count_text(len(topics)),
         "Partitions": count_text(sum(len(topic.partitions) for topic in topics)),
     }
-    drawn = picture(layout, out, lambda broker: broker_buttons(visit, broker))
-    return [figures(counts), active_faults(visit), drawn]
-
-
-def _layout(visit: Visit, out: dict[int, str]) -> Layout:
-    """The buttons that start brokers must be there even if no broker has ever answered."""
-    cluster = visit.source.cluster
-    if cluster and len(out) == len(cluster.brokers) and not visit.peek(subjects.layout).value:
-        brokers = (BrokerNode(one.id, "", -1, one.rack, is_fenced=True) for one in cluster.brokers)
-        return Layout("", None, tuple(brokers), {}, {})
-    return visit.get(subjects.layout)
+    none = None if layout.topics else empty("There are no topics yet.")
+    return [figures(counts), active_faults(visit), picture(layout, out, buttons), none]
 
 
 def _changes(visit: Visit) -> Child:

@@ -7,8 +7,9 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import groupby
 
+from pabal.console.breakable import CUT_OFF
 from pabal.console.markup.elements import Child, Element, tag
-from pabal.console.markup.parts import badge, empty, link, muted
+from pabal.console.markup.parts import badge, link, muted
 from pabal.console.visit import address
 from pabal.descriptions import BrokerNode, PartitionState, TopicDescription, TopicPartition
 from pabal.health.layout import Layout
@@ -38,8 +39,9 @@ Roles = dict[int, dict[int, str]]  # By broker and partition.
 def picture(layout: Layout, outages: Mapping[int, str], controls: Callable[[int], Child]) -> Child:
     """Return the picture. ``outages`` has what is known about brokers besides the layout."""
     brokers = sorted(layout.brokers, key=lambda broker: (broker.rack or "", broker.id))
-    states = {one.id: "down" for one in brokers if one.is_fenced} | dict(outages)
-    down = set(states)
+    fenced = {one.id for one in brokers if one.is_fenced}
+    states = dict.fromkeys(fenced, "down") | dict(outages)
+    down = fenced | {one for one in outages if outages[one] != CUT_OFF}  # Clients reach those.
     roles = {name: _roles(layout, topic, down) for name, topic in layout.topics.items()}
     own = {name for name, topic in layout.topics.items() if not topic.internal}
     is_dense = sum(len(held) for name in own for held in roles[name].values()) > _MOST_REPLICAS
@@ -59,7 +61,7 @@ def picture(layout: Layout, outages: Mapping[int, str], controls: Callable[[int]
     grid = tag("table", head, tag("tbody", rows), class_="picture")
     return [
         tag("div", grid, class_="scroll", tabindex=0, role="group", aria_label="Replicas"),
-        _key() if rows else empty("There are no topics yet."),
+        _key() if rows else None,
     ]
 
 

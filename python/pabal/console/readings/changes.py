@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from pabal import real_time
 from pabal.console.markup.parts import Tone
+from pabal.console.source import Source
 from pabal.descriptions import PartitionState
 from pabal.health.layout import Layout
 from pabal.plurals import counted
@@ -29,13 +31,19 @@ class Change(NamedTuple):
 class Changes:
     """The latest changes, newest first."""
 
-    def __init__(self, _: object = None) -> None:
+    def __init__(self, source: Source | None = None) -> None:
+        self._source = source
         self.latest: tuple[Change, ...] = ()
         self._layout: Layout | None = None
 
     def compare(self, layout: Layout) -> None:
-        """Note how a layout differs from the last one."""
-        before, self._layout = self._layout, layout
+        """Note how a layout differs from the last one, and tell the source of its brokers."""
+        if self._source:
+            self._source.learn(layout.brokers)
+        before = self._layout
+        if before is not None and layout.controller is None:  # It may only have been slow.
+            layout = replace(layout, controller=before.controller)
+        self._layout = layout
         if before is not None and before != layout:
             now = real_time.since_1970()
             found = [Change(now, *change) for change in differences(before, layout)]
@@ -45,11 +53,14 @@ class Changes:
 def differences(before: Layout, after: Layout) -> Iterator[tuple[Tone, str]]:
     """Yield a sentence for each kind of difference, however many partitions it concerns."""
     known, running = {broker.id for broker in before.brokers}, set(after.running)
-    for broker in sorted(set(before.running) - running):
+    left = known - {broker.id for broker in after.brokers}
+    for broker in sorted(set(before.running) - running - left):
         yield "bad", f"Broker {broker} is down"
+    for broker in sorted(left):
+        yield "info", f"Broker {broker} has left"
     for broker in sorted(running - set(before.running)):
         yield "good", f"Broker {broker} {'is up again' if broker in known else 'has joined'}"
-    if after.controller not in (None, before.controller):
+    if before.controller is not None and after.controller not in (None, before.controller):
         yield "info", f"Broker {after.controller} is the active controller"
     subjects: dict[tuple[Tone, str, str], list[str]] = defaultdict(list)
     for name, topic in before.topics.items():
