@@ -37,7 +37,7 @@ def browser():
 
 
 @pytest.fixture
-def page(browser):
+def page(browser, caplog):
     with browser.new_context(permissions=["clipboard-read", "clipboard-write"]) as context:
         page, trouble = context.new_page(), []
         page.on("pageerror", trouble.append)
@@ -45,6 +45,7 @@ def page(browser):
         page.on("request", lambda one: "//127.0.0.1:" in one.url or trouble.append(one.url))
         yield page
     assert trouble == []
+    assert [one for one in caplog.get_records("call") if one.exc_info] == []
 
 
 def visit(page, console, address=""):
@@ -205,6 +206,38 @@ def test_typed_text_and_focus_outlast_a_change_of_the_page(page, cluster):
     expect(page.get_by_role("link", name="late-comer")).to_be_visible()
     expect(name).to_have_value("half typed")
     expect(name).to_be_focused()
+
+
+def test_a_double_click_acts_once_and_a_sent_form_is_cleared(page, cluster):
+    visit(page, cluster.console())
+    controls = page.get_by_role("group", name="Broker 0")
+    controls.get_by_text("Pause").focus()
+    page.keyboard.press("Enter")
+    expect(controls.get_by_text("Resume")).to_be_visible()
+    expect(controls).to_be_focused()  # Not its new button, which a second Enter would press.
+    controls.get_by_text("Resume").click()
+    controls.get_by_text("Kill").wait_for()
+    controls.get_by_text("Stop").hover()
+    page.mouse.down(click_count=2)  # The second half of a double click, on a button that is new.
+    page.mouse.up(click_count=2)
+    page.get_by_text("Advance the clock").click()
+    page.get_by_label("Minutes").fill("1")
+    page.keyboard.press("Enter")
+    expect(page.get_by_label("Minutes")).to_have_value("60")
+    assert "stop()" not in page.locator("pre.test").inner_text()
+
+
+def test_a_new_page_begins_at_its_top_and_back_returns_to_the_place(page, cluster):
+    for number in range(30):
+        cluster.create_topic(f"topic-{number:02}")
+    page.set_viewport_size({"width": 800, "height": 300})
+    visit(page, cluster.console(), "topics")
+    last = page.get_by_role("link", name="topic-29")
+    last.click()
+    expect(page.locator("h1")).to_have_text("topic-29")
+    assert page.evaluate("scrollY") == 0
+    page.go_back()
+    expect(last).to_be_in_viewport()
 
 
 def test_the_page_says_when_it_is_not_live(page, cluster):

@@ -63,7 +63,9 @@ def choice(label: str, name: str, options: Mapping[str, str], chosen: str = "") 
 
 def folded(summary: str, content: Child) -> Child:
     """Return content that opens with a click; nothing if there is no content."""
-    return None if content is None else tag("details", tag("summary", summary), content)
+    if content is None:
+        return None
+    return tag("details", tag("summary", summary), content, data_key=summary)
 
 
 def copy_button(label: str, text: str) -> Element:

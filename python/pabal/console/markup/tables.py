@@ -72,11 +72,7 @@ def table(
     first = (page - 1) * _ROWS_PER_PAGE
     shown = listed[first : first + _ROWS_PER_PAGE]
     head = tag("tr", (_heading(visit, name, column, order) for column in columns))
-    body = (
-        tag("tr", (tag("td", one.show(row), class_=one.is_number and "number") for one in columns))
-        for row in shown
-    )
-    grid = tag("table", tag("thead", head), tag("tbody", body))
+    grid = tag("table", tag("thead", head), tag("tbody", (_row(row, columns) for row in shown)))
     return [
         _filter(visit, name) if find else None,
         tag("div", grid, class_="scroll", tabindex=0, role="group", aria_label=name),
@@ -91,6 +87,12 @@ def table(
             aria_label=f"Pages of {name}",
         ),
     ]
+
+
+def _row(row: R, columns: Sequence[Column[R]]) -> Element:
+    """With a key, a link that has the focus stays the same link when the order changes."""
+    cells = (tag("td", one.show(row), class_=one.is_number and "number") for one in columns)
+    return tag("tr", cells, data_key=columns[0].value and ascii(columns[0].value(row)))
 
 
 def _sorted(rows: list[R], columns: Sequence[Column[R]], order: str) -> list[R]:

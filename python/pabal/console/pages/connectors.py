@@ -21,6 +21,7 @@ from pabal.console.markup.parts import (
 )
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
+from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings import subjects
 from pabal.console.readings.worker_groups import STANDALONE, WorkerGroup, find_groups, worker_group
 from pabal.console.visit import Visit, address
@@ -186,11 +187,7 @@ def _tasks(visit: Visit, group: str, status: ConnectorStatus) -> Child:
             for task in status.tasks
             if task.error
         ],
-        tag(
-            "p",
-            "The counts of a task begin at 0 when it restarts or moves.",
-            class_="muted footnote",
-        ),
+        footnote("The counts of a task begin at 0 when it restarts or moves."),
     ]
 
 

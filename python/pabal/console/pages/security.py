@@ -10,6 +10,7 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import badge, empty, muted
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
+from pabal.console.pages.topic_parts import footnote
 from pabal.console.source import TIMEOUT
 from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
@@ -103,11 +104,9 @@ def _rule_table(visit: Visit) -> Child:
     none = "There are no rules. Add one with ", tag("code", "pabal acl allow"), "."
     return [
         table(visit, "rules", rules, columns, if_empty=none, find=" ".join),
-        tag(
-            "p",
+        footnote(
             "A denial always wins, and super users need no rules. ",
             (tag("code", "pabal acl explain"), " says what a user may do."),
-            class_="muted footnote",
         )
         if rules
         else None,

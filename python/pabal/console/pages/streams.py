@@ -20,6 +20,7 @@ from pabal.console.markup.parts import (
 from pabal.console.markup.tables import Column, table
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_parts import age_cell, incomplete, lag_cell, lag_columns, legend
+from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings import programs, subjects
 from pabal.console.visit import Visit, address
 
@@ -126,7 +127,7 @@ def _summary(visit: Visit, name: str) -> Child:
         figures(counts),
         table(visit, "inputs", group.topics, columns, if_empty="It has not read a topic yet."),
         legend(group.topics.values()),
-        _footnote(
+        footnote(
             ("Its ", link("group", address("groups", name)), " has the lag of each partition. "),
             ("The cluster does not store the plan, which ", tag("code", "pabal streams plan")),
             " prints from the program's file.",
@@ -162,16 +163,12 @@ def _stores(visit: Visit, name: str) -> Child:
     return [
         table(visit, "stores", stored.stores, columns, if_empty="The program has no stores."),
         facts(about),
-        _footnote(
+        footnote(
             "This includes earlier versions and killed instances. ",
             tag("code", f"pabal streams describe {name}"),
             " asks the running ones for their tasks, errors and dropped records.",
         ),
     ]
-
-
-def _footnote(*text: Child) -> Child:
-    return tag("p", text, class_="muted footnote")
 
 
 def _fields(fields: Mapping[str, str]) -> Child:

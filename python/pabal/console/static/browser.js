@@ -5,18 +5,23 @@ import { View } from "./page.js";
 
 const TOKEN = "pabal-token";
 const RETRY_SECONDS = 2;
+const PATIENCE_MS = 10000; // A suspended process or a dead tunnel refuses nothing.
 
 let shown = { address: "", version: "" };
 let turn = 0; // Counts the refreshes, so that an answer that was overtaken is ignored.
 let timer = 0;
+/** @type {Map<string, number>} How far the viewer had scrolled, for Back and Forward. */
+const places = new Map();
 
 /**
  * @param {string} path
  * @param {object} message
+ * @param {AbortSignal} [signal]
  */
-async function post(path, message) {
+async function post(path, message, signal) {
   const headers = { Authorization: `Bearer ${localStorage.getItem(TOKEN)}` };
-  const response = await fetch(path, { method: "POST", headers, body: JSON.stringify(message) })
+  const body = JSON.stringify(message);
+  const response = await fetch(path, { method: "POST", headers, body, signal })
     .catch(() => Promise.reject(new Error("the console does not answer; is it still running?")));
   const answer = await response.json();
   if (!response.ok) throw new Error(answer.message);
@@ -40,9 +45,11 @@ async function refresh() {
     await logIn();
     const address = location.hash || "#/";
     const version = address === shown.address ? shown.version : "";
-    const page = await post("page", { address, version });
+    const page = await post("page", { address, version }, AbortSignal.timeout(PATIENCE_MS));
     if (mine !== turn) return;
+    places.set(shown.address, scrollY);
     if (page.html) view.show(address, page.html);
+    if (address.split("?")[0] !== shown.address.split("?")[0]) scrollTo(0, places.get(address) ?? 0);
     view.warn("");
     document.title = `${page.title} · pabal`;
     shown = { address, version: page.version };
@@ -56,6 +63,7 @@ async function refresh() {
 
 const view = new View(document.body, {
   go(address, replace) {
+    places.delete(address);
     if (replace) history.replaceState(null, "", address);
     else if (address !== location.hash) history.pushState(null, "", address);
     refresh();
@@ -69,6 +77,7 @@ const view = new View(document.body, {
   },
 });
 
+history.scrollRestoration = "manual"; // The browser would scroll before the page has arrived.
 addEventListener("hashchange", refresh);
 document.addEventListener("visibilitychange", () => document.hidden || refresh());
 refresh();

@@ -40,7 +40,8 @@ function patch(old, fresh) {
     return;
   }
   for (const name of old.getAttributeNames()) {
-    const isViewers = name === "open" || name === "aria-busy";
+    const holdsFocus = name === "tabindex" && old === document.activeElement;
+    const isViewers = name === "open" || name === "aria-busy" || holdsFocus;
     if (!isViewers && !fresh.hasAttribute(name)) old.removeAttribute(name);
   }
   for (const { name, value } of fresh.attributes) {
@@ -64,6 +65,24 @@ function patch(old, fresh) {
     if (child === next) next = child.nextSibling;
     else old.insertBefore(child, next);
   }
+}
+
+/**
+ * Patches a page. If the element with the focus goes, what surrounded it takes the focus: a
+ * button in its place would mean something else.
+ * @param {Element} page
+ * @param {Element} fresh
+ */
+function patchKeepingFocus(page, fresh) {
+  const around = [];
+  for (let one = document.activeElement; one && page.contains(one); one = one.parentElement) {
+    around.push(one);
+  }
+  patch(page, fresh);
+  const heir = around.find((one) => one.isConnected);
+  if (!(heir instanceof HTMLElement) || heir === document.activeElement) return;
+  if (heir.tabIndex < 0) heir.tabIndex = -1;
+  heir.focus({ preventScroll: true });
 }
 
 /** @param {HTMLFormElement} form */
@@ -124,7 +143,7 @@ export class View {
    * @param {string} html
    */
   show(address, html) {
-    const [before, old] = [this.#address, this.#page.firstChild];
+    const [before, old] = [this.#address, this.#page.firstElementChild];
     this.#address = address;
     if (!old || before.split("?")[0] !== address.split("?")[0]) {
       const hadFocus = this.#page.contains(document.activeElement);
@@ -132,7 +151,7 @@ export class View {
       if (hadFocus) this.#page.querySelector("h1")?.focus();
       return;
     }
-    patch(old, parsed(html));
+    patchKeepingFocus(old, parsed(html));
     if (before === address) return;
     for (const form of this.#page.querySelectorAll("form")) {
       const isInUse = "live" in form.dataset && form.contains(document.activeElement);
@@ -148,6 +167,8 @@ export class View {
   /** @param {MouseEvent} event */
   #clicked(event) {
     const target = /** @type {Element} */ (event.target);
+    // The second half of a double click would act again, or meet the button that came next.
+    if (event.detail > 1 && target.closest("[data-action] button")) event.preventDefault();
     const address = target.closest('a[href^="#/"]')?.getAttribute("href");
     if (address && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
       event.preventDefault();
@@ -186,7 +207,9 @@ export class View {
     form.ariaBusy = "true";
     try {
       const given = JSON.parse(form.dataset.arguments ?? "{}");
-      const outcome = await this.#carrier.act(name, { ...fieldsOf(form), ...given });
+      const typed = fieldsOf(form);
+      const outcome = await this.#carrier.act(name, { ...typed, ...given });
+      if (outcome.ok && JSON.stringify(typed) === JSON.stringify(fieldsOf(form))) form.reset();
       this.#tell(outcome.ok, parsed(outcome.html));
       if (outcome.file) download(outcome.file, outcome.base64 ?? "");
       if (outcome.go) this.#carrier.go(outcome.go, false);
