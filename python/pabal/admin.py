@@ -398,7 +398,7 @@ class Admin(TransactionAdmin):
         Parameters
         ----------
         partitions : str or iterable of (str, int)
-            A topic, or single partitions. Each leader is asked once, however many topics they have.
+            A topic, or single partitions.
         at : {"earliest", "latest", "max_timestamp"} or datetime or int
             The log start offset; the log end offset; the record with the latest timestamp; or the
             first record at or after a time, a `datetime` or milliseconds since 1970.
@@ -422,17 +422,10 @@ class Admin(TransactionAdmin):
             if isinstance(partitions, str)
             else _by_topic(partitions)
         )
-        found: dict[str, list[tuple[int, int]]] = {}
-        if len(topics) > 1 and since != MAX_TIMESTAMP:  # Old brokers would misread it.
-            from pabal.admin_batches import offsets_of_topics
-
-            found = offsets_of_topics(self._core, topics, since, limit / 2)
-        # The call for one topic follows its leaders, and explains its errors.
         return {
             TopicPartition(topic, partition): None if first < 0 else first
             for topic, wanted in topics.items()
-            for partition, first in found.get(topic)
-            or self._core.list_offsets(topic, since, limit, wanted)
+            for partition, first in self._core.list_offsets(topic, since, limit, wanted)
         }
 
     def delete_records(
@@ -568,7 +561,7 @@ class Admin(TransactionAdmin):
         from pabal.admin_batches import offsets_of_groups
 
         wanted = [text(one, "a group id") for one in items(group_ids, "group_ids")]
-        found = offsets_of_groups(self._core, set(wanted), self._limit(timeout) / 2)
+        found = offsets_of_groups(self._core, set(wanted), self._limit(timeout))
         return {
             one: found[one] if one in found else self.list_group_offsets(one, timeout=timeout)
             for one in wanted

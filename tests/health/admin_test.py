@@ -1,4 +1,4 @@
-"""The calls of `pabal.Admin` for many topics and groups, and for transactions."""
+"""The calls of `pabal.Admin` for many groups, and for transactions."""
 
 import pytest
 
@@ -8,20 +8,6 @@ from health.looking import WAIT, findings, groups_of, write_transactions
 from pabal import errors
 from pabal.health.layout import read_layout
 from pabal.health.transactions import read_transactions
-
-
-def test_offsets_of_many_topics_take_one_request(cluster, admin):
-    admin.create_topic("mails")
-    with cluster.producer() as producer:
-        producer.send("mails", b"hello")
-    cluster.clear_requests()
-    found = admin.list_offsets([("orders", 1), ("mails", 0), ("orders", 0)])
-    assert list(found.items()) == [(("orders", 0), 0), (("orders", 1), 0), (("mails", 0), 1)]
-    assert len(cluster.requests("ListOffsets")) == 1
-    with cluster.fail("ListOffsets", error=errors.NotLeaderOrFollowerError, times=1):
-        assert admin.list_offsets(found) == found
-    with pytest.raises(errors.UnknownTopicOrPartitionError, match="orders has no partition 5"):
-        admin.list_offsets([("mails", 0), ("orders", 5)])
 
 
 def test_offsets_of_many_groups_take_one_request(cluster, admin):
