@@ -43,6 +43,7 @@ class Tab:
         token = parts.fragment.removeprefix("token=")
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         self._version = ""
+        self._picture_at: float | None = None
 
     def poll(self, address: str) -> float:
         """Returns the seconds until the next poll, which are short while a panel is missing."""
@@ -50,14 +51,17 @@ class Tab:
         self.connection.request("POST", "/page", body, self._headers)
         message = json.load(self.connection.getresponse())
         self._version = message["version"]
+        if self._picture_at is None and 'class="picture"' in message.get("html", ""):
+            self._picture_at = time.perf_counter()
         return float(message["interval"])
 
-    def load(self, address: str) -> float:
-        """Returns the seconds until the page is complete."""
+    def load(self, address: str) -> dict[str, float]:
+        """Returns the seconds until the picture appears, if it does, and the page is complete."""
         began = time.perf_counter()
         while (interval := self.poll(address)) < 1:
             time.sleep(interval)
-        return time.perf_counter() - began
+        picture = {} if self._picture_at is None else {"first picture": self._picture_at - began}
+        return picture | {"first complete page": time.perf_counter() - began}
 
     def show(self, address: str, seconds: float) -> float:
         """Returns the console's share of a core, in per cent, while the page is open."""
@@ -108,7 +112,8 @@ def run(options: Options) -> None:
             for page, address in list(PAGES.items()) * options.runs:
                 with opened(servers) as tab:
                     what = f"{size}, {page}: "
-                    report.add(what + "first complete page, s", "pabal", tab.load(address), "≤ 1")
+                    for moment, wait in tab.load(address).items():
+                        report.add(f"{what}{moment}, s", "pabal", wait, "≤ 1")
                     share = tab.show(address, seconds)
                     report.add(what + "% of a core", "pabal", share, "≤ 1" if is_small else "")
                     report.add(what + "MB", "pabal", peak_megabytes(tab.pid))

@@ -184,8 +184,6 @@ def descriptions(
     brokers: Brokers, listed: Iterable[TransactionListing]
 ) -> tuple[dict[str, TransactionDescription], list[KafkaError]]:
     """Return these transactions by id, and the errors for those that are missing."""
-    from pabal.admin_batches import error_of
-
     requests: dict[int, dict[str, list[str]]] = {}
     for listing in listed:
         request = requests.setdefault(listing.coordinator, {"transactionalIds": []})
@@ -197,7 +195,7 @@ def descriptions(
             continue
         for one in answer["transactionStates"]:
             name = one["transactionalId"]
-            if error := error_of(one, f"transactional id {name}"):
+            if error := brokers.error_of(one, f"transactional id {name}"):
                 failures.append(error)
                 continue
             places = [(t["topic"], index) for t in one["topics"] for index in t["partitions"]]
@@ -221,7 +219,7 @@ def producers(
     parts, failures = brokers.ask_leaders(
         "DescribeProducers",
         leaders,
-        lambda topics: {"topics": [{"name": t, "partitionIndexes": p} for t, p in topics.items()]},
+        lambda led: {"topics": [{"name": t, "partitionIndexes": list(p)} for t, p in led.items()]},
         "READ",
     )
     return {

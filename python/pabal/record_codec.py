@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import struct
 from collections.abc import Mapping
-from itertools import groupby
+from itertools import groupby, repeat
 from typing import Any, NamedTuple
 
 from pabal.plurals import counted
@@ -50,11 +50,11 @@ class Cursor:
 
     def take(self, size: int) -> bytes:
         """The next bytes."""
-        if size < 0 or size > self.remaining():
+        begin, end = self.at, self.at + size
+        if size < 0 or end > len(self._content):
             raise Malformed(f"expected {counted(size, 'byte')}, got {self.remaining()}")
-        begin = self.at
-        self.at += size
-        return self._content[begin : self.at]
+        self.at = end
+        return self._content[begin:end]
 
     def optional_bytes(self, size: int) -> bytes | None:
         """The next bytes, or None for a negative size."""
@@ -157,12 +157,18 @@ def _fields(
     found: dict[str, Any] = {}
     data = cursor._content
     for run, names, _, form in _runs(fields, version):
-        if form and cursor.at + form.size <= len(data):
-            found.update(zip(names, form.unpack_from(data, cursor.at), strict=True))
+        if form and (at := cursor.at) + form.size <= len(data):
             cursor.at += form.size
+            if len(names) == 1:
+                (found[names[0]],) = form.unpack_from(data, at)
+            else:
+                found.update(zip(names, form.unpack_from(data, at)))  # noqa: B905 (it is slower)
             continue
         for field in run:
-            found[field.name] = _value(field, version, flexible, cursor, tagged=False)
+            if field.type == "string" and not field.array:
+                found[field.name] = _bytes_or_text(field, version, flexible, cursor)
+            else:
+                found[field.name] = _value(field, version, flexible, cursor, tagged=False)
     if not flexible:
         return found
     if data[cursor.at : cursor.at + 1] == b"\0":  # There are no tagged fields.
@@ -200,7 +206,7 @@ def _rows(
     if len(data) < count * size or (flexible and any(data[size - 1 :: size])):
         return None
     cursor.at += len(data)
-    return [dict(zip(names, row, strict=False)) for row in struct.iter_unpack(form, data)]
+    return list(map(dict, map(zip, repeat(names), struct.iter_unpack(form, data))))
 
 
 def _tagged(field: Field, version: int) -> bool:
@@ -241,14 +247,16 @@ def _scalar(field: Field, version: int, flexible: bool, cursor: Cursor) -> Any:
         return cursor.take(1) != b"\0"
     if kind == "uuid":
         return base64.urlsafe_b64encode(cursor.take(16)).rstrip(b"=").decode()
-    if flexible:
-        size = cursor.unsigned() - 1
-    else:
-        size = cursor.number(">h" if kind == "string" else ">i")
+    return _bytes_or_text(field, version, flexible, cursor)
+
+
+def _bytes_or_text(field: Field, version: int, flexible: bool, cursor: Cursor) -> Any:
+    is_text = field.type == "string"
+    size = cursor.unsigned() - 1 if flexible else cursor.number(">h" if is_text else ">i")
     if size < 0:
         return _null(field, version)
     content = cursor.take(size)
-    if kind != "string":
+    if not is_text:
         return content
     try:
         return content.decode()

@@ -6,6 +6,7 @@ import pytest
 
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of, with_class
+from pabal.console.actions.groups import group_address
 from pabal.console.markup.charts import lines
 from pabal.console.visit import address
 
@@ -44,7 +45,7 @@ def test_the_list_leads_to_a_group_of_any_name(admin, viewer):
     tree = viewer.page("#/groups?groups.sort=-lag", ODD)
     assert [row[:4] for row in rows_of(tree, "groups")] == [
         ["kitchen", "Empty falls behind", "6", "60 min"],
-        [ODD, "Empty", "0", "0 s"],
+        [ODD, "Empty beyond the end", "0", "0 s"],
     ]
     target = next(one.get("href") for one in tree.iter("a") if one.text == ODD)
     tree = viewer.page(target, "beyond the end of the log")
@@ -141,3 +142,26 @@ def test_a_cluster_that_is_gone_is_the_only_finding(cluster, viewer):
 def test_an_unknown_lag_interrupts_its_line():
     chart = lines("Lag", {"kitchen": [(0, 1), (1, 2), (2, float("nan")), (3, 1), (4, 1)]})
     assert len(chart.findall(".//polyline")) == 2
+
+
+def test_a_group_without_a_name_has_a_page_and_is_reset(admin, viewer):
+    admin.alter_group_offsets("", {("orders", 0): 4})
+    listed = viewer.page("#/groups", "(empty id)")
+    target = next(one.get("href") for one in listed.iter("a") if text_of(one) == "(empty id)")
+    assert rows_of(viewer.page(target), "partitions")[0][:3] == ["orders", "0", "6"]
+    tree = viewer.page(group_address("", "reset", to="latest"), "After the reset")
+    assert viewer.press(tree, "Reset to these offsets")["go"] == target
+    assert admin.list_group_offsets("")["orders", 0] == 10
+
+
+def test_ages_and_resets_follow_the_clock_of_the_cluster(cluster, admin, viewer):
+    cluster.clock.advance(hours=2)
+    assert rows_of(viewer.page("#/groups"), "groups")[0][3] == "3 h"
+    assert rows_of(preview(viewer, "PT2H"), "partitions")[0][3] == "10"
+
+
+def test_partitions_without_a_committed_offset_are_marked_and_reset(admin, viewer):
+    admin.alter_group_offsets("bar", {("orders", 1): 0})
+    assert rows_of(viewer.page("#/groups"), "groups")[0][2] == "0 + ?"
+    tree = preview(viewer, "latest", "bar")
+    assert rows_of(tree, "partitions")[0][3:] == ["10", "first offset"]

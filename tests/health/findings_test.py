@@ -11,11 +11,13 @@ import pabal
 from clients_world import eventually
 from health.looking import WAIT, findings, groups_of, layout_of
 from pabal import errors
+from pabal.admin_transactions import descriptions
 from pabal.command.cli import main
 from pabal.descriptions import LogDir, Reassignment
 from pabal.health.disks import Disks, read_disks
 from pabal.health.findings import findings_of
 from pabal.health.groups import read_groups
+from pabal.health.layout import read_layout
 from pabal.health.offsets import read_offsets
 from pabal.health.transactions import read_transactions
 
@@ -217,3 +219,73 @@ def test_a_link_whose_source_is_gone(cluster, admin):
         link.wait_until_in_sync()
         assert findings(admin) == {}
     assert cluster.wait_until(lambda: findings(admin).get("link")).name == link.name
+
+
+def test_topics_that_a_user_may_not_see_are_not_called_healthy():
+    with pabal.Cluster(security=pabal.Security(users=["viewer"])) as cluster:
+        cluster.create_topic("secret")
+        cluster.allow("viewer", "describe", "describe_configs", cluster=True)
+        with cluster.admin(user="viewer") as admin:
+            (found,) = findings(admin).values()
+    assert found.text == "Could not check 1 topic: not authorized for DESCRIBE on topic secret."
+
+
+def test_what_was_refused_is_not_asked_again_soon():
+    with pabal.Cluster(security=pabal.Security(users=["viewer"])) as cluster:
+        cluster.create_topic("orders")
+        send_old(cluster, 0, count=3)
+        cluster.group("kitchen").reset("orders", to="earliest")
+        cluster.allow("viewer", "describe", topic="orders", group="kitchen")
+        with cluster.admin(user="viewer") as admin:
+            first = findings(admin)
+            cluster.group("kitchen").reset("orders", to=1)
+            cluster.clear_requests()
+            assert findings(admin) == first
+        sent = {one.name for one in cluster.requests()}
+    assert not sent & {"DescribeQuorum", "DescribeLogDirs", "DescribeConfigs", "Fetch"}
+
+
+def test_a_broker_that_is_cut_off_does_not_speak_for_the_quorum():
+    with pabal.Cluster(brokers=3) as cluster:
+        odd = next(one for one in cluster.brokers if one.id != cluster.controller().id)
+        others = [one for one in cluster.brokers if one is not odd]
+        cluster.partition([odd.id], [one.id for one in others])
+        with pabal.Admin([one.address for one in (odd, *others)]) as admin:
+            assert not read_layout(admin, WAIT, controller_wait=1).is_controller_silent
+
+
+def test_an_offset_beyond_the_end_is_reported(admin):
+    admin.alter_group_offsets("kitchen", {("orders", 0): 9})
+    assert findings(admin)["beyond-end"].name == "kitchen"
+
+
+def test_ages_that_were_not_read_yet_are_unchecked(cluster, admin, monkeypatch):
+    monkeypatch.setattr("pabal.health.counting._MARKS_AT_FIRST", 1)
+    send_old(cluster, 160)
+    with cluster.producer() as producer:
+        producer.send_many("orders", [b"tea"] * 2, partition=1)
+    admin.alter_group_offsets("kitchen", {("orders", 0): 0, ("orders", 1): 0})
+    assert [one.check for one in findings_of(layout_of(admin), groups=groups_of(admin))] == ["ages"]
+    assert list(findings(admin)) == ["retention"]
+
+
+def test_the_group_of_a_sink_is_not_told_to_start_consumers(cluster, admin):
+    send_old(cluster, 1)
+    admin.alter_group_offsets("connect-archive", {("orders", 0): 0})
+    assert "connector archive" in findings(admin)["no-members"].advice
+
+
+def test_a_hanging_transaction_is_not_taken_for_the_next_one_of_its_producer(
+    cluster, admin, monkeypatch
+):
+    def forgetting(brokers, listed):
+        found, failures = descriptions(brokers, listed)
+        return {"till": replace(found["till"], partitions=(("orders", 0),))}, failures
+
+    monkeypatch.setattr("pabal.health.transactions.descriptions", forgetting)
+    with cluster.producer(transactional_id="till") as producer, producer.transaction():
+        producer.send("orders", b"tea", partition=0).result()
+        producer.send("orders", b"tea", partition=1, timestamp=1000).result()
+        read = read_transactions(admin, layout_of(admin), WAIT)
+    (found,) = findings_of(layout_of(admin), transactions=read)
+    assert found.severity == "problem" and "hangs" in found.advice

@@ -163,3 +163,21 @@ def test_the_history_keeps_an_hour_in_few_samples():
     assert len(points) <= 330 and points[-1] == (4998, 4998, None)
     assert 3500 < points[-1].time - points[0].time <= 3600
     assert [one.time for one in points] == sorted(one.time for one in points)
+
+
+def test_records_without_a_committed_offset_are_not_left_out_without_a_word(cluster, admin):
+    fill(cluster, 5)
+    admin.alter_group_offsets("kitchen", {("orders", 1): 0})
+    group = groups_of(admin).groups["kitchen"]
+    assert str(group.lag) == "0 records in the partitions with a committed offset"
+    assert [one.committed for one in group.positions] == [None, 0]
+
+
+def test_a_compacted_topic_has_fewer_records_than_offsets(cluster, admin):
+    admin.create_topic("prices", config={"cleanup.policy": "compact", "segment.ms": 1000})
+    with cluster.producer() as producer:
+        for _ in range(3):
+            producer.send_many("prices", [b"1"] * 4, keys=[b"tea"] * 4).result()
+            cluster.clock.advance(minutes=5)
+    admin.alter_group_offsets("kitchen", {("prices", 0): 1})
+    eventually(lambda: lag_of(admin, "kitchen")[:2] == (5, True))

@@ -7,17 +7,18 @@ difference of two is only an upper bound. Counting needs the headers of batches,
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
 from typing import NamedTuple
 
-from pabal.admin_batches import Brokers, Request, error_of
+from pabal.admin_batches import Brokers, Request
 from pabal.admin_requests import Message
 from pabal.descriptions import TopicPartition
-from pabal.errors import KafkaError, TopicAuthorizationFailedError
+from pabal.errors import KafkaError
 from pabal.files.batches import CorruptFileError, batch_in
 from pabal.health.layout import Layout
 
-__all__ = ["SMALL_LAG", "Mark", "Tally", "count_records"]
+__all__ = ["SMALL_LAG", "Mark", "Tally", "ageless", "count_records"]
 
 SMALL_LAG = 1000  # Offsets. Of a larger lag, only the first record is looked for.
 _FIRST_FETCH_BYTES = 8 << 10
@@ -54,6 +55,7 @@ class Tally(NamedTuple):
     first_timestamp: int | None = None
     fetch_bytes: int = _FIRST_FETCH_BYTES
     refusal: str = ""
+    is_at_stable_end: bool = False  # The last stable offset was reached.
 
 
 def count_records(
@@ -63,16 +65,17 @@ def count_records(
     earlier: Mapping[Mark, Tally],
     now: float,
 ) -> dict[Mark, Tally]:
-    """Go on counting from each mark towards its end, in their order, within a budget of bytes."""
+    """Go on counting from each mark towards its end, in their order, within a budget of bytes.
+
+    A mark whose turn has not come has no tally.
+    """
     tallies = {
         mark: old
-        if (old := earlier.get(mark)) and old.until <= end and now - old.began < _KEPT_SECONDS
-        else Tally(mark.offset, now)
-        for mark, end in ends.items()
+        for mark, old in earlier.items()
+        if old.until <= ends.get(mark, -1) and now - old.began < _KEPT_SECONDS
     }
-    counter = _Counter(layout, ends, tallies)
-    marks = [mark for mark, end in ends.items() if _wants_more(mark, tallies[mark], end)]
-    del marks[_MARKS_PER_READING if earlier else _MARKS_AT_FIRST :]
+    counter = _Counter(brokers, layout, ends, tallies, now)
+    marks = list(islice(counter.wanted(ends), _MARKS_PER_READING if earlier else _MARKS_AT_FIRST))
     for _ in range(_ROUNDS):
         fetches = counter.plan(marks)
         answers = brokers.ask([counter.request(*fetch) for fetch in fetches])
@@ -89,6 +92,14 @@ def count_records(
     return tallies
 
 
+def ageless(ends: Mapping[Mark, int], tallies: Mapping[Mark, Tally]) -> int:
+    """The number of marks whose first record a later reading may find."""
+    return len(ends) - sum(
+        bool(one.records or one.refusal or one.is_at_stable_end or one.until == ends[mark])
+        for mark, one in tallies.items()
+    )
+
+
 def _wants_more(mark: Mark, tally: Tally, end: int) -> bool:
     is_enough = end - mark.offset > SMALL_LAG and tally.records > 0
     return tally.until < end and not is_enough and not tally.refusal
@@ -99,13 +110,31 @@ _Fetch = tuple[int, dict[TopicPartition, Mark]]
 
 class _Counter:
     def __init__(
-        self, layout: Layout, ends: Mapping[Mark, int], tallies: dict[Mark, Tally]
+        self,
+        brokers: Brokers,
+        layout: Layout,
+        ends: Mapping[Mark, int],
+        tallies: dict[Mark, Tally],
+        now: float,
     ) -> None:
+        self._brokers = brokers
+        self._now = now
         self._layout = layout
         self._ends = ends
         self._tallies = tallies
         self._bytes_left = _BYTES_PER_READING
         self._decodes_left = _DECODED_PER_READING
+
+    def wanted(self, marks: Iterable[Mark]) -> Iterator[Mark]:
+        for mark in marks:
+            tally = self._tally(mark)
+            if refusal := self._brokers.refusal(f"topic {mark.place.topic}", "READ"):
+                self._tallies[mark] = tally._replace(refusal=str(refusal))
+            elif _wants_more(mark, tally, self._ends[mark]):
+                yield mark
+
+    def _tally(self, mark: Mark) -> Tally:
+        return self._tallies.get(mark) or Tally(mark.offset, self._now)
 
     def plan(self, marks: list[Mark]) -> list[_Fetch]:
         fetches: dict[tuple[int, int], dict[TopicPartition, Mark]] = {}
@@ -113,9 +142,7 @@ class _Counter:
         for mark in marks:
             if self._bytes_left < _FIRST_FETCH_BYTES:
                 break
-            tally, end, turn = self._tallies[mark], self._ends[mark], turns.get(mark.place, 0)
-            if not _wants_more(mark, tally, end):
-                continue
+            tally, turn = self._tally(mark), turns.get(mark.place, 0)
             if turn < _FETCHES_PER_BROKER and tally.fetch_bytes <= self._bytes_left:
                 self._bytes_left -= tally.fetch_bytes
                 turns[mark.place] = turn + 1
@@ -125,7 +152,7 @@ class _Counter:
     def request(self, broker: int, asked: dict[TopicPartition, Mark]) -> Request:
         topics: dict[str, Message] = {}
         for (name, index), mark in asked.items():
-            tally = self._tallies[mark]
+            tally = self._tally(mark)
             part = {"fetchOffset": tally.until, "partitionMaxBytes": tally.fetch_bytes}
             topic = topics.setdefault(name, {"topicId": mark.topic_id, "partitions": []})
             topic["partitions"].append({"partition": index, **part})
@@ -139,10 +166,10 @@ class _Counter:
             name = topic.get("topic") or names[topic["topicId"]]
             for part in topic["partitions"]:
                 mark = asked[TopicPartition(name, part["partitionIndex"])]
-                tally = self._tallies[mark]
-                if error := error_of(part, f"topic {name}", "READ"):
-                    if isinstance(error, TopicAuthorizationFailedError):
-                        self._tallies[mark] = tally._replace(refusal=str(error))
+                tally = self._tally(mark)
+                if self._brokers.error_of(part, f"topic {name}", "READ"):
+                    if refusal := self._brokers.refusal(f"topic {name}", "READ"):
+                        self._tallies[mark] = tally._replace(refusal=str(refusal))
                     continue
                 self._bytes_left += tally.fetch_bytes - len(part["records"] or b"")
                 tally = self._counted(tally, part, self._ends[mark])
@@ -152,7 +179,9 @@ class _Counter:
                     tally = tally._replace(fetch_bytes=larger)
                     yield mark
                 else:
-                    tally = tally._replace(fetch_bytes=_FIRST_FETCH_BYTES)
+                    tally = tally._replace(
+                        fetch_bytes=_FIRST_FETCH_BYTES, is_at_stable_end=not is_stable
+                    )
                 self._tallies[mark] = tally
 
     def _counted(self, tally: Tally, part: Message, end: int) -> Tally:

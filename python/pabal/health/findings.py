@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import timedelta
+from itertools import islice
+from math import inf
 from typing import TYPE_CHECKING
 
+from pabal import real_time
 from pabal.balancing.throttles import LISTS
 from pabal.descriptions import LogDir, TopicPartition
 from pabal.display import size_text
@@ -39,9 +42,13 @@ def check_cluster(admin: Admin, timeout: float) -> list[Finding]:
     []
     """
     layout = read_layout(admin, 2 * timeout, controller_wait=timeout)
+    deadline = real_time.monotonic() + 2 * timeout
+    groups, before = read_groups(admin, layout, timeout), inf
+    while 0 < groups.ageless < before and not groups.silent and real_time.time_until(deadline):
+        groups, before = read_groups(admin, layout, timeout, groups), groups.ageless
     return findings_of(
         layout,
-        groups=read_groups(admin, layout, timeout),
+        groups=groups,
         disks=read_disks(admin, layout, timeout),
         settings=read_settings(admin, layout, timeout),
         transactions=read_transactions(admin, layout, timeout),
@@ -102,8 +109,9 @@ def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:
 
 def _of_quorum(layout: Layout) -> Iterator[Finding]:
     if layout.is_controller_silent:
-        advice = "If this outlasts an election, start the controllers: a majority has to run."
-        yield Finding("problem", "no-controller", "No controller answers.", advice, "quorum")
+        text = "No controller answers through the brokers that were asked."
+        advice = "If this outlasts an election, start most controllers, or check the network."
+        yield Finding("problem", "no-controller", text, advice, "quorum")
     else:
         what = " and ".join({"quorum": "the quorum"}.get(one, one) for one in layout.unknown)
         yield from unchecked("quorum", what, "quorum", layout.unknown.values())
@@ -186,6 +194,8 @@ def _of_disks(layout: Layout, disks: Disks) -> Iterator[Finding]:
     running = layout.running
     reasons = [reason for broker, reason in disks.unknown.items() if broker in running]
     yield from unchecked("disks", "disks", "broker", reasons)
+    hidden = counted(len(disks.hidden), "topic", commas=True)
+    yield from unchecked("topics", hidden, "topic", islice(disks.hidden.values(), 1))
 
 
 def _if_full(broker: int, directory: LogDir) -> Iterator[Finding]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -10,12 +11,12 @@ from pabal import real_time
 from pabal.admin_batches import GroupOffsets
 from pabal.descriptions import GroupDescription, GroupMember, SharePartition, TopicPartition
 from pabal.errors import KafkaError
-from pabal.health.counting import Mark, Tally, count_records
+from pabal.health.counting import Mark, Tally, ageless, count_records
 from pabal.health.history import Figures
-from pabal.health.lag import Groups, GroupState, Lag, Position
+from pabal.health.lag import Groups, GroupState, Lag, Position, Rest
 from pabal.health.layout import Layout, brokers_of
 from pabal.health.members import describe_groups
-from pabal.health.offsets import Offsets, offsets_at
+from pabal.health.offsets import Offsets, Span, offsets_at
 from pabal.share_progress import with_deliveries
 
 if TYPE_CHECKING:
@@ -29,11 +30,17 @@ _NO_LAG = Lag(0)
 
 
 def read_groups(
-    admin: Admin, layout: Layout, timeout: float, previous: Groups | None = None
+    admin: Admin,
+    layout: Layout,
+    timeout: float,
+    previous: Groups | None = None,
+    *,
+    clock: Callable[[], float] = real_time.since_1970,
 ) -> Groups:
     """Ask the coordinators and the leaders, and wait ``timeout`` seconds for one that is silent.
 
-    The ``previous`` reading contributes its history, and the records that it has counted.
+    The ``previous`` reading contributes its history, and the records that it has counted. Ages are
+    by ``clock``, which returns the cluster's seconds since 1970.
 
     Examples
     --------
@@ -57,28 +64,30 @@ def read_groups(
     # The ends are read after the committed offsets, so that they cannot be the older figures.
     committed = {name: one for name, one in answers.items() if not isinstance(one, KafkaError)}
     readers = {name: _readers(group) for name, (group, _) in described.items()}
-    places = {place for name, own in readers.items() for place in (*own, *committed.get(name, ()))}
+    places = {name: _places(layout, own, committed.get(name, {})) for name, own in readers.items()}
     leaders = layout.leaders
-    offsets = offsets_at(brokers, {place: leaders[place] for place in places if place in leaders})
-    ends = _marks(layout, offsets, committed)
-    tallies = count_records(brokers, layout, ends, previous.tallies, offsets.time)
+    offsets = offsets_at(brokers, {at: leaders[at] for own in places.values() for at in own})
+    marks = _marks(layout, offsets, committed)
+    now = clock()
+    tallies = count_records(brokers, layout, marks, previous.tallies, now)
+    counts = {(mark.place, mark.offset): tally for mark, tally in tallies.items()}
 
-    groups = {}
+    groups, rests = {}, dict(previous.rests)
     deadline = real_time.monotonic() + timeout
     for name, (group, undescribed) in described.items():
-        problem = undescribed
-        stands = committed.get(name, {})
+        stands, members, problem = committed.get(name, {}), readers[name], undescribed
         positions = [
-            _position(layout, offsets, tallies, place, stands, readers[name].get(place, ()))
-            for place in sorted(stands.keys() | readers[name].keys())
-            if place in leaders  # Offsets and assignments outlast a topic for a while.
+            _position(offsets, counts, now, place, stands.get(place), members.get(place, ()))
+            for place in places[name]
+            if place in stands or place in members or _has_records(offsets.spans.get(place))
         ]
         if group.type == "share":
             positions = _with_work(admin, name, positions, stands, deadline)
         if name not in committed:
             problem = str(answers.get(name) or "the coordinator's response omits the group")
-        state = GroupState(group, listed[name][1].protocol_type, tuple(positions), problem)
-        groups[name] = _continued(state, previous.groups.get(name), offsets.time)
+        groups[name] = GroupState(group, listed[name][1].protocol_type, tuple(positions), problem)
+        if name in committed:
+            rests[name] = _rest(groups[name], stands, rests.get(name), offsets.time)
     # A group does not vanish while its coordinator is away.
     answering = set(layout.running) - failures.keys()
     for name, old in previous.groups.items() if unknown else ():
@@ -93,7 +102,9 @@ def read_groups(
             lags |= {(name, topic): _point(lag) for topic, lag in state.topics.items()}
     history = previous.history.after(offsets.time, lags)
     silent = {broker: str(error) for broker, error in sorted(brokers.silent.items())}
-    return Groups(groups, tuple(unknown), offsets.time, silent, history, tallies)
+    unread = ageless(marks, tallies)
+    rests = {name: rests[name] for name in groups if name in rests}
+    return Groups(groups, tuple(unknown), offsets.time, silent, unread, rests, history, tallies)
 
 
 def _point(lag: Lag | None) -> Figures:
@@ -108,31 +119,45 @@ def _readers(group: GroupDescription) -> dict[TopicPartition, tuple[GroupMember,
     return readers
 
 
+def _places(layout: Layout, *known: Iterable[TopicPartition]) -> list[TopicPartition]:
+    """All partitions of these topics. Offsets and assignments outlast a topic for a while."""
+    topics = {topic for places in known for topic, _ in places}
+    return [place for topic in sorted(topics) for place in layout.places.get(topic, ())]
+
+
+def _has_records(span: Span | None) -> bool:
+    return span is not None and span.start < span.end
+
+
 def _marks(
     layout: Layout, offsets: Offsets, committed: Mapping[str, GroupOffsets]
 ) -> dict[Mark, int]:
     """The end for each unread range. Every group's longest range comes first, then its second."""
-    ranked: list[tuple[int, tuple[int, Mark, int]]] = []
+    turns: dict[int, list[tuple[int, TopicPartition, int]]] = defaultdict(list)
     for stands in committed.values():
-        ranges = [
-            (span.end - first, Mark(layout.topics[place.topic].id, place, first), span.end)
-            for place, (offset, _) in stands.items()
-            if (span := offsets.spans.get(place)) and (first := max(offset, span.start)) < span.end
-        ]
-        ranked += enumerate(sorted(ranges, reverse=True))
-    ranked.sort(key=lambda entry: entry[0])
-    return {mark: end for _, (_, mark, end) in ranked}
+        ranges = []
+        for place, (offset, _) in stands.items():
+            start, end = offsets.spans.get(place, (0, 0))
+            if (first := max(offset, start)) < end:
+                ranges.append((end - first, place, first))
+        for turn, entry in enumerate(sorted(ranges, reverse=True)):
+            turns[turn].append(entry)
+    return {
+        Mark(layout.topics[place.topic].id, place, first): first + length
+        for entries in turns.values()
+        for length, place, first in entries
+    }
 
 
 def _position(
-    layout: Layout,
     offsets: Offsets,
-    tallies: Mapping[Mark, Tally],
+    counts: Mapping[tuple[TopicPartition, int], Tally],
+    now: float,
     place: TopicPartition,
-    stands: GroupOffsets,
+    stand: tuple[int, int | None] | None,
     members: tuple[GroupMember, ...],
 ) -> Position:
-    committed, unfinished = stands.get(place, (None, None))
+    committed, unfinished = stand or (None, None)
     span = offsets.spans.get(place)
     if span is None or committed is None:
         return Position(place, committed, span, None, members, offsets.unknown.get(place, ""))
@@ -140,7 +165,7 @@ def _position(
     if first >= span.end:
         note = "the committed offset lies beyond the end of the log" if first > span.end else ""
         return Position(place, committed, span, _NO_LAG, members, note)
-    tally = tallies[Mark(layout.topics[place.topic].id, place, first)]
+    tally = counts.get((place, first)) or Tally(first, now)
     records = tally.records + span.end - tally.until
     is_exact = tally.is_exact and tally.until == span.end
     if unfinished is not None and unfinished < span.end - first:
@@ -150,7 +175,7 @@ def _position(
     if not records:
         return Position(place, committed, span, _NO_LAG, members)
     time = tally.first_timestamp
-    age = None if time is None else max(offsets.time - time / 1000, 0.0)
+    age = None if time is None else max(now - time / 1000, 0.0)
     return Position(place, committed, span, Lag(records, is_exact, age), members, tally.refusal)
 
 
@@ -160,8 +185,9 @@ def _with_work(
     """Adds the records in flight. No request has them for several groups, so time is limited."""
     busy = [one for one in positions if one.lag and one.lag.records]
     asked = [(*one.place, stands[one.place][0], 0, -1) for one in busy]
+    left = real_time.time_until(deadline)
     try:
-        if busy and not (left := real_time.time_until(deadline)):
+        if busy and not left:
             raise TimeoutError("there are too many busy queues to ask about all of them")
         results = admin._core.share_deliveries(group, asked, left) if busy else []
     except (KafkaError, TimeoutError) as error:
@@ -181,16 +207,9 @@ def _with_work(
     return list(map(completed, positions))
 
 
-def _continued(state: GroupState, old: GroupState | None, now: float) -> GroupState:
-    """Notes since when the group has not committed."""
-
-    def stands(group: GroupState) -> list[tuple[TopicPartition, int]]:
-        return [(one.place, one.committed) for one in group.positions if one.committed is not None]
-
-    if old and (state.problem or stands(old) == stands(state)):
-        since, has_moved, then = old.still_since, old.has_moved, old.lag_when_still
-    else:
-        since, has_moved, then = now, old is not None, None
-    if then is None:
-        then, _ = _point(state.lag)
-    return replace(state, still_since=since, has_moved=has_moved, lag_when_still=then)
+def _rest(state: GroupState, stands: GroupOffsets, old: Rest | None, now: float) -> Rest:
+    offsets = {place: offset for place, (offset, _) in stands.items()}
+    records, _ = _point(state.lag)
+    if old is None or old.offsets != offsets:
+        return Rest(now, old is not None, records, offsets)
+    return old._replace(records=records) if old.records is None else old

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import groupby
@@ -14,7 +14,7 @@ from pabal.health.history import LagHistory, LagPoint
 from pabal.health.offsets import Span
 from pabal.plurals import counted
 
-__all__ = ["GroupState", "Groups", "Lag", "Position"]
+__all__ = ["GroupState", "Groups", "Lag", "Position", "Rest"]
 
 
 class Lag(NamedTuple):
@@ -32,6 +32,8 @@ class Lag(NamedTuple):
         False if the oldest one may be older: not all partitions were looked at.
     is_complete : bool
         False if the lag of some partitions is unknown, and so is missing from these figures.
+    has_uncommitted : bool
+        Whether partitions with records are missing because the group has no offset in them.
 
     Examples
     --------
@@ -44,10 +46,14 @@ class Lag(NamedTuple):
     seconds: float | None = 0.0
     is_age_exact: bool = True
     is_complete: bool = True
+    has_uncommitted: bool = False
 
     def __str__(self) -> str:
         records = counted(self.records, "record", commas=True)
         where = "" if self.is_complete else " in the partitions that answer"
+        if self.has_uncommitted:
+            where = f"{where} and have" if where else " in the partitions with"
+            where += " a committed offset"
         return f"{'' if self.is_exact else 'at most '}{records}{where}"
 
 
@@ -88,7 +94,7 @@ class Position(NamedTuple):
         return max(self.span.start - self.committed, 0)
 
 
-def total_lag(positions: Iterable[Position]) -> Lag | None:
+def total_lag(positions: Sequence[Position]) -> Lag | None:
     """The sum over the partitions with a committed offset; None if none of them is known."""
     started = [one.lag for one in positions if one.committed is not None]
     if not (lags := [lag for lag in started if lag]):
@@ -101,6 +107,11 @@ def total_lag(positions: Iterable[Position]) -> Lag | None:
         max(known, default=None if ages else 0.0),
         len(known) == len(ages) and len(lags) == len(started),
         len(lags) == len(started),
+        len(started) < len(positions)
+        and any(
+            one.committed is None and (one.span is None or one.span.start < one.span.end)
+            for one in positions
+        ),
     )
 
 
@@ -118,21 +129,12 @@ class GroupState:
         In the order of topics and partitions.
     problem : str
         Why the members or the offsets are unknown.
-    still_since : float
-        Since when readings have found the same offsets, in seconds since 1970.
-    has_moved : bool
-        Whether a reading found other offsets before that.
-    lag_when_still : int or None
-        The records of the lag at that time.
     """
 
     description: GroupDescription
     protocol_type: str
     positions: tuple[Position, ...]
     problem: str = ""
-    still_since: float = 0.0
-    has_moved: bool = False
-    lag_when_still: int | None = None
 
     @property
     def id(self) -> str:
@@ -145,12 +147,32 @@ class GroupState:
         return total_lag(self.positions)
 
     @cached_property
+    def outside(self) -> list[Position]:
+        """The positions whose committed offset lies outside the log."""
+        return [
+            one
+            for one in self.positions
+            if one.span
+            and one.committed is not None
+            and not one.span.start <= one.committed <= one.span.end
+        ]
+
+    @cached_property
     def topics(self) -> dict[str, Lag | None]:
         """The lag in each topic that the group reads."""
         if self.positions and self.positions[0].place.topic == self.positions[-1].place.topic:
             return {self.positions[0].place.topic: self.lag}
         by_topic = groupby(self.positions, lambda one: one.place.topic)
-        return {topic: total_lag(positions) for topic, positions in by_topic}
+        return {topic: total_lag(list(own)) for topic, own in by_topic}
+
+
+class Rest(NamedTuple):
+    """Since when readings have found the same offsets of a group, in seconds since 1970."""
+
+    since: float
+    has_moved: bool  # Whether a reading found other offsets before that.
+    records: int | None  # The lag at that time.
+    offsets: Mapping[TopicPartition, int]
 
 
 @dataclass(frozen=True)
@@ -167,6 +189,10 @@ class Groups:
         Seconds since 1970.
     silent : dict of int to str
         The brokers that were asked and did not answer, with the reasons.
+    ageless : int
+        The partitions whose oldest unread record is left to later readings.
+    rests : dict of str to Rest
+        For each group whose offsets were read, since when it has not committed.
     history : LagHistory
         The lags of this reading and the earlier ones.
     """
@@ -175,6 +201,8 @@ class Groups:
     unknown: tuple[str, ...]
     time: float
     silent: dict[int, str] = field(default_factory=dict)
+    ageless: int = 0
+    rests: dict[str, Rest] = field(default_factory=dict, repr=False)
     history: LagHistory = field(default=LagHistory(), repr=False, compare=False)
     tallies: dict[Mark, Tally] = field(default_factory=dict, repr=False, compare=False)
 
@@ -188,6 +216,6 @@ class Groups:
         """The groups that read each topic."""
         readers: dict[str, list[GroupState]] = {}
         for group in self.groups.values():
-            for topic in dict.fromkeys(one.place.topic for one in group.positions):
+            for topic in group.topics:
                 readers.setdefault(topic, []).append(group)
         return readers

@@ -6,9 +6,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from pabal import errors, real_time
-from pabal.admin_batches import Brokers
+from pabal.admin_batches import Brokers, Refused
 from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
@@ -25,6 +26,11 @@ if TYPE_CHECKING:
 __all__ = ["Layout", "brokers_of", "read_layout"]
 
 _FIRST_WAIT_SECONDS = 0.4
+_REFUSED_SECONDS = 300.0
+_SILENCE = (errors.RequestTimedOutError, errors.NotControllerError)
+
+# What each client was refused, and when that is forgotten.
+_refusals: WeakKeyDictionary[Admin, tuple[Refused, float]] = WeakKeyDictionary()
 
 # Most partitions of a large cluster look alike, and few change between two readings.
 _state = lru_cache(maxsize=2**14)(PartitionState)
@@ -65,12 +71,20 @@ class Layout:
     is_controller_silent: bool = False
 
     @cached_property
+    def places(self) -> dict[str, list[TopicPartition]]:
+        """The partitions of every topic, in their order."""
+        return {
+            name: [TopicPartition(name, one.index) for one in topic.partitions]
+            for name, topic in self.topics.items()
+        }
+
+    @cached_property
     def leaders(self) -> dict[TopicPartition, int]:
         """The leader of every partition; -1 if it has none."""
         return {
-            TopicPartition(name, one.index): one.leader
-            for name, topic in self.topics.items()
-            for one in topic.partitions
+            place: one.leader
+            for name, places in self.places.items()
+            for place, one in zip(places, self.topics[name].partitions, strict=True)
         }
 
     @property
@@ -104,14 +118,22 @@ def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -
     controller, quorum, moves, is_silent = None, None, {}, False
     # Brokers forward both requests to the controller, which may be away. Topics are read last, so
     # that they are fresh even then.
+    refused = _refused(admin)
     try:
-        quorum = admin.describe_quorum(timeout=min(left() / 2, controller_wait))
+        if refusal := Brokers(admin._core, timeout, refused).refusal("the cluster"):
+            raise refusal
+        # A broker may be cut off. After a time-out, the client turns to its next address.
+        with suppress(*_SILENCE if len(cluster.brokers) > 1 else ()):
+            quorum = admin.describe_quorum(timeout=min(left() / 2, controller_wait))
+        quorum = quorum or admin.describe_quorum(timeout=min(left() / 2, controller_wait))
         controller = quorum.leader
     except errors.UnsupportedVersionError:
         controller = cluster.controller  # With ZooKeeper, metadata names the real one.
     except errors.KafkaError as error:
         unknown["quorum"] = unknown["moves"] = str(error)
-        is_silent = isinstance(error, errors.RequestTimedOutError | errors.NotControllerError)
+        is_silent = isinstance(error, _SILENCE)
+        if isinstance(error, errors.ClusterAuthorizationFailedError):
+            refused["DESCRIBE", "the cluster"] = type(error)
     if not unknown:
         try:
             limit = min(left() / 2, controller_wait)
@@ -141,9 +163,19 @@ def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -
 
 
 def brokers_of(admin: Admin, timeout: float) -> Brokers:
-    """Learn the brokers' current addresses, for requests that each wait ``timeout`` seconds."""
+    """Learn the brokers' current addresses, for requests that each wait ``timeout`` seconds.
+
+    What ``admin`` was refused is asked again only every five minutes.
+    """
     _reach(admin, real_time.monotonic() + timeout)
-    return Brokers(admin._core, timeout)
+    return Brokers(admin._core, timeout, _refused(admin))
+
+
+def _refused(admin: Admin) -> Refused:
+    now = real_time.monotonic()
+    if admin not in _refusals or _refusals[admin][1] < now:
+        _refusals[admin] = {}, now + _REFUSED_SECONDS
+    return _refusals[admin][0]
 
 
 def _reach(admin: Admin, deadline: float) -> ClusterDescription:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pabal.admin_batches import Brokers, error_of
+from pabal.admin_batches import Brokers
 from pabal.admin_requests import Message
 from pabal.descriptions import GroupDescription, GroupListing, GroupMember
 from pabal.errors import KafkaError
@@ -29,7 +29,9 @@ def describe_groups(
     for broker, one in groups:
         plain = GroupDescription(one.id, one.type or "classic", one.state, "", broker, -1, ())
         found[one.id] = plain, ""
-        if one.state != "Empty":
+        if refusal := brokers.refusal(_subject(one.id)):
+            found[one.id] = plain, str(refusal)
+        elif one.state != "Empty":
             ids.setdefault((broker, _APIS.get(one.type, "DescribeGroups")), []).append(one.id)
     answers = brokers.ask([(*key, {"groups": own, "groupIds": own}) for key, own in ids.items()])
     for own, answer in zip(ids.values(), answers, strict=True):
@@ -38,11 +40,15 @@ def describe_groups(
             continue
         for part in answer["groups"]:
             plain, _ = found[part["groupId"]]
-            if error := error_of(part, f"group {plain.id} and its topics"):
+            if error := brokers.error_of(part, _subject(plain.id)):
                 found[plain.id] = plain, str(error)
             else:
                 found[plain.id] = _described(plain, part), ""
     return found
+
+
+def _subject(group: str) -> str:
+    return f"group {group} and its topics"
 
 
 def _described(plain: GroupDescription, group: Message) -> GroupDescription:

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from pabal.display import duration_text
 from pabal.health.disks import Disks
 from pabal.health.finding import Finding, Severity, named, summed, unchecked
-from pabal.health.lag import Groups, GroupState, Position
+from pabal.health.lag import Groups, GroupState, Position, Rest
 from pabal.health.settings import Settings
 from pabal.health.transactions import OpenTransaction, Transactions
+from pabal.plurals import counted
 
 __all__ = ["HANGING_SECONDS", "LONG_SECONDS", "of_group", "of_groups", "of_transactions"]
 
@@ -21,13 +22,14 @@ _NEAR_SHARE = 0.8
 _PLURALS = {
     "overtaken": "groups have lost records to retention",
     "retention": "groups will soon lose records to retention",
+    "beyond-end": "groups have offsets beyond the end of the log",
     "no-members": "groups have no members and fall behind",
 }
 
 
 def of_groups(groups: Groups, settings: Settings | None, disks: Disks | None) -> Iterator[Finding]:
     """The findings about all groups, summed up."""
-    found = [of_group(one, groups.time, settings, disks) for one in groups.groups.values()]
+    found = [of_group(one, groups, settings, disks) for one in groups.groups.values()]
     for check, plural in _PLURALS.items():
         yield from summed([one for one in found if one and one.check == check], plural)
     reasons = list(groups.unknown)
@@ -39,27 +41,38 @@ def of_groups(groups: Groups, settings: Settings | None, disks: Disks | None) ->
             if one.note and (one.span is None or one.note.startswith("not authorized"))
         ]
     yield from unchecked("groups", "the lag of some groups", "group", reasons)
+    if groups.ageless:
+        where = counted(groups.ageless, "partition", commas=True)
+        text = f"Could not check the age of the unread records in {where}."
+        advice = "Check again: only so many are read at a time, and only from their leaders."
+        yield Finding("unchecked", "ages", text, advice, "group")
 
 
 def of_group(
-    group: GroupState, now: float, settings: Settings | None, disks: Disks | None
+    group: GroupState, groups: Groups, settings: Settings | None, disks: Disks | None
 ) -> Finding | None:
     """The worst finding about a group. Without settings, retention is seen when it has struck."""
     # A single offset is usually the marker after a transaction that the group has read.
-    if lost := [one for one in group.positions if one.deleted > 1]:
+    if lost := [one for one in group.outside if one.deleted > 1]:
         text = (
             f"At most {sum(one.deleted for one in lost):,} records of {_topics(lost)} were "
             f"deleted before group {group.id} read them."
         )
         advice = "Reset or delete the group, and raise the retention if it has to keep up."
         return Finding("problem", "overtaken", text, advice, "group", group.id)
-    if near := [one for one in group.positions if _is_near_deletion(one, settings, disks)]:
-        text = f"Retention will soon delete records of {_topics(near)} that group {group.id} needs."
+    if near := named(_near_deletion(group, settings, disks) if settings else ()):
+        text = f"Retention will soon delete records of {near} that group {group.id} needs."
         advice = "Raise the topic's retention until the group has caught up."
         return Finding("warning", "retention", text, advice, "group", group.id)
-    if _is_deserted(group, now):
+    if ahead := [one for one in group.outside if not one.deleted]:
+        text = f"Group {group.id} has committed offsets beyond the end of {_topics(ahead)}."
+        advice = "Reset the group; otherwise it skips new records, or follows auto.offset.reset."
+        return Finding("warning", "beyond-end", text, advice, "group", group.id)
+    if (rest := groups.rests.get(group.id)) and _is_deserted(group, rest, groups.time):
         text = f"Group {group.id} has no members and is {group.lag} behind."
         advice = "Start its consumers, or delete the group if it is no longer used."
+        if connector := group.id.startswith("connect-") and group.id.removeprefix("connect-"):
+            advice = f"Restart the connector {connector}, or delete the group if that is gone."
         return Finding("warning", "no-members", text, advice, "group", group.id)
     return None
 
@@ -68,30 +81,31 @@ def _topics(positions: list[Position]) -> str:
     return named(dict.fromkeys(one.place.topic for one in positions))
 
 
-def _is_near_deletion(position: Position, settings: Settings | None, disks: Disks | None) -> bool:
-    lag, span = position.lag, position.span
-    if not (settings and lag and lag.records and span):
-        return False
-    own = settings.topics.get(position.place.topic, {})
-    if "delete" not in own.get("cleanup.policy", ""):
-        return False
-    limit_ms, limit_bytes = (int(own.get(name, -1)) for name in ("retention.ms", "retention.bytes"))
-    if limit_ms >= 0 and (lag.seconds or 0) * 1000 > _NEAR_SHARE * limit_ms:
-        return True
-    if limit_bytes < 0 or disks is None:
-        return False
-    size = max(disks.sizes.get(position.place, {}).values(), default=0)
-    return size * lag.records / (span.end - span.start) > _NEAR_SHARE * limit_bytes
+def _near_deletion(group: GroupState, settings: Settings, disks: Disks | None) -> list[str]:
+    """The topics in which the group's unread records approach a limit."""
+    near, limits = [], {}
+    for topic, lag in group.topics.items():
+        limit_ms, limit_bytes = settings.retention.get(topic, (-1, -1))
+        if lag and limit_ms >= 0 and (lag.seconds or 0) * 1000 > _NEAR_SHARE * limit_ms:
+            near.append(topic)
+        elif limit_bytes >= 0:
+            limits[topic] = _NEAR_SHARE * limit_bytes
+    for one in group.positions if limits else ():
+        if disks and one.span and one.lag and one.lag.records and one.place.topic in limits:
+            size = max(disks.sizes.get(one.place, {}).values(), default=0)
+            if size * one.lag.records / (one.span.end - one.span.start) > limits[one.place.topic]:
+                near.append(one.place.topic)
+    return sorted(set(near))
 
 
-def _is_deserted(group: GroupState, now: float) -> bool:
+def _is_deserted(group: GroupState, rest: Rest, now: float) -> bool:
     """Consumers that assign partitions themselves are no members, but they do commit."""
     if group.description.members or group.problem or not (group.lag and group.lag.records):
         return False
-    is_still = now - group.still_since >= _STILL_SECONDS
-    has_grown = group.lag_when_still is not None and group.lag.records > group.lag_when_still
+    is_still = now - rest.since >= _STILL_SECONDS
+    has_grown = rest.records is not None and group.lag.records > rest.records
     has_waited = (group.lag.seconds or 0) >= _WAITING_SECONDS
-    return (is_still and has_grown) or (has_waited and (is_still or not group.has_moved))
+    return (is_still and has_grown) or (has_waited and (is_still or not rest.has_moved))
 
 
 def of_transactions(transactions: Transactions) -> Iterator[Finding]:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from pabal import real_time
-from pabal.admin_batches import Brokers, error_of
+from pabal.admin_batches import Brokers
 from pabal.admin_requests import Message
 from pabal.balancing.throttles import LISTS, RATES
 from pabal.errors import KafkaError, UnknownTopicOrPartitionError
@@ -20,14 +21,9 @@ if TYPE_CHECKING:
 
 __all__ = ["TOPIC_SETTINGS", "Settings", "read_settings"]
 
-TOPIC_SETTINGS = (
-    "cleanup.policy",
-    "retention.ms",
-    "retention.bytes",
-    "min.insync.replicas",
-    *LISTS,
-)
+TOPIC_SETTINGS = ("cleanup.policy", "retention.ms", "retention.bytes", "min.insync.replicas")
 _LINK_STATUS = "pabal.link.status"
+_RIGHT = "DESCRIBE_CONFIGS"
 _NO_LIMIT = str(2**63 - 1)
 
 
@@ -38,7 +34,8 @@ class Settings:
     Attributes
     ----------
     topics : dict of str to dict of str to str
-        The `TOPIC_SETTINGS` of each topic that this user may see them of.
+        The `TOPIC_SETTINGS` of each topic that this user may see them of; if a broker has a
+        rate, also the lists of throttled replicas.
     throttles : dict of int to int
         The lower replication rate of each broker that has one, in bytes per second.
     links : dict of str to tuple of str
@@ -54,6 +51,15 @@ class Settings:
     links: dict[str, tuple[str, ...]]
     unknown_topics: dict[str, str]
     unknown_brokers: dict[int, str]
+
+    @cached_property
+    def retention(self) -> dict[str, tuple[int, int]]:
+        """The limits in milliseconds and bytes of each topic that deletes records; -1 for none."""
+        return {
+            name: (int(own.get("retention.ms", -1)), int(own.get("retention.bytes", -1)))
+            for name, own in self.topics.items()
+            if "delete" in own.get("cleanup.policy", "")
+        }
 
 
 def read_settings(admin: Admin, layout: Layout, timeout: float) -> Settings:
@@ -78,10 +84,12 @@ def read_settings(admin: Admin, layout: Layout, timeout: float) -> Settings:
         for one in layout.running
     }
     throttles, statuses, unknown = {}, [], {}
+    if refusal := brokers.refusal("the cluster", _RIGHT):
+        requests, unknown = {}, dict.fromkeys(requests, str(refusal))
     for broker, answer in brokers.ask_each("DescribeConfigs", requests):
         if isinstance(answer, KafkaError):
             unknown[broker] = str(answer)
-        elif error := error_of(answer["results"][0], "the cluster", "DESCRIBE_CONFIGS"):
+        elif error := brokers.error_of(answer["results"][0], "the cluster", _RIGHT):
             unknown[broker] = str(error)
         else:
             values = {
@@ -91,24 +99,31 @@ def read_settings(admin: Admin, layout: Layout, timeout: float) -> Settings:
             if limits := [int(rate) for rate in rates if rate.isdecimal() and rate != _NO_LIMIT]:
                 throttles[broker] = min(limits)
             statuses.append((values, began))
-    topics, unknown_topics = _of_topics(brokers, layout)
+    keys = (*TOPIC_SETTINGS, *LISTS) if throttles else TOPIC_SETTINGS
+    topics, unknown_topics = _of_topics(brokers, layout, keys)
     return Settings(topics, throttles, _links(survey_of(statuses), began), unknown_topics, unknown)
 
 
 def _of_topics(
-    brokers: Brokers, layout: Layout
+    brokers: Brokers, layout: Layout, keys: tuple[str, ...]
 ) -> tuple[dict[str, dict[str, str]], dict[str, str]]:
     answering = [one for one in layout.running if one not in brokers.silent]
-    if not layout.topics or not answering:
-        return {}, dict.fromkeys(layout.topics, "no broker answers")
-    request = {"resources": [_resource("topic", name, TOPIC_SETTINGS) for name in layout.topics]}
+    unknown = {
+        name: str(refusal)
+        for name in layout.topics
+        if (refusal := brokers.refusal(f"topic {name}", _RIGHT))
+    }
+    wanted = [name for name in layout.topics if name not in unknown]
+    if not wanted or not answering:
+        return {}, unknown | dict.fromkeys(wanted, "no broker answers")
+    request = {"resources": [_resource("topic", name, keys) for name in wanted]}
     ((_, answer),) = brokers.ask_each("DescribeConfigs", {answering[0]: request})
     if isinstance(answer, KafkaError):
-        return {}, dict.fromkeys(layout.topics, str(answer))
-    topics, unknown = {}, {}
+        return {}, unknown | dict.fromkeys(wanted, str(answer))
+    topics = {}
     for result in answer["results"]:
         name = result["resourceName"]
-        if not (error := error_of(result, f"topic {name}", "DESCRIBE_CONFIGS")):
+        if not (error := brokers.error_of(result, f"topic {name}", _RIGHT)):
             topics[name] = _values(result)
         elif not isinstance(error, UnknownTopicOrPartitionError):  # It was just created or deleted.
             unknown[name] = str(error)

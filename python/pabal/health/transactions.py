@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -61,8 +62,16 @@ class Transactions:
     unknown: tuple[str, ...]
 
 
-def read_transactions(admin: Admin, layout: Layout, timeout: float) -> Transactions:
+def read_transactions(
+    admin: Admin,
+    layout: Layout,
+    timeout: float,
+    *,
+    clock: Callable[[], float] = real_time.since_1970,
+) -> Transactions:
     """Ask the coordinators and the leaders, and wait ``timeout`` seconds for one that is silent.
+
+    Ages are by ``clock``, which returns the cluster's seconds since 1970.
 
     Examples
     --------
@@ -79,39 +88,40 @@ def read_transactions(admin: Admin, layout: Layout, timeout: float) -> Transacti
     held = {place: filled[place] for place, offset in stable.items() if offset < ends[place]}
     states, refused = producers(brokers, held)
     holds: dict[int, list[Hold]] = {}
-    newest: dict[int, int] = {}
+    written: dict[tuple[TopicPartition, int], int] = {}
     for place, known in sorted(states.items()):
         for one in known:
             if (first := one.transaction_start) is not None:
                 hold = Hold(place, first, max(ends[place], first + 1))
                 holds.setdefault(one.producer_id, []).append(hold)
-                newest[one.producer_id] = max(newest.get(one.producer_id, -1), one.last_timestamp)
+                written[place, one.producer_id] = one.last_timestamp
 
     # All states are listed, so that a transaction that has just ended is not taken for hanging.
     listed, failures = listings(brokers, layout.running, () if holds else OPEN_STATES)
     wanted = [one for one in listed if one.state in OPEN_STATES or one.producer_id in holds]
     described, missing = descriptions(brokers, wanted)
-    now = real_time.since_1970()
-    found = [
-        OpenTransaction(
-            one.producer_id,
-            one,
-            max(now - one.started.timestamp(), 0.0) if one.started else None,
-            tuple(holds.pop(one.producer_id, ())),
-        )
-        for one in described.values()
-        if one.state in OPEN_STATES
-    ]
+    now = clock()
+    found = []
+    for own in described.values():
+        if own.state in OPEN_STATES:
+            # A producer goes on with new transactions while an old one hangs in a partition.
+            places, mine = set(own.partitions), holds.pop(own.producer_id, [])
+            if own.state == "Ongoing":
+                holds[own.producer_id] = [hold for hold in mine if hold.place not in places]
+                mine = [hold for hold in mine if hold.place in places]
+            age = max(now - own.started.timestamp(), 0.0) if own.started else None
+            found.append(OpenTransaction(own.producer_id, own, age, tuple(mine)))
     # What is left has ended meanwhile, or it hangs. Only the partitions can tell, by asking again.
-    again, _ = producers(brokers, {h.place: held[h.place] for own in holds.values() for h in own})
-    lasting = {(at, p.producer_id, p.transaction_start) for at, own in again.items() for p in own}
-    for producer, own in holds.items():
-        if kept := tuple(h for h in own if (h.place, producer, h.first_offset) in lasting):
-            age = None if newest[producer] < 0 else max(now - newest[producer] / 1000, 0.0)
+    again, _ = producers(brokers, {h.place: held[h.place] for left in holds.values() for h in left})
+    lasting = {(at, p.producer_id, p.transaction_start) for at in again for p in again[at]}
+    for producer, left in holds.items():
+        if kept := tuple(h for h in left if (h.place, producer, h.first_offset) in lasting):
+            newest = max(written[hold.place, producer] for hold in kept)
+            age = None if newest < 0 else max(now - newest / 1000, 0.0)
             found.append(OpenTransaction(producer, None, age, kept))
 
     reasons = [str(error) for error in (*failures, *missing, *(unread | later | refused).values())]
-    if any(leader < 0 and topic == STATE_TOPIC for (topic, _), leader in layout.leaders.items()):
+    if any(layout.leaders[place] < 0 for place in layout.places.get(STATE_TOPIC, ())):
         reasons.insert(0, f"a partition of {STATE_TOPIC} has no leader")
     found.sort(key=lambda one: (-(one.seconds or 0), one.name))
     return Transactions(tuple(found), tuple(dict.fromkeys(reasons)))

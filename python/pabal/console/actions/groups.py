@@ -12,7 +12,14 @@ from pabal.console.visit import address
 from pabal.descriptions import TopicPartition
 from pabal.plurals import counted
 
-__all__ = ["delete_group", "plan_text", "reset_group"]
+__all__ = ["delete_group", "group_address", "plan_text", "reset_group"]
+
+
+def group_address(group: str, *tab: str, **query: object) -> str:
+    """Return the address of a group's page. An empty id, which Kafka allows, is no segment."""
+    if group:
+        return address("groups", group, *tab, **query)
+    return address("groups", nameless=tab[0] if tab else "group", **query)
 
 
 def plan_text(moves: Iterable[tuple[TopicPartition, int | None, int]]) -> str:
@@ -46,7 +53,7 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
     return Outcome(
         f"Reset group {group} in {counted(len(offsets), 'partition', commas=True)}.",
         reset_group.python({"group": group, "offsets": offsets}),
-        address("groups", group),
+        group_address(group),
     )
 
 

@@ -5,21 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from pabal import real_time
 from pabal.console.markup.elements import Child, Element, tag
-from pabal.console.markup.parts import Tone, badge, link, muted
+from pabal.console.markup.parts import Tone, badge, duration_text, link, muted
 from pabal.console.readings import subjects
 from pabal.console.visit import Visit, address
 from pabal.console.watch import Seen
 from pabal.health.finding import Finding, unchecked
 from pabal.health.findings import findings_of
 
-__all__ = ["finding_list", "findings_panel"]
+__all__ = ["OLD_SECONDS", "finding_list", "findings_panel"]
 
 _LABELS: dict[str, tuple[Tone, str]] = {
     "problem": ("bad", "Problem"),
     "warning": ("warn", "Warning"),
     "unchecked": ("plain", "Unchecked"),
 }
+OLD_SECONDS = 30.0  # A large cluster is read less often.
 
 
 def findings_panel(visit: Visit) -> Element:
@@ -43,7 +45,9 @@ def _findings(visit: Visit) -> Child:
     found = findings_of(layout, **{name: one.value for name, one in seen.items()})
     if failed := {name: str(one.error) for name, one in seen.items() if one.error}:
         found += unchecked("reading", ", ".join(failed), "cluster", failed.values())
-    pending = ", ".join(name for name, one in seen.items() if one.is_pending)
+    pending = ", ".join(name for name, one in seen.items() if one.is_pending or one.is_overdue)
+    now = real_time.monotonic()
+    age = max(now - (one.read_at or now) for one in seen.values())
     needed = [one for one in found if one.severity != "unchecked"]
     skipped = [one for one in found if one.severity == "unchecked"]
     if needed:
@@ -56,6 +60,7 @@ def _findings(visit: Visit) -> Child:
     return [
         head,
         pending and muted(f"Still checking {pending}…"),
+        age > OLD_SECONDS and muted(f" The oldest check was {duration_text(age)} ago."),
         bool(skipped) and tag("details", tag("summary", summary), finding_list(skipped)),
     ]
 

@@ -6,12 +6,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
 from typing import TypeVar
 
+from pabal import real_time
+from pabal.console.actions.groups import group_address
 from pabal.console.markup.charts import lines, sparkline
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import NOTHING, Tone, badge, duration_text, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.pages.findings import OLD_SECONDS
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
+from pabal.console.visit import Visit
 from pabal.health.finding import Finding
 from pabal.health.history import LagPoint
 from pabal.health.lag import Groups, GroupState, Lag
@@ -41,6 +44,7 @@ _UNITS = (("d", 86400), ("h", 3600), ("min", 60))
 _TROUBLES = {
     "overtaken": "lost records",
     "retention": "near deletion",
+    "beyond-end": "beyond the end",
     "no-members": "falls behind",
 }
 
@@ -66,7 +70,8 @@ def lag_cell(lag: Lag | None) -> Child:
     if lag is None:
         return muted(NOTHING)
     bound = not lag.is_exact and tag("span", "≤ ", class_="muted", title="at most")
-    return tag("span", bound, f"{lag.records:,}", not lag.is_complete and muted(" + ?"))
+    has_gap = not lag.is_complete or lag.has_uncommitted
+    return tag("span", bound, f"{lag.records:,}", has_gap and muted(" + ?"))
 
 
 def age_cell(lag: Lag | None) -> Child:
@@ -87,14 +92,20 @@ def legend(lags: Iterable[Lag | None]) -> Child:
         and "≥ is the age in the partitions that were looked at.",
         not all(lag.is_complete for lag in known)
         and "+ ? stands for partitions that do not answer.",
+        any(lag.has_uncommitted for lag in known)
+        and "+ ? stands for partitions with records but without a committed offset.",
     ]
     text = " ".join(one for one in sentences if one)
     return tag("p", text, class_="muted footnote") if text else None
 
 
 def incomplete(groups: Groups) -> Child:
-    """Return why groups may be missing, if they may."""
-    return [notice("warn", f"Some groups may be missing: {why}") for why in groups.unknown[:3]]
+    """Return why groups may be missing, if they may, and the age of an old reading."""
+    age = real_time.since_1970() - groups.time
+    return [
+        [notice("warn", f"Some groups may be missing: {why}") for why in groups.unknown[:3]],
+        age > OLD_SECONDS and notice("info", f"The groups were read {duration_text(age)} ago."),
+    ]
 
 
 def lag_columns(lag: Callable[[R], Lag | None]) -> list[Column[R]]:
@@ -115,7 +126,7 @@ def lag_columns(lag: Callable[[R], Lag | None]) -> list[Column[R]]:
 def finder(visit: Visit, groups: Groups) -> Callable[[GroupState], Finding | None]:
     """Return the function that says what needs attention in a group."""
     settings, disks = visit.peek(subjects.settings).value, visit.peek(subjects.disks).value
-    return lambda group: of_group(group, groups.time, settings, disks)
+    return lambda group: of_group(group, groups, settings, disks)
 
 
 def group_columns(
@@ -124,7 +135,7 @@ def group_columns(
     """Return the columns of a table of groups, with their lag in one topic or in all."""
 
     def name(group: GroupState) -> Child:
-        return link(group.id or muted("(empty id)"), address("groups", group.id))
+        return link(group.id or muted("(empty id)"), group_address(group.id))
 
     find = finder(visit, groups)
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
-from pabal.console.actions.groups import plan_text, reset_group
+from pabal.console.actions.groups import group_address, plan_text, reset_group
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form, query_form
 from pabal.console.markup.parts import NOTHING, empty, figures, link, muted, notice
@@ -14,7 +15,7 @@ from pabal.console.pages import group_parts as parts
 from pabal.console.pages.frame import Page
 from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT
-from pabal.console.visit import Visit, address
+from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import TopicPartition
 from pabal.health.lag import GroupState, Lag
@@ -34,22 +35,27 @@ class _Move(NamedTuple):
     before: int | None
     after: int
     skipped: int | None  # Offsets; negative if they are read again. None without `before`.
+    unread: int  # The offsets from `after` on.
 
 
 @subject(every=None)
-def _preview(reading: Reading, group: str, topic: str, to: str, _turn: str) -> tuple[_Move, ...]:
+def _preview(
+    reading: Reading, group: str, topics: tuple[str, ...], to: str, _turn: str
+) -> tuple[_Move, ...]:
     """It is read once, so that it cannot change between the viewer's look and click."""
     admin, place = reading.answering_admin(), parse_place(to.strip())
     before = admin.list_group_offsets(group, timeout=TIMEOUT)
-    topics = [topic] if topic else []
+    if isinstance(place, timedelta):
+        since = subjects.cluster_time(reading.source) - place.total_seconds()
+        place = datetime.fromtimestamp(max(since, 0), timezone.utc)
     after = admin.reset_group_offsets(group, *topics, to=place, dry_run=True, timeout=TIMEOUT)
     starts = admin.list_offsets(after, "earliest", timeout=TIMEOUT)
     ends = admin.list_offsets(after, "latest", timeout=TIMEOUT)
 
     def move(at: TopicPartition) -> _Move:
-        if (old := before.get(at)) is None:
-            return _Move(at, None, after[at], None)
-        return _Move(at, old, after[at], after[at] - min(max(old, starts[at] or 0), ends[at] or 0))
+        old, new, start, end = before.get(at), after[at], starts[at] or 0, ends[at] or 0
+        skipped = None if old is None else new - min(max(old, start), end)
+        return _Move(at, old, new, skipped, end - new)
 
     return tuple(map(move, sorted(after)))
 
@@ -67,7 +73,7 @@ def reset_form(visit: Visit, group: GroupState) -> Child:
     return [
         query_form(
             "Preview",
-            address("groups", group.id, "reset", turn=following),
+            group_address(group.id, "reset", turn=following),
             field("Move to", "to", visit.query.get("to", "earliest"), required=True),
             choice("Topic", "topic", topics, visit.query.get("topic", "")),
         ),
@@ -92,13 +98,13 @@ def reset_page(visit: Visit, group: str) -> Page:
             visit.panel("", lambda: reset_form(visit, state())),
             is_asked and visit.panel("Preview", lambda: _planned(visit, state())),
         ],
-        beside=link("Back to the group", address("groups", group)),
+        beside=link("Back to the group", group_address(group)),
     )
 
 
 def _planned(visit: Visit, group: GroupState) -> Child:
-    asked = (visit.query.get(name, "") for name in ("topic", "to", "turn"))
-    moves = visit.get(_preview, group.id, *asked)
+    topic, to, turn = (visit.query.get(name, "") for name in ("topic", "to", "turn"))
+    moves = visit.get(_preview, group.id, (topic,) if topic else tuple(group.topics), to, turn)
     shifts = [move.skipped or 0 for move in moves]
     totals = {
         "Read again": _at_most(-shift for shift in shifts),
@@ -117,6 +123,8 @@ def _planned(visit: Visit, group: GroupState) -> Child:
         figures(totals),
         table(visit, "partitions", moves, columns, if_empty="No partition would change."),
         parts.legend([Lag(0, is_exact=not any(shifts))]),
+        any(move.before is None for move in moves)
+        and notice("info", "Partitions without an offset get their first; the sums lack them."),
         is_queue and notice("info", "A queue also forgets its finished jobs from there on."),
         _button(visit, group, moves) if moves else None,
     ]
@@ -129,7 +137,7 @@ def _at_most(counts: Iterable[int]) -> Child:
 
 def _effect(move: _Move) -> Child:
     if move.skipped is None:
-        return "first offset"
+        return f"first offset; ≤ {move.unread:,} to read" if move.unread else "first offset"
     if not move.skipped:
         return muted(NOTHING)
     return f"skips ≤ {move.skipped:,}" if move.skipped > 0 else f"reads ≤ {-move.skipped:,} again"

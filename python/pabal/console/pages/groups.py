@@ -28,7 +28,9 @@ _MOST_NOTES = 3
 
 
 def all_groups(visit: Visit) -> Page:
-    """Return the list of groups."""
+    """Return the list of groups, or a page of the group whose id is empty."""
+    if tab := visit.query.get("nameless"):
+        return (reset_page if tab == "reset" else one_group)(visit, "")
 
     def content() -> Child:
         groups = visit.get(subjects.groups)
@@ -60,12 +62,13 @@ def _topics(group: GroupState) -> Child:
 
 def one_group(visit: Visit, group: str) -> Page:
     """Return the page of a group."""
+    title = group or "(empty id)"
     groups = visit.peek(subjects.groups).value
     if groups is None or (state := groups.groups.get(group)) is None:
-        return Page(group, [visit.panel("", lambda: _absent(visit, group))])
+        return Page(title, [visit.panel("", lambda: _absent(visit, group))])
     may_change = delete_group.is_allowed(visit.source)
     return Page(
-        group,
+        title,
         [
             visit.panel("", lambda: _summary(visit, state)),
             visit.panel("Partitions", lambda: _partitions(visit, state)),
@@ -105,6 +108,7 @@ def _summary(visit: Visit, group: GroupState) -> Child:
             values[title] = muted(NOTHING) if None in counts else f"{sum(filter(None, counts)):,}"
     values["Members"] = muted(NOTHING) if group.problem else f"{len(described.members):,}"
     return [
+        parts.incomplete(replace(groups, unknown=())),
         group.problem and notice("warn", f"The state of this group is unknown: {group.problem}"),
         finding_list([found], with_links=False) if found else None,
         figures(values),
@@ -124,7 +128,7 @@ def _partitions(visit: Visit, group: GroupState) -> Child:
 
     def committed(one: Position) -> Child:
         if one.committed is None:
-            return muted("none yet")
+            return muted(NOTHING if group.problem else "none yet")
         lost = one.deleted > 1 and (badge("bad", f"{one.deleted:,} below the start"), " ")
         return [lost, f"{one.committed:,}"]
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import deque
+from functools import partial
 
+from pabal import real_time
 from pabal.console.readings.changes import Changes
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, subject
@@ -16,7 +18,16 @@ from pabal.health.offsets import Offsets, read_offsets
 from pabal.health.settings import Settings, read_settings
 from pabal.health.transactions import Transactions, read_transactions
 
-__all__ = ["disks", "groups", "layout", "offsets", "rates", "settings", "transactions"]
+__all__ = [
+    "cluster_time",
+    "disks",
+    "groups",
+    "layout",
+    "offsets",
+    "rates",
+    "settings",
+    "transactions",
+]
 
 _WAIT_SECONDS = 3.0  # For a silent broker, where the figures of the others should stay live.
 _RATE_SECONDS = 10.0
@@ -28,6 +39,11 @@ class _Earlier:
     def __init__(self, _: Source) -> None:
         self.groups: Groups | None = None
         self.offsets: deque[Offsets] = deque()
+
+
+def cluster_time(source: Source) -> float:
+    """Return the brokers' seconds since 1970; the clock of a `pabal.Cluster` can be ahead."""
+    return source.cluster.clock.timestamp() / 1000 if source.cluster else real_time.since_1970()
 
 
 @subject(every=1.0)
@@ -66,14 +82,18 @@ def rates(reading: Reading) -> dict[TopicPartition, float]:
 def groups(reading: Reading) -> Groups:
     """All groups with their members, their lag and its history."""
     earlier = reading.source.kept(_Earlier)
-    earlier.groups = read_groups(reading.admin, reading.need(layout), _WAIT_SECONDS, earlier.groups)
+    clock = partial(cluster_time, reading.source)
+    earlier.groups = read_groups(
+        reading.admin, reading.need(layout), _WAIT_SECONDS, earlier.groups, clock=clock
+    )
     return earlier.groups
 
 
 @subject(every=5.0)
 def transactions(reading: Reading) -> Transactions:
     """The open transactions."""
-    return read_transactions(reading.admin, reading.need(layout), _WAIT_SECONDS)
+    clock = partial(cluster_time, reading.source)
+    return read_transactions(reading.admin, reading.need(layout), _WAIT_SECONDS, clock=clock)
 
 
 @subject(every=10.0)
