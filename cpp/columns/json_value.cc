@@ -8,7 +8,6 @@
 #include "columns/numbers.h"
 
 namespace pabal::columns {
-namespace {
 
 bool spells_number(const JsonValue& value) {
     if (value.kind != JsonValue::text) return value.kind == JsonValue::number;
@@ -16,8 +15,6 @@ bool spells_number(const JsonValue& value) {
     JsonNumber number;
     return cursor.read_number(&number) && number.text.size() == value.content.size();
 }
-
-}  // namespace
 
 JsonValue JsonValue::of(std::int64_t integer, Arena* arena) {
     char* const digits = arena->allocate(max_number_bytes);

@@ -45,6 +45,8 @@ bool for_each_part(std::string_view container, Arena* arena, Visit visit) {
     return cursor.skip(end) && cursor.finish();
 }
 
+// Returns true for a number, and for a text that is one in JSON.
+bool spells_number(const JsonValue& value);
 // Compares two values with content. Beside a number or a boolean, a text that spells one is one.
 std::partial_ordering order_of(JsonValue left, JsonValue right);
 // Looks for a part of a text, an item of a list, or the name of a member.

@@ -106,7 +106,7 @@ private:
 
     JsonValue evaluate(const FilterTerm& term) {
         if (term.function < is_null) return start(term);
-        const JsonValue left = evaluate(term.operands[0]);
+        JsonValue left = evaluate(term.operands[0]);
         if (term.function == is_null && left.kind <= JsonValue::null)
             return JsonValue::of(left.kind == JsonValue::null);
         if (term.function < fill_null)
@@ -124,6 +124,9 @@ private:
                                      ? left.content.starts_with(right.content)
                                      : left.content.ends_with(right.content));
         }
+        // Decimals and 64-bit integers are often written as texts, and "9" is less than "10".
+        if (term.function >= less && spells_number(left) && spells_number(right))
+            left.kind = JsonValue::number;
         const std::partial_ordering order = order_of(left, right);
         if (term.function == not_equal && std::min(left.kind, right.kind) <= JsonValue::text)
             return JsonValue::of(order != 0);

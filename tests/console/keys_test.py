@@ -4,10 +4,12 @@ from urllib.parse import unquote_plus
 
 import pytest
 
-from console.viewer import rows_of, text_of
+from console.viewer import Viewer, rows_of, text_of
 from pabal import explore
 from pabal.console.readings import key_sample
 from pabal.console.readings.key_census import explain
+from pabal.registry import Registry
+from pabal.schemas import AvroSerializer
 
 KEYS = [f"customer-{number}".encode() for number in range(200)]
 
@@ -138,6 +140,18 @@ def test_odd_keys_stay_short_text(cluster, viewer):
         odd[0].decode()
     ]
     assert page.find(".//img") is None
+
+
+def test_keys_with_a_schema_are_decoded(cluster):
+    with Registry(cluster.bootstrap_servers) as registry:
+        avro = AvroSerializer('"string"', registry=registry.url, subject="k")
+        fill(cluster, 2, keyed([avro("ann")] * 2))
+        with cluster.producer() as producer:
+            key = avro("bob")
+            producer.send("t", b"v", key=key[5:], headers=[("__key_schema_id", key[:5])])
+        page = Viewer(cluster.console(registry=registry.url)).page("topics/t/keys", "Hot keys")
+    keys = [row[0] for row in rows_of(page, "hot keys")]
+    assert keys == ['"ann" (Avro, schema 1)', '"bob" (Avro, schema 1)']
 
 
 def test_large_records_end_the_sample(cluster, viewer, monkeypatch):

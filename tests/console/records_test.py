@@ -20,7 +20,7 @@ ODD = [
         b"a\r\nb\\n\xe2\x80\xae\xff",
         [("a:b c", b" \n\xff"), ("n", None), ("n", b"")],
     ),
-    (b"", None, []),
+    (b"", None, [("a=b", None), ('{"a"', b"1")]),
     (None, b"", []),
     (b" key ", b'\n{"a":\t"\\\\"}\n', [("json", b'"\\""')]),
 ]
@@ -123,6 +123,19 @@ def test_json_is_indented_as_it_was_written(viewer, send):
         assert "9223372036854775807" in row[4]
 
 
+def test_line_ends_around_a_text_are_visible(viewer, send):
+    send(b"\na\nb\n").result()
+    assert "".join(viewer.page(address(*RECORDS, 0, 0)).find(".//pre").itertext()) == "\\na\nb\\n"
+
+
+@pytest.mark.parametrize(
+    "value", [b'\xef\xbb\xbf{"n": 7}', b'{"n": 7' + b" " * 70_000 + b"}"], ids=len
+)
+def test_the_column_of_a_field_has_what_the_filter_saw(viewer, send, value):
+    send(value).result()
+    assert rows_of(ended(viewer, address(*RECORDS, where="n == 7")), "records")[0][4] == "7"
+
+
 def test_a_large_value_is_cut_and_can_be_downloaded(viewer, send):
     value = b"[" + b'{"n": 1.10},' * 450_000 + b"0]"
     send(value).result()
@@ -156,6 +169,8 @@ def test_a_new_record_is_checked_and_sent(cluster, viewer, send):
         ({"value": "x", "value_as": "null"}, "is set to Null, but is not empty"),
         ({"key": "xy", "key_as": "hex"}, "the key is not hex"),
         ({"headers": r"path: C:\temp"}, "write a backslash as"),
+        ({"headers": "from=till"}, "as name: value"),
+        ({"headers": '{"from": "till"}'}, "as name: value"),
         ({"partition": "2"}, "orders has no partition 2"),
     ]:
         with pytest.raises(RefusedError, match=message):

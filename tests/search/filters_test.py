@@ -61,7 +61,7 @@ def names(found):
         ("amount * 2 == 201 or -amount % 7 == 4", "small float text"),
         ('value["unit price"] == 1.1', "text"),
         ("µ == 1", "long"),
-        ("paid", "small"),
+        ("paid and amount > 0", "small"),
         ("paid == false", "float"),
         ('"tea" in value', "small broken binary"),
         ('"서울" in value', "text"),
@@ -70,6 +70,10 @@ def names(found):
         ('2 in tags or "country" in customer', "small float"),
         ('items[-1].sku == "y" and items[0].sku == "x" and items[-3] is None', "null"),
         ("len(items) == 2 and value.offset == 9 and offset == 4 and partition == 0", "null"),
+        (r'item.matches("\btea\b")', "small"),
+        ('amount > "99" and amount < "1000"', "float text"),
+        ("amount == id", "null tombstone"),
+        ("amount != id", "small float text word long longer"),
         ('key == "ann"', "small tombstone"),
         ('key == "bob" and key == \'"bob"\'', "float"),
         ("key.id == 7 or key == 42", "text null"),
@@ -151,6 +155,13 @@ def test_numbers_are_ordered_exactly(shelf):
         assert [one.offset for one in shelf.search(where, limit=None, order="oldest")] == expected
 
 
+def test_numbers_in_texts_are_ordered_as_numbers(shelf):
+    """Avro's decimals and Protobuf's 64-bit integers are such texts."""
+    shelf.create().fill([b'{"a": "9.50", "b": "10.00"}', b'{"a": "9x", "b": "10"}'])
+    assert [one.offset for one in shelf.search("a < b")] == [0]
+    assert shelf.search('a == "9.5"') == []
+
+
 def test_a_large_record_is_searched(shelf):
     shelf.create().send(json.dumps({"rows": [{"n": n} for n in range(60_000)]}).encode()).result()
     assert len(shelf.search("rows[-1].n == 59999")) == 1
@@ -164,11 +175,23 @@ def test_a_large_record_is_searched(shelf):
         (' "é" in é and amount = 1', "at character 22: compare with =="),
         ("a > 1 && b", "at character 7: write and, or"),
         ("(a > 1) & (b > 1)", "write and, or and not"),
-        ("green tea", 'write "text" in value'),
-        ('"tea"', "expected a condition"),
+        ("green tea", 'write "green tea" in value$'),
+        ('"tea"', 'write "tea" in value'),
+        ("\u201c차\u201d", 'write "차" in value'),
+        ("tea", 'write "tea" in value; to test a field, tea == true'),
+        ("ann@example.com", 'write "ann@example.com" in value'),
+        ("order-12", 'write "order-12" in value'),
+        ("tea in value", 'write "tea" in value'),
+        ("a == \u201ctea\u201d", "straight quotes"),
+        ("a IS NULL", "write is None"),
+        ("a LIKE 'x%'", r"write .*contains"),
+        ("timestamp > 2026-11-21", "at character 13: write a date in quotes"),
+        ('a in ["KR" "JP"]', "at character 12: two texts"),
+        ("a == 'O''Brien'", "two texts"),
         ('from == "x"', r'value\["name"\]'),
         ('a == "x', "at character 6: unterminated string|EOL"),
         ("color == red #1", "at character 14: # must be within quotes"),
+        ("color == red # it's", "# must be within quotes"),
         ('a in ("KR")', r'write a list as \["KR"\]'),
         ('timestamp > "noon"', "at character 13: invalid time"),
         ('a.matches("(")', "invalid pattern"),
@@ -181,7 +204,8 @@ def test_a_large_record_is_searched(shelf):
         ("a == 1e99999999999999999999", "too large"),
         ("a == 0x" + "f" * 4000, "too large"),
         ("not " * 1000 + "a", "nested more than 32"),
-        ("-" * 4000 + "a", "nested more than 32"),
+        ("(" * 28 + "a" + " == b)" * 28, "more than 200000 parts"),
+        ("-" * 4000 + "a > 0", "nested more than 32"),
         ("(1 < " * 25 + "a" + " < 2)" * 25, "too many parts"),
         ("a" * 5000, "the most is 4,096"),
     ],

@@ -7,6 +7,7 @@ import pytest
 
 import pabal
 from pabal.search import newest
+from pabal.search.merging import Merge
 from search.shelf import Shelf, numbers
 
 
@@ -44,6 +45,22 @@ def test_pages_have_every_record_once_whatever_the_timestamps(shelf, order):
     assert offsets == sorted(offsets, reverse=order == "newest")
 
 
+def test_later_pages_have_the_new_records_of_all_partitions(shelf):
+    spread(shelf, 6, 3, iter([0, 1, 1, 1, 1, 1]).__next__)
+    first = shelf.search(order="oldest", limit=3)
+    for partition in range(3):
+        shelf.send(b"%d" % (6 + partition), partition=partition, timestamp=7 + partition).result()
+    assert numbers(first + shelf.search(order="oldest", start=first.report.rest)) == [*range(9)]
+
+
+def test_many_partitions_are_not_all_visited_after_each_poll(shelf, monkeypatch):
+    spread(shelf, 128, 64)
+    calls, prune = [], Merge._prune
+    monkeypatch.setattr(Merge, "_prune", lambda merge: calls.append(prune(merge)))
+    assert numbers(shelf.search(limit=5)) == [127, 126, 125, 124, 123]
+    assert 1 <= len(calls) <= 2
+
+
 def test_a_search_starts_at_an_offset_or_a_time_in_chosen_partitions(any_shelf):
     spread(any_shelf, 100, 2)
     at = datetime.fromtimestamp(0.051, timezone.utc)
@@ -52,6 +69,7 @@ def test_a_search_starts_at_an_offset_or_a_time_in_chosen_partitions(any_shelf):
     assert numbers(any_shelf.search(start=1, partitions=[1])) == [3, 1]
     assert numbers(any_shelf.search(start=49, order="oldest")) == [98, 99]
     assert any_shelf.search(start=2**63 - 1, order="oldest").report.is_complete
+    assert any_shelf.search(start=1000).report.notes == ("No partition has reached offset 1000.",)
     with pytest.raises(ValueError, match="has no partition 2; it has 2"):
         any_shelf.search(partitions=[2])
 
@@ -117,6 +135,19 @@ def test_partitions_without_a_leader_are_reported():
     assert numbers(found) == list(range(98, -1, -2))
     assert not found.report.is_complete
     assert found.report.notes == ("Cannot read partition 1: no leader.",)
+
+
+def test_a_lost_cluster_is_not_awaited_for_each_partition():
+    with pabal.Cluster() as cluster, Shelf(cluster.bootstrap_servers) as shelf:
+        spread(shelf, 100, 100)
+        search = shelf.open(limit=None, timeout=0.5)
+        steps = search.steps()
+        next(steps)
+        cluster.broker(0).kill()
+        list(steps)
+    reasons = list(search.report.problems.values())
+    assert len(reasons) > 60
+    assert sum("no records arrived" in one for one in reasons) <= 32
 
 
 def test_a_cancelled_search_can_be_continued(shelf):

@@ -9,7 +9,7 @@ import pabal
 from pabal.command.cli import main
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer, JsonSchemaSerializer, ProtobufSerializer
-from search.shelf import numbers
+from search.shelf import Shelf, numbers
 
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
 FIELDS = [{"name": "name", "type": "string"}, {"name": "price", "type": PRICE}]
@@ -29,6 +29,20 @@ def test_a_live_search_follows_new_records_and_partitions(any_shelf, monkeypatch
         producer.send(any_shelf.topic, b"6", partition=1).result()
     assert numbers(records) == [6]
     assert str(search.report) == "3 matches in 5 records; stopped at the limit"
+
+
+def test_a_live_search_outlasts_a_restart(monkeypatch):
+    monkeypatch.setattr("pabal.search.following.METADATA_INTERVAL", 0.05)
+    with pabal.Cluster() as cluster, Shelf(cluster.bootstrap_servers) as shelf:
+        search = shelf.create().open(order="live", limit=1, timeout=0.5)
+        steps = search.steps()
+        next(steps)
+        cluster.broker(0).kill()
+        while "Waiting for the brokers" not in str(search.report):
+            next(steps)
+        cluster.broker(0).start()
+        shelf.send(b"1").result()
+        assert numbers(one for one in steps if one is not None) == [1]
 
 
 def test_records_with_schemas_are_decoded_for_the_filter(shelf):
@@ -52,7 +66,9 @@ def test_records_with_schemas_are_decoded_for_the_filter(shelf):
         report = shelf.search("price > 0", registry=registry.url).report
         assert report.undecoded_count == 2
         assert report.notes[1].startswith("Cannot decode 2 keys or values; the first: schema 1:")
-    assert "cannot use the schema registry" in str(shelf.search("a", registry=registry.url).report)
+    assert "cannot use the schema registry" in str(
+        shelf.search("a > 0", registry=registry.url).report
+    )
     assert "need a schema registry" in str(shelf.search("price > 0").report)
 
 

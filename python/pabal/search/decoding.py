@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable
-from typing import Literal, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Literal, NamedTuple, Protocol
 
 from pabal.libraries import library
-from pabal.records import Record
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows.json_values import to_json
 
@@ -18,6 +17,15 @@ _MOST_UNKNOWN_IDS = 100
 _FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JSON Schema"}
 
 
+class Encoded(Protocol):
+    """A record, or anything else that has its headers and the part to decode."""
+
+    @property
+    def headers(self) -> Sequence[tuple[str, bytes | None]]:
+        """They may hold the id of the schema."""
+        ...
+
+
 class Decoded(NamedTuple):
     """A key or value as JSON, with its format and the id of its schema."""
 
@@ -25,8 +33,13 @@ class Decoded(NamedTuple):
     format: str
     schema_id: int | uuid.UUID
 
+    @property
+    def label(self) -> str:
+        """The format and the id, for a person."""
+        return f"{self.format}, schema {self.schema_id}"
 
-def framed(record: Record, part: Part) -> tuple[int | uuid.UUID, bytes, int] | None:
+
+def framed(record: Encoded, part: Part) -> tuple[int | uuid.UUID, bytes, int] | None:
     """Return the schema's id, the data with the id before it, and the size of that prefix."""
     data = getattr(record, part)
     if data is None:
@@ -52,7 +65,7 @@ class Decoder:
         self._outage = ""
         self._readers: dict[str, Callable[[bytes], object]] = {}
 
-    def decode(self, record: Record, part: Part) -> Decoded | None:
+    def decode(self, record: Encoded, part: Part) -> Decoded | None:
         """Return None for a part without a schema's id, or raise a `ValueError` with the reason."""
         if (frame := framed(record, part)) is None:
             return None

@@ -130,6 +130,8 @@ class Search:
             bootstrap_servers, self._topic, self._sieve, isolation_level, patience, settings
         )
         self._merge: Merge | None = None
+        self._stops: dict[int, int] = {}  # Where the oldest records end, and later ones will be.
+        self._notes: list[str] = []
         self._match_count = 0
         self._is_started = False
         self._is_cancelled = False
@@ -177,9 +179,13 @@ class Search:
         if isinstance(self._start, dict):
             chosen = chosen & named
         ends = self._reader.ends(chosen)
+        if isinstance(self._start, int) and self._start > max(ends.values(), default=INT64):
+            self._notes.append(f"No partition has reached offset {self._start}.")
         if self._order != "live" or self._start is not None:
-            backwards = self._order == "newest"
-            self._merge = Merge(self._reader, self._ranges(ends), self._room, backwards=backwards)
+            ranges = self._ranges(ends)
+            if self._order == "oldest":
+                self._stops = {one: max(span.start, span.stop) for one, span in ranges.items()}
+            self._merge = Merge(self._reader, ranges, self._room, backwards=self._order == "newest")
             yield from self._merge
         if self._order == "live" and not self._room.is_full():
             takes_new = self._chosen is None and not named
@@ -212,6 +218,8 @@ class Search:
         sieve, problems = self._sieve, dict(self._reader.problems)
         undecoded_count, incomparable_count, notes = sieve.findings()
         rest = self._merge.rest() if self._merge else {}
+        if rest.keys() - problems.keys():  # The others may get records before the next page.
+            rest = self._stops | rest
         if self._merge and not isinstance(self._start, datetime):
             rest = {one: self._first_offset(one) for one in problems} | rest
         self.report = Report(
@@ -224,7 +232,7 @@ class Search:
             ending=ending,
             rest=rest,
             problems=problems,
-            notes=(*self._reader.notes(), *notes),
+            notes=(*self._notes, *self._reader.notes(), *notes),
         )
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import ast
+import json
 import re
 import warnings
 from decimal import Decimal
+from itertools import pairwise
 
 from pabal.arguments import timestamp
 from pabal.reset import parse_time
@@ -46,11 +48,21 @@ _OPERATORS: dict[type, str] = {
     ast.Div: "/",
     ast.Mod: "%",
 }
+_CONSTANTS = {"text", "number", "boolean"}
 _TESTS = {"contains": "contains", "startswith": "starts_with", "endswith": "ends_with"}
 _CALLS = "len(x), x.contains(), x.startswith(), x.endswith(), x.matches(), x.lower() and x.upper()"
 _STRING = re.compile(r"""("(\\.|[^"\\])*"|'(\\.|[^'\\])*')""")
+_QUOTES = "\"'\u2018\u2019\u201c\u201d"
+_OPERATOR = re.compile(r"[<>=()\[\]]|&&|\|\||\b(and|or|not|in|is|like)\s", re.IGNORECASE)
+# Python would accept these, with another meaning.
+_TRAPS = {
+    "#": "# must be within quotes",
+    r"\b\d{4}-\d\d?-\d\d?(?!\d)": 'write a date in quotes, like "2026-11-21"',
+}
 _HINTS = {
     r"===|!==|(?<![=!<>])=(?!=)|<>": "compare with == or !=",
+    r"\bIS\b": "write is None or is not None",
+    r"(?i)\blike\b": 'write name.contains("text") or name.startswith("text")',
     r"&&|\|\||!(?!=)|\b(AND|OR|NOT|IN)\b": "write and, or, not and in, as in Python",
     r"[\u2018-\u201d]": "use straight quotes",
     r"\b(from|class|as|for|if|global|pass|return|with|async)\b|[$@]": (
@@ -71,8 +83,14 @@ def parse(text: str) -> Term:
     indent = len(line) - len(line.lstrip())
     line = line.strip()
     code = _STRING.sub(lambda match: "_" * len(match[0]), line)
-    if "#" in code and not re.search("[\"']", code):  # Python would ignore the rest.
-        raise FilterError("# must be within quotes", indent + code.index("#"))
+    if line and not _OPERATOR.search(code):
+        raise FilterError(_text_hint(line), indent)
+    for pattern, hint in _TRAPS.items():
+        if found := re.search(pattern, code):
+            raise FilterError(hint, indent + found.start())
+    for one, following in pairwise(_STRING.finditer(line)):
+        if not line[one.end() : following.start()].strip():  # Python would join them.
+            raise FilterError("two texts need a comma or an operator", indent + following.start())
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # About escapes such as \d in a pattern.
@@ -87,6 +105,13 @@ def parse(text: str) -> Term:
     except (MemoryError, RecursionError):
         raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
     return _Parser(line, indent).condition(tree.body)
+
+
+def _text_hint(words: str) -> str:
+    """For someone who expects a search for words, which would be read as the names of fields."""
+    text = json.dumps(words.strip(_QUOTES), ensure_ascii=False)
+    field = f"; to test a field, {words} == true" if words.replace(".", "").isidentifier() else ""
+    return f"to find a text, write {text} in value{field}"
 
 
 def _or_else(term: Term, truth: bool) -> Term:
@@ -195,7 +220,13 @@ class _Parser:
             is_null = call("is_null", other if one is NULL else one)
             return is_null if function == "equal" else call("not", is_null)
         one, other = self._as_time(left, one, other), self._as_time(right, other, one)
-        return _or_else(terms.compare(function, one, other), function == "not_equal")
+        compared = terms.compare(function, one, other)
+        if function in ("equal", "not_equal") and not _CONSTANTS & {one._function, other._function}:
+            are_null = call("all", call("is_null", one), call("is_null", other))
+            return call(
+                "fill_null", compared, are_null if function == "equal" else call("not", are_null)
+            )
+        return _or_else(compared, function == "not_equal")
 
     def _as_time(self, node: ast.expr, term: Term, beside: Term) -> Term:
         if beside._function != "timestamp" or term._function != "text":
@@ -215,6 +246,8 @@ class _Parser:
             found = call("has_header", value=part._value)
         elif whole is _HEADERS or part is NULL:
             raise self._error(left, "expected a text before in")
+        elif whole is VALUE and isinstance(left, ast.Name) and part._function == "member":
+            raise self._error(left, f'to find a text, write "{self._text(left)}" in value')
         elif whole._function in ("text", "number"):  # Python would look for a part of it.
             raise self._error(right, f"write a list as [{self._text(right)}]")
         else:
@@ -229,6 +262,7 @@ class _Parser:
                 self._pattern_count += 1
                 if self._pattern_count > _MOST_PATTERNS:
                     raise self._error(node, f"it has more than {_MOST_PATTERNS} patterns")
+                pattern = pattern.replace("\b", r"\b")  # Without r"", Python reads a backspace.
                 return _or_else(terms.matches(subject, pattern), False)
             case _, [argument] if name in _TESTS:
                 tested = terms.compare(_TESTS[name], subject, self._operand(argument))

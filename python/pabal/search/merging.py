@@ -71,6 +71,7 @@ class Merge:
         }
         self._total = sum(map(len, ranges.values()))
         self._windows: dict[int, tuple[int, Window]] = {}  # Being read, with their first offsets.
+        self._slack = self._new_slack()
 
     def __iter__(self) -> Iterator[Record | None]:
         """Yield the matches until the room is full, and None after each poll."""
@@ -128,7 +129,7 @@ class Merge:
                 self._add(self._lanes[partition], records)
             for window in ended:
                 self._end(self._lanes[window.partition], edges.get(window.partition))
-            if ended:
+            if ended and self._slack.is_full():
                 self._prune()
             yield None
 
@@ -156,6 +157,8 @@ class Merge:
             lane.matches.clear()  # Backwards, they would come before newer ones that are unread.
             lane.size_bytes = 0
             return
+        self._slack.count -= len(lane.matches)
+        self._slack.size_bytes -= lane.size_bytes
         if self._backwards:
             lane.stop = first
         else:
@@ -166,17 +169,17 @@ class Merge:
         if lane.size_bytes < _ENOUGH_BYTES:
             lane.window_size = min(4 * lane.window_size, _LARGEST_WINDOW)
 
+    def _new_slack(self) -> Room:
+        """Return what may be added before the next pruning, whose cost grows with the lanes."""
+        return Room(max(self._room.count, len(self._lanes)), self._room.size_bytes)
+
     def _prune(self) -> None:
         """Drop matches that others keep out of the room, or memory would grow with partitions."""
         lanes = [
             lane for one, lane in self._lanes.items() if lane.matches and one not in self._windows
         ]
         room = Room(self._room.count, self._room.size_bytes)
-        if (
-            sum(len(lane.matches) for lane in lanes) <= 2 * room.count
-            and sum(lane.size_bytes for lane in lanes) <= 2 * room.size_bytes
-        ):
-            return
+        self._slack = self._new_slack()
         kept = dict.fromkeys(self._lanes, 0)
         for (_, size), lane in heapq.merge(
             *(zip(lane.matches, repeat(lane)) for lane in lanes),

@@ -10,7 +10,12 @@ from typing import Any
 from pabal.admin import Admin
 from pabal.arguments import LOG_END, LOG_START
 from pabal.consumer import Consumer
-from pabal.errors import KafkaError, OffsetOutOfRangeError, UnknownTopicOrPartitionError
+from pabal.errors import (
+    BrokerNotAvailableError,
+    KafkaError,
+    OffsetOutOfRangeError,
+    UnknownTopicOrPartitionError,
+)
 from pabal.plurals import counted
 from pabal.real_time import monotonic
 from pabal.search.sieve import Sieve, Sifted
@@ -98,17 +103,16 @@ class Reader(ExitStack):
             self._outage = str(error)
         return sorted(self._leaders)
 
-    def has_leader(self, partition: int) -> bool:
-        """Return whether `partitions` found a leader; if not, that is the partition's problem."""
-        if self._leaders[partition] < 0:
-            self.problems[partition] = "no leader"
-        return self._leaders[partition] >= 0
+    def _check_leader(self, partition: int) -> None:
+        if self._leaders.get(partition, -1) < 0:
+            self.problems.setdefault(partition, "no leader")
 
     def offsets(self, partitions: Iterable[int], timestamp: int) -> dict[int, int]:
         """Look up offsets, broker by broker, so that one that is down fails only its partitions."""
         by_leader: dict[int, list[int]] = {}
         for partition in partitions:
-            if partition not in self.problems and self.has_leader(partition):
+            self._check_leader(partition)
+            if partition not in self.problems:
                 by_leader.setdefault(self._leaders[partition], []).append(partition)
         found: dict[int, int] = {}
         for led in by_leader.values():
@@ -147,6 +151,8 @@ class Reader(ExitStack):
                 for window in added:
                     self._consumer.seek((self._topic, window.partition), window.position)
                     window.moved_at = monotonic()
+                    if not self._is_following:
+                        self._check_leader(window.partition)
                 stops = {partition: window.stop for partition, window in active.items()}
                 ended: list[Window] = []
                 while not ended:
@@ -176,7 +182,7 @@ class Reader(ExitStack):
         if self._consumer._core.replacement_count() != replacement_count:
             self.problems.update(dict.fromkeys(active, "the topic was deleted and created again"))
             return []
-        now = monotonic()
+        now, problem_count = monotonic(), len(self.problems)
         for _, partition, position, _ in self._consumer._core.positions():
             window = active[partition]
             if position > window.position:
@@ -184,6 +190,10 @@ class Reader(ExitStack):
             elif not sifted and not self._is_following and now - window.moved_at > self._timeout:
                 late = f"no records arrived within {self._timeout:g} s"
                 self.problems[partition] = self._consumer._core.outages.explain(late)
+        if len(self.problems) > problem_count:  # Spares the other partitions the same wait.
+            self.partitions_if_known()
+            if self._outage:
+                self._leaders = dict.fromkeys(self._leaders, -1)
         return sifted
 
     def _catch_up(self, window: Window) -> None:
@@ -203,7 +213,7 @@ class Reader(ExitStack):
         for partition, reason in self.problems.items():
             by_reason.setdefault(reason, []).append(partition)
         notes = [f"Cannot read {_named(some)}: {reason}." for reason, some in by_reason.items()]
-        if self._outage:
+        if self._outage and self._is_following:
             notes.append(f"Waiting for the brokers: {self._outage}.")
         if self._is_following:
             lost = {one for one, leader in self._leaders.items() if leader < 0}
@@ -218,8 +228,9 @@ class Reader(ExitStack):
 
 
 def _may_pass(error: KafkaError | TimeoutError) -> bool:
-    is_final = isinstance(error, KafkaError) and not error.retriable
-    return not is_final and not isinstance(error, UnknownTopicOrPartitionError)
+    if not isinstance(error, KafkaError) or isinstance(error, BrokerNotAvailableError):
+        return True
+    return error.retriable and not isinstance(error, UnknownTopicOrPartitionError)
 
 
 def _named(partitions: Iterable[int]) -> str:

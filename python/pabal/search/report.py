@@ -41,7 +41,7 @@ class Report:
     ending : str or None
         ``"end"``, ``"limit"``, ``"max_bytes"`` or ``"cancelled"``; None while the search runs.
     rest : mapping of int to int
-        The next offset of each partition that has more. Pass it as ``start`` to continue.
+        The next offset of each partition that may have more. Pass it as ``start`` to continue.
     problems : mapping of int to str
         The partitions that could not be read, each with the reason.
     notes : tuple of str

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from pabal.console.actions.action import Outcome, action
-from pabal.console.markup.record_fields import Header, bytes_of, headers_of
+from pabal.console.markup.record_fields import Header, bytes_of, has_damaged_name, headers_of
 from pabal.console.readings.searches import Searches, records_at
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.visit import address
@@ -40,7 +40,8 @@ def send_record(
 def resend_record(source: Source, topic: str, partition: int, offset: int) -> Outcome:
     """Append a copy of a record to its partition, with the time of now."""
     record = _record(source, topic, partition, offset)
-    _check_header_names(record)
+    if has_damaged_name(record.headers):
+        raise ValueError("a header's name is not UTF-8, so the record cannot be copied exactly")
     return _send(source, topic, partition, record.key, record.value, record.headers)
 
 
@@ -79,15 +80,12 @@ def _record(source: Source, topic: str, partition: int, offset: int) -> Record:
     raise ValueError(f"{topic}-{partition} has no record at offset {offset}")
 
 
-def _check_header_names(record: Record) -> None:
-    if any("\N{REPLACEMENT CHARACTER}" in name for name, _ in record.headers):
-        raise ValueError("a header's name is not UTF-8, so the record cannot be copied exactly")
-
-
 def _exported(records: list[Record], topic: str, name: str) -> Outcome:
     lines = "".join(f"{json.dumps(json_of_record(record))}\n" for record in records)
+    is_changed = any(has_damaged_name(record.headers) for record in records)
+    change = ", with \N{REPLACEMENT CHARACTER} where a header's name is not UTF-8" * is_changed
     return Outcome(
-        f"Exported {counted(len(records), 'record')}. This command sends them again:",
+        f"Exported {counted(len(records), 'record')}{change}. This command sends them again:",
         python=f"pabal produce {topic} {name}.jsonl --format json",
         file=(f"{name}.jsonl", lines.encode()),
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-__all__ = ["SPELLINGS", "bytes_of", "field_of", "headers_of", "lines_of"]
+__all__ = ["SPELLINGS", "bytes_of", "field_of", "has_damaged_name", "headers_of", "lines_of"]
 
 SPELLINGS = {"text": "Text", "escapes": r"Text with \x00", "hex": "Hex", "null": "Null"}
 
@@ -47,10 +47,15 @@ def bytes_of(text: str, spelling: str, name: str) -> bytes | None:
     return None
 
 
+def has_damaged_name(headers: Iterable[Header]) -> bool:
+    """Return whether the consumer may have replaced bytes of a name that are not UTF-8."""
+    return any("\N{REPLACEMENT CHARACTER}" in name for name, _ in headers)
+
+
 def lines_of(headers: Iterable[Header]) -> str:
     """Return a line for each header: ``name: value``, or only the name if the value is null."""
     return "\n".join(
-        _escaped(name.encode()).replace(":", r"\x3a").replace(" ", r"\x20")
+        re.sub("[: ={]", lambda match: f"\\x{ord(match[0]):02x}", _escaped(name.encode()))
         + ("" if value is None else f": {_escaped(value)}")
         for name, value in headers
     )
@@ -61,6 +66,10 @@ def headers_of(lines: str) -> list[Header]:
     headers: list[Header] = []
     for line in filter(str.strip, lines.replace("\r\n", "\n").split("\n")):
         name, colon, value = line.partition(":")
+        if re.search("[={]", name):  # Other tools take name=value, or JSON.
+            raise ValueError(
+                r"write each header as name: value; in a name, = is \x3d and { is \x7b"
+            )
         data = _unescaped(value.removeprefix(" "), "header") if colon else None
         headers.append((_unescaped(name.strip(), "header").decode(), data))
     return headers

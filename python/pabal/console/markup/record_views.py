@@ -51,12 +51,13 @@ class View:
 
     def fields(self, paths: Sequence[Sequence[str]]) -> list[Element]:
         """Return the beginnings of these fields of a JSON object, as they were written."""
-        is_small = self.kind == "json" and len(self.data or b"") <= MOST_SHOWN
-        if not (paths and self.data and is_small):
+        if not paths or self.kind == "hex":
             return [tag("code") for _ in paths]
-        document = json.loads(
-            self.data.decode(), parse_int=str, parse_float=str, parse_constant=str
-        )
+        try:
+            text = (self.data or b"").decode("utf-8-sig")  # As the filter reads it.
+            document = json.loads(text, parse_int=str, parse_float=str, parse_constant=str)
+        except (ValueError, RecursionError):
+            return [tag("code") for _ in paths]
         cells = []
         for path in paths:
             found = document
@@ -77,7 +78,11 @@ class View:
             return tag("pre", "\n".join(_hex_lines(data)), class_="hex", tabindex=0)
         if self.kind == "json" and self.data:
             return tag("pre", _indented(_text(self.data), len(_text(data))), tabindex=0)
-        return tag("pre", marked(_text(data), keep="\n\t"), tabindex=0)
+        # A browser drops the first line end, and a person does not see the last.
+        text = _text(data)
+        lines = text.strip("\n")
+        before, _, after = text.partition(lines) if lines else (text, "", "")
+        return tag("pre", marked(before), marked(lines, keep="\n\t"), marked(after), tabindex=0)
 
 
 def view_of(record: Record, part: Part, wanted: str, decoder: Decoder | None) -> View:
@@ -90,8 +95,8 @@ def view_of(record: Record, part: Part, wanted: str, decoder: Decoder | None) ->
         if decoder and (decoded := decoder.decode(record, part)):
             if wanted not in ("", "json", decoded.format.lower()):
                 problem = f"It is {decoded.format}, not {FORMATS[wanted]}."
-            label = f"{decoded.format}, schema {decoded.schema_id}"
-            return View(decoded.json, "json" if _is_json(decoded.json) else "text", label, problem)
+            kind = "json" if _is_json(decoded.json) else "text"
+            return View(decoded.json, kind, decoded.label, problem)
     except ValueError as error:
         problem = f"It cannot be decoded by its {error}"
     view = view_of_bytes(data)

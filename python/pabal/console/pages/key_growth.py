@@ -42,8 +42,9 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
     if not (typed.isdecimal() and len(typed) < 10 and 1 <= int(typed) <= _MOST_PARTITIONS):
         problem = f"Partitions must be a whole number from 1 to {_MOST_PARTITIONS:,}."
         return question, notice("bad", problem)
-    if (partitioner := next((name for name in HASHES if name == named), None)) is None:
+    if named not in HASHES:
         return question, notice("bad", f"The partitioner must be one of {', '.join(HASHES)}.")
+    partitioner = next(filter(named.__eq__, HASHES))  # The same, with its type.
     seen = visit.peek(_growth, asked, int(typed), partitioner)
     if seen.value is None:
         return question, notice("bad", str(seen.error)) if seen.error else empty("Computing…")

@@ -77,7 +77,7 @@ def split_keys(visit: Visit, asked: Asked, found: Census) -> Child:
         return tag("div", links, more, class_="row")
 
     def newest(key: Key) -> Child:
-        _, partition, offset, _ = key.newest
+        partition, offset = key.newest.partition, key.newest.offset
         target = address("topics", asked.topic, "records", partition, offset)
         return link(f"partition {partition}, offset {offset:,}", target)
 

@@ -8,10 +8,11 @@ from typing import NamedTuple
 from pabal.console.markup.charts import bars
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import link, muted
-from pabal.console.markup.record_views import view_of_bytes
+from pabal.console.markup.record_views import View, view_of_bytes
 from pabal.console.readings import subjects
 from pabal.console.readings.key_census import Census, Key, census_of
 from pabal.console.readings.key_sample import take_sample
+from pabal.console.readings.searches import decoder_of
 from pabal.console.visit import address
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text
@@ -46,7 +47,7 @@ def census(reading: Reading, asked: Asked) -> Census:
     sample = take_sample(reading.source, topic, asked.size)
     # The topic may have grown while it was read.
     highest = max((one.partition for one in sample.records), default=0)
-    return census_of(sample, max(asked.partition_count, highest + 1))
+    return census_of(sample, max(asked.partition_count, highest + 1), decoder_of(reading.source))
 
 
 def share_text(share: float) -> str:
@@ -68,6 +69,9 @@ def key_link(topic: str, key: Key) -> Child:
     """Return a link to the records of a key; to its newest if the key cannot be typed."""
     data = key.newest.key or b""
     target = address("topics", topic, "records", key.newest.partition, key.newest.offset)
+    if key.decoded:  # The schema is a part of the key: with another one, it may lie elsewhere.
+        line = View(key.decoded.json, "json").line(_MOST_LETTERS)
+        return link(line, target), muted(f" ({key.decoded.label})")
     text = data.decode(errors="surrogateescape")
     if 0 < len(data) <= _LONGEST_IN_ADDRESS and text.isprintable() and text == text.strip():
         target = address("topics", topic, "records", key=text)

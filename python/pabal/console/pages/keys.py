@@ -28,7 +28,7 @@ from pabal.console.pages.key_parts import (
 )
 from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_parts import footnote, numbers_text, of_topic, reasons
-from pabal.console.readings.key_census import Census, Key
+from pabal.console.readings.key_census import MOST_KEYS, Census, Key
 from pabal.console.readings.key_sample import MOST_BYTES
 from pabal.console.visit import Visit
 from pabal.descriptions import TopicDescription
@@ -37,7 +37,6 @@ from pabal.plurals import counted
 
 __all__ = ["ROUTES"]
 
-_MOST_KEYS = 10
 _FEWEST_PER_PARTITION = 30  # With fewer records, chance alone gives a skew of about 1.3.
 
 
@@ -143,7 +142,7 @@ def _method(found: Census) -> Child:
 
 
 def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
-    top, rest = found.keys[:_MOST_KEYS], found.keys[_MOST_KEYS:]
+    top, rest = found.keys[:MOST_KEYS], found.keys[MOST_KEYS:]
     scale = max(top[0].record_count / found.total, 1 / asked.partition_count)
 
     def is_hot(key: Key) -> bool:
@@ -176,7 +175,7 @@ def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
 def _crowding(asked: Asked, found: Census) -> Child:
     """Names the keys that make the busiest partition busy."""
     partition, load = max(found.loads.items(), key=lambda entry: entry[1])
-    hot = [key for key in found.keys[:_MOST_KEYS] if partition in key.partitions][:3]
+    hot = [key for key in found.keys[:MOST_KEYS] if partition in key.partitions][:3]
     part = sum(key.partitions[partition] for key in hot) / load
     if part < 0.5 or load * len(found.loads) <= HOT * found.total:
         return None

@@ -6,7 +6,13 @@ from pabal.console.actions.records import send_record
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form
 from pabal.console.markup.parts import empty
-from pabal.console.markup.record_fields import SPELLINGS, field_of, headers_of, lines_of
+from pabal.console.markup.record_fields import (
+    SPELLINGS,
+    field_of,
+    has_damaged_name,
+    headers_of,
+    lines_of,
+)
 from pabal.console.markup.record_views import MOST_SHOWN
 from pabal.console.visit import Visit
 from pabal.records import Record
@@ -24,9 +30,7 @@ def record_form(visit: Visit, topic: str, original: Record | None = None) -> Chi
         if size_of(original) > MOST_SHOWN:
             return empty("It is too large to edit here. Export it, and use pabal produce.")
         headers, partition = lines_of(original.headers), str(original.partition)
-        if headers_of(headers) != original.headers or any(
-            "\N{REPLACEMENT CHARACTER}" in name for name, _ in original.headers
-        ):
+        if headers_of(headers) != original.headers or has_damaged_name(original.headers):
             return empty("It has a header whose name cannot be edited as text.")
         if original.key is not None:
             key_as, key = field_of(original.key)

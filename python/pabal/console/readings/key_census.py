@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from pabal.console.readings.key_sample import Sample, Sighting
 from pabal.partitioners import partitions_for
+from pabal.search.decoding import Decoded, Decoder
 from pabal.settings import PartitionerName
 
-__all__ = ["HASHES", "Census", "Key", "Placement", "Rule", "census_of", "explain"]
+__all__ = ["HASHES", "MOST_KEYS", "Census", "Key", "Placement", "Rule", "census_of", "explain"]
 
 # The partitioners that differ for records with a key, the most usual first.
 HASHES: dict[PartitionerName, tuple[str, str]] = {
@@ -18,6 +20,8 @@ HASHES: dict[PartitionerName, tuple[str, str]] = {
     "librdkafka": ("CRC-32", "the default of librdkafka and confluent-kafka"),
     "fnv1a": ("FNV-1a", "librdkafka's fnv1a, which follows Sarama"),
 }
+
+MOST_KEYS = 10  # Of a list on the page. Only these are decoded.
 
 _PROBE_COUNT = 64  # Keys that are tried with every earlier number of partitions.
 _MOST_HASHED_BYTES = 64 << 20
@@ -32,6 +36,7 @@ class Key(NamedTuple):
     newest: Sighting
     record_count: int
     partitions: dict[int, int]
+    decoded: Decoded | None = None
 
 
 class Rule(NamedTuple):
@@ -67,7 +72,7 @@ class Census:
         return len(self.sample.records)
 
 
-def census_of(sample: Sample, partition_count: int) -> Census:
+def census_of(sample: Sample, partition_count: int, decoder: Decoder | None = None) -> Census:
     """Count the records of a sample by partition and by key."""
     loads = Counter(one.partition for one in sample.records)
     places: dict[bytes, dict[int, int]] = {}
@@ -84,13 +89,21 @@ def census_of(sample: Sample, partition_count: int) -> Census:
     return Census(
         sample,
         {one: loads[one] for one in range(partition_count) if one not in sample.unread},
-        keys,
-        [key for key in keys if len(key.partitions) > 1],
+        _decoded(keys, decoder),
+        _decoded([key for key in keys if len(key.partitions) > 1], decoder),
         len(sample.records) - sum(key.record_count for key in keys),
         explain(pairs, partition_count),
         {name: _fit(pairs, Rule(name, partition_count)) / max(len(keys), 1) for name in HASHES},
         (min(times), max(times)) if times else None,
     )
+
+
+def _decoded(keys: list[Key], decoder: Decoder | None) -> list[Key]:
+    keys = list(keys)
+    for at, key in enumerate(keys[:MOST_KEYS]):
+        with suppress(ValueError):  # Then its bytes are shown: many binary keys start like an id.
+            keys[at] = key._replace(decoded=decoder.decode(key.newest, "key") if decoder else None)
+    return keys
 
 
 def explain(pairs: list[_Pair], partition_count: int) -> Placement:
@@ -121,7 +134,7 @@ def _best_rule(pairs: list[_Pair], partition_count: int, found: list[Rule]) -> R
     probe = pairs[:: -(-len(pairs) // _PROBE_COUNT)]
     affordable = _MOST_HASHED_BYTES // sum(len(key) + 100 for key, _ in probe)
     counts = range(partition_count, 0, -1)[: max(affordable, 1)]
-    names = dict.fromkeys([*(rule.partitioner for rule in found), *HASHES])
+    names = sorted(HASHES, key=lambda name: all(name != rule.partitioner for rule in found))
     rules = [Rule(name, count) for name in names for count in counts]
     rules.sort(key=lambda rule: rule.partition_count != partition_count)
     for rule in rules[: len(names)]:

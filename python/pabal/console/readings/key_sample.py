@@ -10,6 +10,7 @@ from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.errors import PabalError
 from pabal.health.layout import brokers_of
 from pabal.health.offsets import Offsets, offsets_at
+from pabal.records import Record
 from pabal.search import Report, Search
 
 __all__ = ["MOST_BYTES", "Sample", "Sighting", "take_sample"]
@@ -20,12 +21,13 @@ _MOST_MISSED = 0.05  # Of a partition's offsets in the sample's period.
 
 
 class Sighting(NamedTuple):
-    """A record without its value."""
+    """A record without its value, and with only the header that names its key's schema."""
 
     key: bytes | None
     partition: int
     offset: int
     timestamp: int
+    headers: tuple[tuple[str, bytes | None], ...] = ()
 
 
 @dataclass(frozen=True)
@@ -102,6 +104,11 @@ def _by_offsets(source: Source, topic: str, offsets: Offsets, unfair: Sample) ->
     return Sample(kept, "offsets", unfair.is_cut_by_size, unfair.unread | unread)
 
 
+def _sighting(record: Record) -> Sighting:
+    headers = tuple(one for one in record.headers if one[0] == "__key_schema_id")
+    return Sighting(record.key, record.partition, record.offset, record.timestamp, headers)
+
+
 def _read(source: Source, topic: str, **options: Any) -> tuple[list[Sighting], Report]:
     search = Search(
         topic=topic, max_bytes=MOST_BYTES, timeout=_PATIENCE, **options, **source.connection
@@ -109,7 +116,7 @@ def _read(source: Source, topic: str, **options: Any) -> tuple[list[Sighting], R
     running = source.kept(_Running)
     running.add(search)
     try:
-        records = [Sighting(one.key, one.partition, one.offset, one.timestamp) for one in search]
+        records = [_sighting(one) for one in search]
     finally:
         running.discard(search)
     if search.report.ending == "cancelled":
