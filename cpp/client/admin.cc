@@ -17,6 +17,7 @@
 #include "wire/list_config_resources.h"
 #include "wire/list_offsets.h"
 #include "wire/metadata.h"
+#include "wire/utf8.h"
 
 namespace pabal::client {
 namespace {
@@ -49,6 +50,14 @@ struct OpaqueRequest {
         return OpaqueResponse{{version, ""}};
     }
 };
+
+// The writer would cut a longer value, and the broker would store the rest as if it were all.
+Status check_length(const std::string& name, std::string_view value) {
+    if (value.size() <= wire::max_string_bytes) return {};
+    return Error{ErrorCode::invalid_config, "the value of " + name + " has " +
+                                                std::to_string(value.size()) +
+                                                " bytes, but Kafka's protocol allows only 32767"};
+}
 
 Result<Needing<OpaqueRequest>> opaque(const EncodedRequest* encoded) {
     const wire::ApiRow* api = wire::find_api(encoded->api_key);
@@ -423,6 +432,7 @@ io::Task<Result<TopicId>> Admin::create_topic(NewTopic topic, Duration timeout) 
     creatable.num_partitions = topic.partitions;
     creatable.replication_factor = topic.replication_factor;
     for (auto& [key, value] : topic.configs) {
+        if (const Status fits = check_length(key, value); !fits.ok()) co_return fits.error();
         creatable.configs.push_back({std::move(key), std::move(value)});
     }
     for (std::size_t index = 0; index < topic.replicas.size(); ++index) {
@@ -624,6 +634,8 @@ io::Task<Status> Admin::alter_configs(ConfigResource resource, std::string name,
     entry.resource_type = static_cast<std::int8_t>(resource);
     entry.resource_name = name;
     for (auto& change : changes) {
+        const Status fits = check_length(change.name, change.value.value_or(""));
+        if (!fits.ok()) co_return fits;
         entry.configs.push_back({std::move(change.name), static_cast<std::int8_t>(change.operation),
                                  std::move(change.value)});
     }
