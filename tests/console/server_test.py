@@ -183,9 +183,19 @@ def test_closing_does_not_wait_for_a_paused_broker(cluster):
     cluster.broker(0).pause()
     assert not Viewer(console).site.render("#/").is_complete
     console.close()
-    assert console_threads() == []
+    cluster.wait_until(lambda: not console_threads(), timeout=5)
     with pytest.raises(pabal.errors.PabalError, match="closed"):
         console.view()
+
+
+def test_closing_does_not_wait_for_a_reading_that_it_cannot_end(viewer, monkeypatch):
+    released = threading.Event()
+    monkeypatch.setattr(watch, "_CLOSING_SECONDS", 0.01)
+    viewer.site._watch.look(watch.subject(every=60)(lambda reading: released.wait(20)), (), 0.1)
+    viewer.site.close()
+    (still_reading,) = console_threads()
+    released.set()
+    still_reading.join()
 
 
 def test_an_address_that_others_can_reach_gets_a_warning(cluster, caplog, monkeypatch):

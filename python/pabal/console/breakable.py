@@ -36,6 +36,7 @@ class _Fault(Protocol):
 
 
 class _Clock(Protocol):
+    def timestamp(self) -> int: ...
     def advance(self, *, minutes: float) -> None: ...
 
 

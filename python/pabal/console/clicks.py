@@ -23,7 +23,7 @@ _IS_SERVED_BY = '''
 
 def replicated_on(cluster, brokers):
     """The partitions that have a replica on one of these brokers."""
-    with pabal.Admin(cluster.broker(min(brokers)).address) as admin:
+    with pabal.Admin(cluster.broker(min(brokers)).address, request_timeout_ms=1000) as admin:
         topics = [admin.describe_topic(name) for name in admin.list_topics()]
     return [(t.name, p) for t in topics for p in t.partitions if brokers & set(p.replicas)]
 

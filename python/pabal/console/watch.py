@@ -33,6 +33,7 @@ U = TypeVar("U")
 EXPECTED = (errors.PabalError, OSError, ValueError, ImportError)
 
 _UNWATCHED_SECONDS = 4.0
+_CLOSING_SECONDS = 1.0
 _HURRY_SECONDS = 2.0
 _HURRIED_INTERVAL = 0.1
 _REST_PER_WORK = 20  # A subject takes at most a twentieth of a core.
@@ -205,14 +206,15 @@ class Watch:
         return f"This failed because of a bug in pabal, which its log describes: {error!r}"
 
     def close(self) -> None:
-        """End all threads, and close the source."""
+        """Close the source, and end the threads. One with another client ends at its time-out."""
         with self._lock:
             self._is_closed = True
             threads = list(self._threads)
         self.hurry()
         self._source.close()
+        deadline = real_time.monotonic() + _CLOSING_SECONDS
         for thread in threads:
-            thread.join()
+            thread.join(real_time.time_until(deadline))
 
     def _is_wanted(self, entry: _Entry) -> bool:
         """Once this is false it stays so, and the next look begins a new entry."""

@@ -112,7 +112,7 @@ def _troubles(status: ConnectorStatus) -> list[tuple[Tone, str]]:
         found.append((_TONES.get(status.state, "warn"), status.error))
     if status.state == "UNASSIGNED":
         found.append(("warn", "A task waits for a worker. If this lasts, start one."))
-    found += [("warn", f"{what} is not copied: {why}") for what, why in status.problems.items()]
+    found.extend(("warn", f"{what} is not copied: {why}") for what, why in status.problems.items())
     if status.waiting_for:
         found.append(("info", f"It waits for {status.waiting_for}."))
     return found

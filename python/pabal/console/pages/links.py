@@ -67,13 +67,15 @@ def _link_table(visit: Visit) -> Child:
         "This cluster copies no topics from another. On pabal's brokers, ",
         (tag("code", "pabal link create"), " starts a copy with the same offsets."),
     )
-    problems = [
-        notice("bad", link(one.name, address("links", one.name)), ": ", one.problems[0], more)
-        for one in statuses
-        if one.problems
-        for more in [len(one.problems) > 1 and muted(f" (and {len(one.problems) - 1:,} more)")]
-    ]
-    return [problems, table(visit, "links", statuses, columns, if_empty=none)]
+    return [map(_first_problem, statuses), table(visit, "links", statuses, columns, if_empty=none)]
+
+
+def _first_problem(status: LinkStatus) -> Child:
+    if not status.problems:
+        return None
+    first, *others = status.problems
+    more = bool(others) and muted(f" (and {len(others):,} more)")
+    return notice("bad", link(status.name, address("links", status.name)), ": ", first, more)
 
 
 def one_link(visit: Visit, name: str) -> Page:

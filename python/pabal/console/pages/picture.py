@@ -58,7 +58,8 @@ def picture(layout: Layout, outages: Mapping[int, str], controls: Callable[[int]
         for broker in brokers
     )
     head = tag("thead", _racks(brokers), tag("tr", tag("td"), heads))
-    grid = tag("table", head, tag("tbody", rows), class_="picture")
+    columns = tag("colgroup", tag("col"), (tag("col") for _ in brokers))
+    grid = tag("table", columns, head, tag("tbody", rows), class_="picture")
     return [
         tag("div", grid, class_="scroll", tabindex=0, role="group", aria_label="Replicas"),
         _key() if rows else None,
