@@ -50,7 +50,7 @@ class Console(Connected):
 
     Examples
     --------
-    >>> with pabal.Console(cluster.bootstrap_servers, read_only=True) as console:
+    >>> with Console(cluster.bootstrap_servers, read_only=True) as console:
     ...     console.url
     'http://127.0.0.1:.../#token=...'
     """
