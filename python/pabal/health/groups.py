@@ -184,7 +184,7 @@ def _with_work(
 ) -> list[Position]:
     """Adds the records in flight. No request has them for several groups, so time is limited."""
     busy = [one for one in positions if one.lag and one.lag.records]
-    asked = [(*one.place, stands[one.place][0], 0, -1) for one in busy]
+    asked = [(at.topic, at.partition, stands[at][0], 0, -1) for at in (one.place for one in busy)]
     left = real_time.time_until(deadline)
     try:
         if busy and not left:

@@ -95,7 +95,7 @@ def legend(lags: Iterable[Lag | None]) -> Child:
         any(lag.has_uncommitted for lag in known)
         and "+ ? stands for partitions with records but without a committed offset.",
     ]
-    text = " ".join(one for one in sentences if one)
+    text = " ".join(one for one in sentences if isinstance(one, str))
     return tag("p", text, class_="muted footnote") if text else None
 
 
