@@ -92,7 +92,9 @@ public:
         return readable_over_wire(state_, deadline);
     }
     IoResult<io::ReadSome> read_some(MutableByteView into) override {
-        if (!state_->network->wires_->is_undisturbed() && state_->is_held_back()) {
+        // A cut must not hide the error of a wait, or the caller would wait and read for ever.
+        if (!state_->has_failed && !state_->network->wires_->is_undisturbed() &&
+            state_->is_held_back()) {
             return io::ReadSome();
         }
         auto read = state_->below->read_some(into);
@@ -147,6 +149,7 @@ private:
         std::int32_t peer;
         bool accepted;
         bool closed = false;
+        bool has_failed = false;
         bool may_have_more = false;  // The last read has filled its buffer.
     };
 
@@ -161,6 +164,7 @@ private:
         const IoError ended{ECANCELED, "waiting for data: the connection was closed by this side"};
         const Instant asked = state->network->clock_.now();
         auto ready = co_await state->below->readable(deadline);
+        if (!ready.ok()) state->has_failed = true;
         if (!ready.ok() || !*ready) co_return ready;
         // Checked after the wait, because the connection may have been cut meanwhile.
         if (state->closed || state->network->wires_->is_undisturbed()) co_return ready;
