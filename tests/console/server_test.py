@@ -146,6 +146,7 @@ def test_the_console_of_a_cluster_does_not_use_up_its_faults(cluster):
 )
 def test_a_bug_leaves_the_rest_and_is_logged_once(viewer, monkeypatch, caplog, broken, kept):
     monkeypatch.setattr(f"pabal.console.{broken}", lambda visit: 1 / 0)
+    viewer.expects_bugs = True
     for _ in range(3):
         assert "a bug in pabal" in text_of(viewer.page("#/", until=kept))
     assert [one.exc_info[0] for one in caplog.records] == [ZeroDivisionError]
