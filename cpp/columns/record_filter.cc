@@ -266,9 +266,9 @@ private:
 
     JsonValue decoded(FilteredRecord::Part raw, FilteredRecord::Part given, std::string_view id) {
         if (given || !raw || !has_registry_) return as_text(given ? given : raw);
-        const bool has_id = (raw->size() >= 5 && static_cast<std::uint8_t>((*raw)[0]) <= 1) ||
-                            std::ranges::any_of(record_->headers,
-                                                [&](const auto& one) { return one.first == id; });
+        const bool has_id =
+            (raw->size() >= 5 && static_cast<std::uint8_t>((*raw)[0]) <= 1) ||
+            std::ranges::any_of(record_->headers, [&](const auto& one) { return one.first == id; });
         return has_id ? JsonValue{JsonValue::encoded, {}} : as_text(raw);
     }
 

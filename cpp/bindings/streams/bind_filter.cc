@@ -54,10 +54,10 @@ private:
     Verdict judge(const client::FetchedBatch& batch, const client::RecordParts& parts, Part key,
                   Part value) {
         headers_.clear();
-        client::for_each_header(
-            parts, batch.records.end(), [&](auto name, auto name_size, auto data, auto size) {
-                headers_.emplace_back(*part(name, name_size), part(data, size));
-            });
+        client::for_each_header(parts, batch.records.end(),
+                                [&](auto name, auto name_size, auto data, auto size) {
+                                    headers_.emplace_back(*part(name, name_size), part(data, size));
+                                });
         const Verdict verdict =
             filter_->judge({*batch.topic, batch.partition.value(), parts.offset, parts.timestamp,
                             part(parts.key, parts.key_size), part(parts.value, parts.value_size),

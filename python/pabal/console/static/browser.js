@@ -45,6 +45,7 @@ async function refresh() {
     await logIn();
     const address = location.hash || "#/";
     const version = address === shown.address ? shown.version : "";
+    // @ts-ignore: Debian's TypeScript is older than AbortSignal.timeout.
     const page = await post("page", { address, version }, AbortSignal.timeout(PATIENCE_MS));
     if (mine !== turn) return;
     places.set(shown.address, scrollY);
