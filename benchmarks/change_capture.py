@@ -85,6 +85,12 @@ def receive(consumer: pabal.Consumer, count: int) -> None:
         count -= received
 
 
+def inserts(size: int, total: int) -> str:
+    """A statement that inserts ``total`` rows, in transactions of ``size`` rows."""
+    loop = f"for i in 1..{total // size} loop {INSERT.format(rows=size)}; commit; end loop"
+    return f"do $$ begin {loop}; end $$"
+
+
 def changes(
     report: Report, cluster: pabal.Cluster, server: Postgres, who: str, start: Start
 ) -> None:
@@ -95,12 +101,9 @@ def changes(
         with start(cluster, server.dsn(name), name) as pid:
             receive(consumer, 1)
             for size, total in LOADS.items():
-                loop = (
-                    f"for i in 1..{total // size} loop {INSERT.format(rows=size)}; commit; end loop"
-                )
                 for _ in ("warm-up", "measurement"):
                     before = cpu_seconds(pid) - compiler_seconds(pid)
-                    database.execute(f"do $$ begin {loop}; end $$")
+                    database.execute(inserts(size, total))
                     receive(consumer, total)
                     spent = cpu_seconds(pid) - compiler_seconds(pid) - before
                 report.add(f"rows per CPU second, {size} per commit", who, total / spent, "≥ 3×")

@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from typing import Any
 
 import pabal
 from benchmarks.report import Report
@@ -42,17 +43,21 @@ def produce_confluent(address: str, topic: str, count: int) -> None:
     """One callback per record, because this client has no futures."""
     from confluent_kafka import Producer
 
+    send_by_confluent(Producer({"bootstrap.servers": address, "acks": "all"}), topic, count, VALUE)
+
+
+def send_by_confluent(producer: Any, topic: str, count: int, value: bytes) -> None:
+    """Sends equal records, and waits until all are acknowledged."""
     failures: list[object] = []
 
     def delivered(error: object, _: object) -> None:
         if error is not None:
             failures.append(error)
 
-    producer = Producer({"bootstrap.servers": address, "acks": "all"})
     for _ in range(count):
         while True:
             try:
-                producer.produce(topic, VALUE, on_delivery=delivered)
+                producer.produce(topic, value, on_delivery=delivered)
                 break
             except BufferError:
                 producer.poll(0.01)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol
 
 import pabal
 from benchmarks.servers import makers
-from conformance.kafka import KafkaNode, KafkaReference, free_ports
+from conformance.kafka import FULL_SPEED, KafkaNode, KafkaReference, free_ports
 
 BROKERS = 3
 PATIENCE = 120.0
@@ -79,9 +79,11 @@ class Kafka:
 
     name = "kafka"
 
-    def __init__(self, config: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, config: Mapping[str, str] | None = None, java_options: Sequence[str] = FULL_SPEED
+    ) -> None:
         self._config = config or {}
-        self._kafka = KafkaReference()
+        self._kafka = KafkaReference(java_options)
         ports = free_ports(2 * BROKERS)
         self._ports, controllers = ports[:BROKERS], ports[BROKERS:]
         voters = ",".join(f"{index}@127.0.0.1:{port}" for index, port in enumerate(controllers))

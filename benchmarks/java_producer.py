@@ -19,9 +19,19 @@ class Produced:
 
 
 def produce_by_java(
-    bootstrap_servers: str, pids: Sequence[int], topic: str, record_bytes: int, count: int
+    bootstrap_servers: str,
+    pids: Sequence[int],
+    topic: str,
+    record_bytes: int,
+    count: int,
+    *,
+    rate: int = -1,
+    properties: Sequence[str] = (),
 ) -> Produced | None:
-    """Produces ``count`` equal records; returns None if Kafka is unavailable."""
+    """Produces ``count`` equal records; returns None if Kafka is unavailable.
+
+    ``rate`` limits the records per second, and ``properties`` have the form ``name=value``.
+    """
     try:
         kafka = KafkaReference()
     except KafkaMissing:
@@ -32,9 +42,10 @@ def produce_by_java(
         with measured(*pids) as load:
             done = kafka.tool(
                 "org.apache.kafka.tools.ProducerPerformance",
-                *("--topic", topic, "--num-records", str(count), "--throughput", "-1"),
+                *("--topic", topic, "--num-records", str(count), "--throughput", str(rate)),
                 *("--payload-file", payload.name),
                 *("--producer-props", f"bootstrap.servers={bootstrap_servers}", "acks=all"),
+                *properties,
                 timeout=600,
             )
     assert done.returncode == 0, done.stderr[-2000:]

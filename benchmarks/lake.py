@@ -38,7 +38,8 @@ TYPES = {
     "paid": "boolean",
     "at": "timestamptz",
 }
-RECORD_COUNTS = {"rows": 1_000_000, "changes": 1_000_000, "nested": 1_000_000}  # By topic.
+TOPICS = ("rows", "changes", "nested")
+RECORD_COUNT = 1_000_000  # Of each topic.
 LARGE_ROW_COUNT = 400
 BATCH_BYTES = 64 << 20
 # The topic and the sink's format.
@@ -64,7 +65,7 @@ def orders(count: int, *, nested: bool) -> Iterator[str]:
         )
 
 
-def fill(address: str, topic: str) -> None:
+def fill(address: str, topic: str, count: int) -> None:
     """Creates one of the topics."""
     headers = {
         changes.OPERATION: changes.INSERT,
@@ -76,11 +77,13 @@ def fill(address: str, topic: str) -> None:
     sent = list(headers.items()) if topic == "changes" else None
     with pabal.Admin(address) as admin, pabal.Producer(address) as producer:
         admin.create_topic(topic, partitions=PARTITIONS)
-        for number, row in enumerate(orders(RECORD_COUNTS[topic], nested=topic == "nested")):
+        for number, row in enumerate(orders(count, nested=topic == "nested")):
             producer.send(topic, row, key=b'{"id":%d}' % number, headers=sent)
 
 
-def records_per_cpu_second(address: str, name: str, topic: str, format: str) -> float:
+def records_per_cpu_second(
+    address: str, name: str, topic: str, format: str, count: int = RECORD_COUNT
+) -> float:
     """Writes a topic into a temporary folder, and checks the number of rows."""
     with tempfile.TemporaryDirectory() as folder, Worker(address) as worker:
         with measured(os.getpid()) as load:
@@ -88,8 +91,8 @@ def records_per_cpu_second(address: str, name: str, topic: str, format: str) -> 
             worker.wait_until_caught_up(name, timeout=600)
         worker.delete(name)
         files = Path(folder, topic).iterdir()
-        count = sum(pyarrow.parquet.read_metadata(file).num_rows for file in files)
-    assert count == RECORD_COUNTS[topic]
+        written = sum(pyarrow.parquet.read_metadata(file).num_rows for file in files)
+    assert written == count
     return count / load.cpu
 
 
@@ -131,8 +134,8 @@ def run(runs: int) -> None:
     memory = Report("Rows of 1 MB into a lake: peak memory, in percent of batch_bytes")
     with closing(Pabal()) as server:
         address = f"127.0.0.1:{server.port}"
-        for topic in RECORD_COUNTS:
-            fill(address, topic)
+        for topic in TOPICS:
+            fill(address, topic, RECORD_COUNT)
         records_per_cpu_second(address, "imports", "nested", "rows")
         for number, (case, arguments) in enumerate([*CASES.items()] * runs):
             rate = records_per_cpu_second(address, f"lake-{number}", *arguments)

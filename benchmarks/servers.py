@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from conformance.kafka import KafkaBroker, KafkaMissing, KafkaReference, with_listeners
+from conformance.kafka import FULL_SPEED, KafkaBroker, KafkaMissing, KafkaReference, with_listeners
 from pabal.cluster.process import ServerProcess
 
 
@@ -99,8 +99,10 @@ class Kafka:
 
     name = "kafka"
 
-    def __init__(self, config: Mapping[str, str] | None = None) -> None:
-        self._broker: KafkaBroker = KafkaReference().broker(config)
+    def __init__(
+        self, config: Mapping[str, str] | None = None, java_options: Sequence[str] = FULL_SPEED
+    ) -> None:
+        self._broker: KafkaBroker = KafkaReference(java_options).broker(config)
 
     @property
     def port(self) -> int:
