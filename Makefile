@@ -36,7 +36,8 @@ CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
-    check-all check-compilers check-wheels check-aarch64 check-databases bench bench-short clean
+    check-all check-compilers check-wheels check-aarch64 check-databases bench bench-short \
+    bench-summary clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -112,11 +113,15 @@ check-aarch64: build/.system-aarch64
 	$(CTEST) build/aarch64 -L short
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
+# `make bench-summary` writes docs/performance.md and its picture, in about 20 minutes.
 bench: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
 
 bench-short: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks --short $(BENCH_FLAGS)
+
+bench-summary: $(VENV)/.test $(VENV)/.installed
+	$(BIN)/python -m benchmarks summary --page docs/performance.md $(BENCH_FLAGS)
 
 clean:
 	rm -rf build dist $(VENV)

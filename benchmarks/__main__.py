@@ -25,7 +25,7 @@ TABLES_WITH_OPTIONS = {
     "search": "search",
     "streams": "streams.rows",
 }
-NAMES = (*page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "page")
+NAMES = ("summary", *page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "page")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -34,18 +34,33 @@ def parse_arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}")
     add("--runs", type=int, help="runs of each figure (default 3, or 1 with --short)")
-    add = parser.add_argument_group(f"options of {', '.join(page.SECTIONS)}").add_argument
-    add("--short", action="store_true", help="short forms of the first four, in about ten minutes")
-    add("--seconds", type=float, help="length of one measurement; warm-ups scale with it")
+    add(
+        "--page",
+        type=Path,
+        metavar="FILE",
+        help="the page of summary, with its picture beside it (default FOLDER/summary.md); "
+        "with the name page, it is written from the saved figures",
+    )
+    add = parser.add_argument_group(f"options of summary, {', '.join(page.SECTIONS)}").add_argument
+    add(
+        "--short",
+        action="store_true",
+        help=f"short forms of {', '.join(page.SHORT_SECTIONS)}, in about ten minutes",
+    )
+    add(
+        "--seconds",
+        type=float,
+        help="length of one measurement; warm-ups scale with it. In summary, the time for each row",
+    )
     add("--soak-minutes", type=float, metavar="MINUTES", help="for each server (default 30)")
     add(
         "--cell",
         action="append",
         default=[],
         metavar="TEXT",
-        help="only rows of shards, matrix and streams whose name contains TEXT; can be repeated",
+        help="only rows of summary, shards, matrix and streams with TEXT in their name; repeatable",
     )
-    add("--resume", action="store_true", help="keep the saved cells of matrix, and add the others")
+    add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
     add("--baseline", type=Path, metavar="PROGRAM", help="a pabal-server to compare one shard with")
     add("--no-kafka", action="store_true", help="do not run Apache Kafka")
     add(
@@ -53,14 +68,14 @@ def parse_arguments() -> argparse.Namespace:
         type=Path,
         default=Path("build/performance"),
         metavar="FOLDER",
-        help="for plots and saved figures; the page is FOLDER.md (default %(default)s)",
+        help="for plots and saved figures; the detailed page is FOLDER.md (default %(default)s)",
     )
     add(
         "--records",
         type=int,
         metavar="N",
-        help="offsets in offsets, partitions in large_image, or each input of streams, links, "
-        "queues and search",
+        help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
+        "links, queues and search",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")
@@ -90,8 +105,10 @@ def parse_arguments() -> argparse.Namespace:
             parser.error(f"--{name.replace('_', '-')} must be positive, got {value}")
     if (least := min([*arguments.keys, *arguments.kafka_keys])) <= 0:
         parser.error(f"--keys and --kafka-keys must be positive, got {least}")
-    if arguments.resume and arguments.names != ["matrix"]:
-        parser.error("--resume continues only matrix: run `python -m benchmarks matrix --resume`")
+    if arguments.resume and arguments.names not in (["matrix"], ["summary"]):
+        parser.error("--resume continues either summary or matrix: name one of them")
+    if (path := arguments.page) and (path.suffix != ".md" or not path.parent.is_dir()):
+        parser.error(f"--page must be a .md file in a folder that exists, got {path}")
     if arguments.baseline and not arguments.baseline.is_file():
         parser.error(f"--baseline {arguments.baseline} is not a file")
     return arguments
@@ -102,7 +119,7 @@ def main() -> None:
     arguments = parse_arguments()
     names = arguments.names or (page.SHORT_SECTIONS if arguments.short else NAMES)
     folder = arguments.output.resolve()
-    measures_sections = any(name in page.SECTIONS for name in names)
+    measures_sections = any(name in ("summary", *page.SECTIONS) for name in names)
     options = Options(
         runs=arguments.runs or (1 if arguments.short else 3),
         short=arguments.short,
@@ -119,6 +136,13 @@ def main() -> None:
         kafka_seconds=arguments.kafka_seconds,
     )
     for name in names:
+        if name == "summary":
+            module = importlib.import_module("benchmarks.summary.rows")
+            module.run(options, folder, arguments.page, resume=arguments.resume)
+            continue
+        if name == "page" and arguments.page:
+            importlib.import_module("benchmarks.summary.rows").draw(folder, arguments.page)
+            continue
         if name in TABLES:
             importlib.import_module(f"benchmarks.{name}").run(options.runs)
             continue

@@ -1,4 +1,4 @@
-"""The options of the benchmarks that make up the page, and of ``streams``."""
+"""The options of the benchmarks that take more than a number of runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The page of results. Each section is a module with ``measure`` and ``describe``.
+"""The detailed page. Each section is a module with ``measure`` and ``describe``.
 
 ``measure`` yields its results whenever they have grown. They are saved as JSON, so an interrupted
 run keeps them, and the page can be drawn again without measuring.
@@ -43,13 +43,18 @@ def processor() -> str:
     return model[1] if model else platform.machine()
 
 
+def machine() -> str:
+    """The cores and the memory."""
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return f"{len(CORES)} cores ({processor()}), {memory / 2**30:.0f} GiB"
+
+
 def conditions(options: Options) -> str:
     """The versions, the machine, and how busy it is."""
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     kafka = f", Kafka {VERSION}" if options.kafka else ""
     return (
-        f"pabal {pabal.__version__}{kafka}; {len(CORES)} cores ({processor()}), "
-        f"{memory / 2**30:.0f} GiB; load average {os.getloadavg()[0]:.1f} at the start"
+        f"pabal {pabal.__version__}{kafka}; {machine()}; "
+        f"load average {os.getloadavg()[0]:.1f} at the start"
     )
 
 
@@ -92,5 +97,6 @@ def draw(folder: Path) -> Path:
         raise SystemExit(f"{folder} contains no results: run `make bench-short` first")
     paragraphs = [text for name in names for text in section(name, folder)]
     path = folder.with_name(f"{folder.name}.md")
-    path.write_text(markdown(["# Performance", INTRODUCTION, *paragraphs]), encoding="utf-8")
+    text = markdown(["# Performance in detail", INTRODUCTION, *paragraphs])
+    path.write_text(text, encoding="utf-8")
     return path

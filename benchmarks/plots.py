@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import matplotlib
 from matplotlib.figure import Figure
+from matplotlib.patches import Patch
 
 from benchmarks.report import number
 
@@ -26,6 +29,16 @@ STYLE: dict[Any, Any] = {
     "figure.constrained_layout.use": True,
 }
 MARK: dict[str, Any] = {"color": "grey", "linestyle": "--", "linewidth": 1}
+VERDICT_COLORS = {"ahead": "#2b7bba", "level": "#a0a0a0", "behind": "#e07b39"}
+
+
+@dataclass(frozen=True)
+class Range:
+    """The ratios of several runs."""
+
+    ratios: Sequence[float]
+    label: str
+    verdict: str  # A key of `VERDICT_COLORS`.
 
 
 def _series(rows: Rows) -> list[str]:
@@ -79,6 +92,44 @@ def factors(path: Path, title: str, rows: Rows) -> str:
         axes.axvline(1, **MARK)
     figure.supxlabel(title, fontsize="medium")
     return _save(figure, path, title)
+
+
+@matplotlib.rc_context(STYLE)
+def ranges(path: Path, titles: Sequence[str], rows: Mapping[str, Sequence[Range | None]]) -> None:
+    """Draws a panel for each title: bars from 1 to the medians, on a logarithmic scale.
+
+    A row without cells is a heading.
+    """
+    figure = Figure((WIDTH_INCHES, 0.9 + 0.23 * len(rows)))
+    for index, axes in enumerate(figure.subplots(1, len(titles), squeeze=False)[0]):
+        shown = {y: cell for y, row in enumerate(rows.values()) if row and (cell := row[index])}
+        for y, cell in shown.items():
+            least, middle, most = min(cell.ratios), median(cell.ratios), max(cell.ratios)
+            axes.barh(y, middle - 1, 0.65, left=1, color=VERDICT_COLORS[cell.verdict])
+            axes.plot((least, most), (y, y), color="black", linewidth=1)
+            end, shift, side = (most, 4, "left") if middle >= 1 else (least, -4, "right")
+            axes.annotate(
+                cell.label, (end, y), (shift, 0), textcoords="offset points", ha=side, va="center"
+            )
+        ends = [1, *(ratio for cell in shown.values() for ratio in cell.ratios)]
+        room = max(1.2, (max(ends) / min(ends)) ** 0.22)  # For the labels.
+        axes.set(xscale="log", xlim=(min(ends) / room, max(ends) * room))
+        axes.set_ylim(len(rows) - 0.5, -0.5)
+        axes.set_title(titles[index], fontsize="medium", fontweight="bold")
+        axes.minorticks_off()
+        axes.set_xticks([1], ["1"])
+        axes.set_yticks(*((range(len(rows)), list(rows)) if index == 0 else ([],)))
+        axes.tick_params(left=False)
+        axes.spines[["left", "bottom"]].set_visible(False)
+        axes.axvline(1, color="black", linewidth=0.8)
+        for y, row in enumerate(rows.values()):
+            if row:
+                axes.axhspan(y - 0.44, y + 0.44, color="#f3f3f3", zorder=0, linewidth=0)
+            elif index == 0:
+                axes.get_yticklabels()[y].set_fontweight("bold")
+    keys = [Patch(color=color, label=f"pabal is {name}") for name, color in VERDICT_COLORS.items()]
+    figure.legend(handles=keys, loc="outside lower right", ncols=len(keys))
+    figure.savefig(path, metadata={"Date": None, "Creator": None} if path.suffix == ".svg" else {})
 
 
 @matplotlib.rc_context(STYLE)

@@ -28,6 +28,47 @@ def page_of(section: str, results: object, folder: Path) -> str:
     return (folder / "out.md").read_text(encoding="utf-8")
 
 
+def test_the_summary_is_measured_and_a_single_row_leaves_it_alone(tmp_path: Path) -> None:
+    options = ("summary", "--no-kafka", "--runs", "1", "--records", "500", "--output", tmp_path)
+    run_benchmarks(*options, "--cell", "Python", "--cell", "librdkafka producer", "--resume")
+    page = (tmp_path / "summary.md").read_text(encoding="utf-8")
+    assert "| Python consumer | confluent-kafka |" in page
+    assert "| librdkafka producer |" in page
+    assert "(summary.svg)" in page
+
+    saved = (tmp_path / "summary.json").read_bytes()
+    run_benchmarks(*options, "--cell", "Python producer")
+    assert (tmp_path / "summary.json").read_bytes() == saved
+
+
+def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
+    def runs(*rates: float, cost: float, compiling: float = 0) -> list[dict[str, float]]:
+        return [
+            {"rate": rate, "cost": cost, "cpu_seconds": 1, "compiler_seconds": compiling}
+            for rate in rates
+        ]
+
+    kafka = runs(100, 100, 100, cost=4, compiling=0.01)
+    rows = {
+        "Java producer": {"pabal": runs(90, 120, 130, cost=1), "Kafka": kafka},
+        "Java consumer": {"pabal": runs(50, 60, 70, cost=1), "Kafka": kafka},
+        "3 replicas, full speed": {
+            "pabal": runs(200, 300, 400, cost=1),
+            "Kafka": runs(100, 100, 100, cost=10, compiling=0.2),
+        },
+    }
+    (tmp_path / "docs").mkdir()
+    (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
+    run_benchmarks("page", "--output", tmp_path, "--page", tmp_path / "docs" / "speed.md")
+    page = " ".join((tmp_path / "docs" / "speed.md").read_text(encoding="utf-8").split())
+    assert "*Java producer*, beside Kafka: level in throughput (1.20)." in page
+    assert "*Java consumer*, beside Kafka: behind in throughput (0.60)." in page
+    assert "*3 replicas, full speed*" not in page
+    assert "**3.00** (2.00 - 4.00) | 1 | **0.10** (0.10 - 0.10) | 20.0% † |" in page
+    assert "In the row with †, the compiler did not get below 5%" in page
+    assert sorted(path.name for path in (tmp_path / "docs").iterdir()) == ["speed.md", "speed.svg"]
+
+
 def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     """The raw client fails at any error code for its produce, fetch and commit requests."""
     folder, page = tmp_path / "figures", tmp_path / "figures.md"

@@ -1,0 +1,188 @@
+"""The loads of the rows on brokers: the same client against pabal and against Kafka."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from uuid import uuid4
+
+from benchmarks import clusters, servers
+from benchmarks.clients import LONGEST, send_by_confluent
+from benchmarks.java_producer import produce_by_java
+from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
+from benchmarks.targets import Brokers
+from benchmarks.workload import Workload
+from conformance.kafka import FULL_SPEED, KafkaReference, free_ports
+from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
+
+KAFKA = "Kafka"
+RECORD_BYTES = 1024
+PARTITIONS = 6
+PACED_RATE = 5000
+# Each run has a new topic, whose files are deleted at once.
+CONFIG = {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0"}
+# The collector's settings are those of Kafka's start script, and the heap starts at its full size.
+# The time of a compiler thread that has ended could not be counted.
+JAVA_OPTIONS = (
+    *FULL_SPEED,
+    *("-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"),
+    *("-XX:InitialRAMPercentage=100", "-XX:-UseDynamicNumberOfCompilerThreads"),
+)
+SMALL_FETCH_BYTES = 16_384
+
+
+@dataclass(frozen=True)
+class Side:
+    """The brokers of pabal or of Kafka."""
+
+    brokers: Brokers
+    tls_properties: Sequence[str] = ()  # Of a Java client.
+
+    @property
+    def address(self) -> str:
+        """The bootstrap servers without TLS."""
+        return ",".join(f"127.0.0.1:{port}" for port in self.brokers.ports.values())
+
+    @contextmanager
+    def topic(self) -> Iterator[str]:
+        """Gives a new topic with a replica on each broker, and deletes it afterwards."""
+        workload = Workload(partitions=PARTITIONS, replicas=len(self.brokers.ports))
+        with self.brokers.topic(workload) as topic:
+            yield topic.name
+
+
+Start = Callable[[Stage], dict[str, Side]]
+Client = Callable[..., float]  # Takes a side, a topic and a count; returns records per second.
+
+
+def one_broker(stage: Stage) -> dict[str, Side]:
+    """Starts a broker for each side, with a second listener for TLS."""
+    folder = Path(stage.enter_context(tempfile.TemporaryDirectory(prefix="pabal-benchmark-")))
+    authority = CertificateAuthority(folder, "ca")
+    key_store = authority.issue(folder / "server.pem", "localhost", LOOPBACK)
+    sides = {}
+    for name in stage.options.brokers:
+        (port,) = free_ports(1)
+        config = {
+            **CONFIG,
+            "listeners": f"SSL://127.0.0.1:{port}",
+            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": str(key_store),
+        }
+        server = servers.Pabal(config) if name == PABAL else servers.Kafka(config, JAVA_OPTIONS)
+        stage.enter_context(closing(server))
+        properties = (
+            *(f"bootstrap.servers=127.0.0.1:{port}", "security.protocol=SSL"),
+            *("ssl.truststore.type=PEM", f"ssl.truststore.location={authority.certificate}"),
+        )
+        sides[name] = Side(Brokers.single(server), properties)
+    return sides
+
+
+def three_brokers(stage: Stage) -> dict[str, Side]:
+    """Starts three brokers for each side."""
+    config, sides = {**CONFIG, "min.insync.replicas": "2"}, {}
+    for name in stage.options.brokers:
+        three = clusters.Pabal(config) if name == PABAL else clusters.Kafka(config, JAVA_OPTIONS)
+        stage.enter_context(closing(three))
+        sides[name] = Side(Brokers(dict(enumerate(three.ports)), three.pids, three.log_dirs))
+    return sides
+
+
+def java_producer(
+    side: Side, topic: str, count: int, *, rate: int = -1, tls: bool = False
+) -> float:
+    """Runs ``kafka-producer-perf-test``. At a fixed rate, there is no throughput to compare."""
+    properties = side.tls_properties if tls else ()
+    produced = produce_by_java(
+        side.address, (), topic, RECORD_BYTES, count, rate=rate, properties=properties
+    )
+    assert produced, "the Java producer needs Java and Kafka's jars"
+    return produced.records_per_second if rate < 0 else 0
+
+
+def java_consumer(side: Side, topic: str, count: int, *, fetch_bytes: int = 0) -> float:
+    """Runs ``kafka-consumer-perf-test`` in a new group; the time for joining does not count."""
+    done = KafkaReference().tool(
+        "org.apache.kafka.tools.ConsumerPerformance",
+        *("--bootstrap-server", side.address, "--topic", topic, "--group", str(uuid4())),
+        *("--num-records", str(count), "--timeout", "60000"),
+        *(("--fetch-size", str(fetch_bytes)) if fetch_bytes else ()),
+    )
+    assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-2000:]
+    names, values = (line.split(", ") for line in done.stdout.splitlines()[-2:])
+    result = dict(zip(names, values, strict=True))
+    assert int(result["data.consumed.in.nMsg"]) >= count, done.stdout
+    return float(result["fetch.nMsg.sec"])
+
+
+def confluent_producer(side: Side, topic: str, count: int) -> float:
+    """Produces with idempotence; the time until the first acknowledgement does not count."""
+    from confluent_kafka import Producer
+
+    producer = Producer({"bootstrap.servers": side.address, "enable.idempotence": True})
+    value = b"x" * RECORD_BYTES
+    send_by_confluent(producer, topic, 1, value)
+    began = time.perf_counter()
+    send_by_confluent(producer, topic, count, value)
+    return count / (time.perf_counter() - began)
+
+
+def confluent_consumer(side: Side, topic: str, count: int, *, fetch_bytes: int = 0) -> float:
+    """Consumes in a new group; the time until the first record does not count."""
+    from confluent_kafka import Consumer
+
+    config = {"bootstrap.servers": side.address, "group.id": str(uuid4())}
+    config["auto.offset.reset"] = "earliest"
+    if fetch_bytes:
+        config["max.partition.fetch.bytes"] = str(fetch_bytes)
+    with closing(Consumer(config)) as consumer:
+        consumer.subscribe([topic])
+        assert consumer.poll(LONGEST) is not None, f"no record of {topic} has arrived"
+        began, missing = time.perf_counter(), count - 1
+        while missing:
+            messages = consumer.consume(min(missing, 1000), LONGEST)
+            assert messages, f"{missing} records of {topic} are missing"
+            missing -= sum(message.error() is None for message in messages)
+        return count / (time.perf_counter() - began)
+
+
+def _measure(client: Client, side: Side, topic: str, count: int) -> Run:
+    with charged(*side.brokers.pids) as run:
+        run.rate = client(side, topic, count)
+    run.cost = run.cpu_seconds / (count * RECORD_BYTES / 1e9)
+    return run
+
+
+def producing(start: Start, client: Client, stage: Stage, count: int) -> Sides:
+    """Each run fills a new topic."""
+
+    def measure(side: Side) -> Run:
+        with side.topic() as topic:
+            return _measure(client, side, topic, count)
+
+    return {name: partial(measure, side) for name, side in stage.shared(start).items()}
+
+
+def _backlog(stage: Stage, name: str, count: int) -> str:
+    side = stage.shared(one_broker)[name]
+    topic = stage.enter_context(side.topic())
+    java_producer(side, topic, count)
+    return topic
+
+
+def consuming(client: Client, backlog_count: int, stage: Stage, count: int) -> Sides:
+    """Each run reads the start of a topic that the Java producer has filled."""
+    sides = {}
+    for name, side in stage.shared(one_broker).items():
+        topic = stage.shared(_backlog, name, stage.options.records or backlog_count)
+        if name == KAFKA:  # A usual run has too few requests for the JVM to compile their code.
+            client(side, topic, count, fetch_bytes=SMALL_FETCH_BYTES)
+        sides[name] = partial(_measure, client, side, topic, count)
+    return sides

@@ -1,0 +1,177 @@
+"""Writes the page and its picture. Every figure and every verdict comes from the results."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from statistics import median
+
+from benchmarks.page import markdown
+from benchmarks.plots import Range, ranges
+from benchmarks.report import number, table
+from benchmarks.summary.brokers import KAFKA
+from benchmarks.summary.programs import RAW
+from benchmarks.summary.turns import PABAL, WARM_SHARE, Run, compiler_share
+
+TEMPLATE = Path(__file__).with_name("template.txt")
+LABELS = {"rate": "throughput", "cost": "processor time"}
+MARGIN = 1.1  # Two runs of the same program differ by about this factor.
+
+
+@dataclass(frozen=True)
+class Result:
+    """The runs of a row, by side."""
+
+    name: str
+    runs: Mapping[str, Sequence[Run]]
+
+    @property
+    def peer(self) -> str:
+        """The name of the other side; empty if there is none."""
+        return next((side for side in self.runs if side != PABAL), "")
+
+    @property
+    def compiler_share(self) -> float:
+        """The share of the other side's processor time that went into compiling."""
+        return compiler_share(self.runs.get(self.peer, ()))
+
+    def own(self, figure: str) -> float:
+        """The median of pabal's ``rate`` or ``cost``."""
+        return median(float(getattr(run, figure)) for run in self.runs[PABAL])
+
+    def ratios(self, figure: str) -> list[float]:
+        """For each pair of runs, pabal's figure divided by the other side's; in rising order."""
+        if not self.peer or not self.own(figure):
+            return []
+        pairs = zip(self.runs[PABAL], self.runs[self.peer], strict=True)
+        return sorted(getattr(ours, figure) / getattr(theirs, figure) for ours, theirs in pairs)
+
+    def verdict(self, figure: str) -> str:
+        """Returns "ahead" or "behind" if all pairs agree and the median is clear, else "level"."""
+        gains = [ratio if figure == "rate" else 1 / ratio for ratio in self.ratios(figure)]
+        if min(gains) > 1 and median(gains) >= MARGIN:
+            return "ahead"
+        return "behind" if max(gains) < 1 and median(gains) <= 1 / MARGIN else "level"
+
+    def cells(self) -> list[str]:
+        """Throughput and processor time, each with its ratio, and the compiler's share."""
+        cells = []
+        for figure, unit in (("rate", 1000), ("cost", 1)):
+            ratios = self.ratios(figure)
+            cells.append(number(self.own(figure) / unit) if self.own(figure) else "")
+            cells.append(f"**{_short(median(ratios))}** ({_span(ratios)})" if ratios else "")
+        has_compiler = self.compiler_share or self.peer == KAFKA
+        return [*cells, _percent(self.compiler_share) if has_compiler else ""]
+
+    def line(self) -> str:
+        """The row as it is printed while the others are measured."""
+        labels = ("thousand records/s", "ratio", "processor time", "ratio", "compiler")
+        named = (
+            f"{label} {cell}" for label, cell in zip(labels, self.cells(), strict=True) if cell
+        )
+        return f"{self.name}: {', '.join(named).replace('**', '')}"
+
+
+def _short(ratio: float) -> str:
+    return f"{ratio:.2f}" if 0.1 <= ratio < 10 else f"{ratio:.3f}" if ratio < 1 else f"{ratio:.0f}"
+
+
+def _span(ratios: Sequence[float]) -> str:
+    return f"{_short(min(ratios))} - {_short(max(ratios))}"
+
+
+def _percent(share: float) -> str:
+    return f"{share:.1%}" + " †" * (share >= WARM_SHARE)
+
+
+def _headline(brokers: Sequence[Result]) -> str:
+    if not brokers:
+        return "These figures contain no comparison with Apache Kafka."
+    costs, rates = (
+        [median(ratios) for result in brokers if (ratios := result.ratios(figure))]
+        for figure in ("cost", "rate")
+    )
+    text = "With real clients, pabal's brokers need "
+    text += f"**{_span(costs).replace('-', 'to')} times the processor time** of Apache Kafka's"
+    if rates:
+        text += f", at **{_span(rates).replace('-', 'to')} times the throughput**"
+    return f"{text}."
+
+
+def _warmth(results: Sequence[Result]) -> str:
+    cold_count = sum(result.compiler_share >= WARM_SHARE for result in results)
+    if not cold_count:
+        return ""
+    rows = "the row" if cold_count == 1 else f"the {cold_count} rows"
+    return (
+        f"**In {rows} with †, the compiler did not get below {WARM_SHARE:.0%} in the time "
+        "for the warm-up, which favours pabal.**"
+    )
+
+
+def _shortfalls(results: Sequence[Result]) -> Iterator[str]:
+    for result in results:
+        parts = [
+            f"{result.verdict(figure)} in {label} ({_short(median(ratios))})"
+            for figure, label in LABELS.items()
+            if (ratios := result.ratios(figure)) and result.verdict(figure) != "ahead"
+        ]
+        if parts:
+            yield f"- *{result.name}*, beside {result.peer}: {', '.join(parts)}."
+
+
+def _picture(path: Path, results: Sequence[Result]) -> str:
+    rows: dict[str, list[Range | None]] = {}
+    for result in (result for result in results if result.peer):
+        rows.setdefault(f"beside {result.peer}", [])
+        rows[result.name] = [
+            Range(ratios, _short(median(ratios)), result.verdict(figure))
+            if (ratios := result.ratios(figure))
+            else None
+            for figure in LABELS
+        ]
+    if not rows:
+        return ""
+    ranges(path, ("throughput (more is better)", "processor time (less is better)"), rows)
+    return f"![pabal's throughput and processor time, divided by the other side's]({path.name})"
+
+
+def write(path: Path, results: Sequence[Result], conditions: str) -> None:
+    """Writes the page, and the picture beside it."""
+    brokers = [result for result in results if result.peer == KAFKA]
+    limit = [result for result in results if result.peer == RAW]
+    others = [result for result in results if result.peer not in (KAFKA, RAW)]
+    ordered = [*brokers, *limit, *others]
+    text = TEMPLATE.read_text(encoding="utf-8").format(
+        headline=_headline(brokers),
+        picture=_picture(path.with_suffix(".svg"), ordered),
+        brokers=table(
+            ("load", "1,000 records/s", "ratio", "processor s/GB", "ratio", "compiler"),
+            ([result.name, *result.cells()] for result in (*brokers, *limit)),
+        ),
+        warmth_of_brokers=_warmth(brokers),
+        warmth_of_others=_warmth(others),
+        others=table(
+            (
+                "job",
+                "beside",
+                "1,000 records/s",
+                "ratio",
+                "processor µs/record",
+                "ratio",
+                "compiler",
+            ),
+            ([result.name, result.peer or "nothing", *result.cells()] for result in others),
+        ),
+        shortfalls="\n".join(_shortfalls(ordered)) or "pabal is ahead in every row.",
+        runs=len(results[0].runs[PABAL]),
+        conditions=conditions,
+    )
+    # Tables and lists keep their lines; prose is wrapped again.
+    paragraphs = [
+        part if part.startswith(("|", "- ")) else " ".join(part.split())
+        for part in text.strip().split("\n\n")
+        if part
+    ]
+    path.write_text(markdown(paragraphs), encoding="utf-8")

@@ -1,0 +1,138 @@
+"""Runs the rows within their time, saves each as soon as it is measured, and writes the page."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from dataclasses import asdict, dataclass
+from functools import partial
+from importlib.metadata import version
+from pathlib import Path
+from typing import Any
+
+import pabal
+from benchmarks.options import Options
+from benchmarks.page import machine
+from benchmarks.report import progress
+from benchmarks.summary import page, programs
+from benchmarks.summary.brokers import (
+    PACED_RATE,
+    confluent_consumer,
+    confluent_producer,
+    consuming,
+    java_consumer,
+    java_producer,
+    one_broker,
+    producing,
+    three_brokers,
+)
+from benchmarks.summary.turns import Run, Sides, Stage, compare
+from conformance.kafka import VERSION
+from ecosystem.kafka_connect import DEBEZIUM_VERSION
+
+BACKLOG_COUNT = 2_000_000
+
+
+@dataclass(frozen=True)
+class Row:
+    """A load with its size and its time."""
+
+    stage: str  # Consecutive rows of one stage share their servers.
+    sides: Callable[[Stage, int], Sides]
+    count: int  # Records in a run, unless --records is given.
+    seconds: float  # Including start and warm-up. Time that is left goes to the next row.
+
+
+_one, _three = partial(producing, one_broker), partial(producing, three_brokers)
+# Three replicas come last, because their warm-up gains the most from time that is left.
+ROWS = {
+    "Streams, filter and map": Row("streams", partial(programs.streams, "map"), 1_000_000, 40),
+    "Streams, windowed sums": Row("streams", partial(programs.streams, "window"), 1_000_000, 65),
+    "changes of PostgreSQL": Row("postgres", programs.postgres_changes, 100_000, 60),
+    "JSON into Parquet": Row("python", programs.parquet_files, 500_000, 15),
+    "Python producer": Row("python", programs.python_producers, 1_000_000, 20),
+    "Python consumer": Row("python", programs.python_consumers, 2_000_000, 15),
+    "broker under a raw client": Row("raw", programs.raw_client, 1_000_000, 20),
+    "Java producer": Row("one", partial(_one, java_producer), 1_000_000, 170),
+    "librdkafka producer": Row("one", partial(_one, confluent_producer), 500_000, 55),
+    "Java consumer": Row("one", partial(consuming, java_consumer, BACKLOG_COUNT), 2_000_000, 145),
+    "librdkafka consumer": Row(
+        "one", partial(consuming, confluent_consumer, BACKLOG_COUNT), 400_000, 65
+    ),
+    "Java producer, TLS": Row("one", partial(_one, partial(java_producer, tls=True)), 400_000, 105),
+    "3 replicas, full speed": Row("three", partial(_three, java_producer), 400_000, 360),
+    f"3 replicas, {PACED_RATE:,} records/s": Row(
+        "three", partial(_three, partial(java_producer, rate=PACED_RATE)), 10 * PACED_RATE, 110
+    ),
+}
+
+
+def conditions(options: Options) -> str:
+    """The machine and the versions."""
+    versions = [f"pabal {pabal.__version__}", f"confluent-kafka {version('confluent-kafka')}"]
+    if options.kafka:
+        said = subprocess.run(["java", "-version"], capture_output=True, text=True, check=True)
+        java = re.findall(r'version "([^"]+)', said.stderr)[0]
+        versions += [f"Kafka {VERSION}", f"Debezium {DEBEZIUM_VERSION}", f"Java {java}"]
+    return f"{machine()}; {', '.join(versions)}"
+
+
+def measure(names: list[str], options: Options) -> Iterator[tuple[str, dict[str, list[Run]]]]:
+    """Yields the runs of each row. A row that fails is reported and left out."""
+    deadline, current = time.monotonic(), ""
+    with Stage(options) as stage:
+        for name in progress("summary", names):
+            row = ROWS[name]
+            deadline += options.seconds or row.seconds
+            try:
+                if row.stage != current:
+                    current = row.stage
+                    stage.close()
+                sides = row.sides(stage, options.records or row.count)
+                runs = compare(sides, options.runs, deadline)
+            except Exception:
+                traceback.print_exc()
+                current = ""
+            else:
+                yield name, runs
+
+
+def run(options: Options, folder: Path, path: Path | None, *, resume: bool) -> None:
+    """Measures the selected rows. With --cell but without --resume, it only prints them."""
+    names, file = options.select(ROWS), folder / "summary.json"
+    saved: dict[str, Any] = {"conditions": conditions(options), "rows": {}}
+    if resume and file.exists():
+        saved = json.loads(file.read_text(encoding="utf-8"))
+        names = [name for name in names if options.cells or name not in saved["rows"]]
+    is_kept, failed = resume or not options.cells, list(names)
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, runs in measure(names, options):
+        failed.remove(name)
+        print(page.Result(name, runs).line(), flush=True)
+        saved["rows"][name] = {side: list(map(asdict, each)) for side, each in runs.items()}
+        if is_kept:
+            file.write_text(json.dumps(saved) + "\n", encoding="utf-8")
+    if failed:
+        sys.exit(f"these rows failed: {'; '.join(failed)}. --resume measures the missing rows")
+    if is_kept:
+        draw(folder, path)
+
+
+def draw(folder: Path, path: Path | None) -> None:
+    """Writes the page with the rows that are saved in the folder."""
+    file, path = folder / "summary.json", path or folder / "summary.md"
+    if not file.exists():
+        sys.exit(f"{file} does not exist: run `python -m benchmarks summary` first")
+    saved = json.loads(file.read_text(encoding="utf-8"))
+    results = [
+        page.Result(name, {side: [Run(**run) for run in runs] for side, runs in sides.items()})
+        for name in ROWS
+        if (sides := saved["rows"].get(name))
+    ]
+    page.write(path, results, saved["conditions"])
+    print(f"Wrote {path}, {path.stat().st_size:,} bytes\n", flush=True)

@@ -1,0 +1,109 @@
+"""Warms up the two sides of a row, and measures them by turns."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from typing import Any, TypeVar, cast
+
+from benchmarks.options import Options
+from benchmarks.report import number
+from benchmarks.servers import compiler_seconds, cpu_seconds
+
+PABAL = "pabal"
+WARM_SHARE = 0.05  # A JVM is warm when its compiler takes less of its processor time.
+
+T = TypeVar("T")
+
+
+@dataclass
+class Run:
+    """The figures of one run of one side."""
+
+    rate: float = 0.0  # Per second of the clock; 0 if the row does not compare rates.
+    cost: float = 0.0  # Processor seconds per GB, or per million records.
+    cpu_seconds: float = 0.0
+    compiler_seconds: float = 0.0  # A part of `cpu_seconds`.
+
+
+Sides = Mapping[str, Callable[[], Run]]  # By name: `PABAL`, and at most one other.
+
+
+class Stage(ExitStack):
+    """The servers and topics that consecutive rows share. They end with the stage."""
+
+    def __init__(self, options: Options) -> None:
+        super().__init__()
+        self.options = options
+        self._made: dict[object, object] = {}
+
+    def shared(self, make: Callable[..., T], *arguments: Any) -> T:
+        """Returns ``make(stage, *arguments)``, which is called only the first time."""
+        if (make, arguments) not in self._made:
+            self._made[make, arguments] = make(self, *arguments)
+        return cast(T, self._made[make, arguments])
+
+    def close(self) -> None:
+        """Ends the servers. The next row starts new ones."""
+        self._made.clear()
+        super().close()
+
+
+@contextmanager
+def charged(*pids: int) -> Iterator[Run]:
+    """Gives a run, and sets its processor times to those of these processes during the block."""
+    run = Run()
+    cpu, compiler = sum(map(cpu_seconds, pids)), sum(map(compiler_seconds, pids))
+    yield run
+    run.cpu_seconds = sum(map(cpu_seconds, pids)) - cpu
+    run.compiler_seconds = max(0, sum(map(compiler_seconds, pids)) - compiler)
+
+
+def compiler_share(runs: Sequence[Run]) -> float:
+    """The share of the processor time that went into compiling."""
+    compiling = sum(run.compiler_seconds for run in runs)
+    return compiling and compiling / sum(run.cpu_seconds for run in runs)
+
+
+def compare(sides: Sides, count: int, deadline: float) -> dict[str, list[Run]]:
+    """Returns ``count`` runs of each side. Runs with the same index were made one after the other.
+
+    Each side has one run that does not count. A JVM has more of them until it is warm, and if it
+    compiles again later, further pairs replace the first ones. These extra runs are made only
+    while the row can still end by the deadline, a value of `time.monotonic`.
+    """
+    durations: dict[str, float] = {}
+
+    def measure(name: str, purpose: str) -> Run:
+        began = time.monotonic()
+        run = sides[name]()
+        durations[name] = time.monotonic() - began
+        print(
+            f"  {purpose}, {name}: {durations[name]:.0f} s, rate {number(run.rate)}, "
+            f"cost {number(run.cost)}, compiler {compiler_share([run]):.0%}",
+            file=sys.stderr,
+        )
+        return run
+
+    def has_time(pairs: int, seconds: float = 0) -> bool:
+        return time.monotonic() + seconds + pairs * sum(durations.values()) < deadline
+
+    for name in sides:
+        pairs = 1  # The first run of a JVM is too slow to predict the length of later ones.
+        while compiler_share([measure(name, "warm-up")]) >= WARM_SHARE:
+            if not has_time(pairs, durations[name]):
+                break
+            pairs = count
+
+    runs: dict[str, list[Run]] = {name: [] for name in sides}
+    order = list(sides)
+    while True:
+        for name in order:
+            runs[name] = [*runs[name], measure(name, "run")][-count:]
+        order.reverse()
+        is_warm = all(compiler_share(each) < WARM_SHARE for each in runs.values())
+        if len(runs[PABAL]) == count and (is_warm or not has_time(1)):
+            return runs
