@@ -5,16 +5,6 @@
 #include "broker/request.h"
 
 namespace pabal::broker {
-namespace {
-
-// Clients that use librdkafka contain "rdkafka" in their name or version (KIP-511).
-bool is_librdkafka(const Peer& peer) {
-    constexpr std::string_view name = "rdkafka";
-    return peer.software_name.find(name) != std::string::npos ||
-           peer.software_version.find(name) != std::string::npos;
-}
-
-}  // namespace
 
 void LostBrokers::apply(const metadata::ClusterDelta& delta, const metadata::ClusterImage& image) {
     for (const BrokerId id : delta.brokers) {
@@ -29,7 +19,7 @@ void LostBrokers::apply(const metadata::ClusterDelta& delta, const metadata::Clu
 
 void LostBrokers::add_to(wire::MetadataResponse* response, const metadata::ClusterImage& image,
                          const Peer& peer) const {
-    if (lost_.empty() || !is_librdkafka(peer)) return;
+    if (lost_.empty() || !peer.is_librdkafka()) return;
     for (const auto& [id, when] : lost_) {
         const metadata::BrokerImage* broker = image.broker(id);
         const auto* endpoint = broker ? broker->endpoint(peer.listener_name) : nullptr;

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "broker/affinity.h"
 #include "broker/faults/refused_batches.h"
+#include "broker/first_heartbeat.h"
 #include "group/consumer/last_heartbeat.h"
 #include "group/heartbeat.h"
 #include "io/gate.h"
@@ -39,6 +40,7 @@ struct Peer {
     BrokerId heartbeat_of = no_broker;
     BrokerEpoch heartbeat_epoch{-1};
     std::optional<group::LastHeartbeat> group_heartbeat;
+    FirstHeartbeat first_heartbeat;
     std::uint64_t share_connection = 0;  // Set once it has opened a share session.
     Affinity affinity;
     bool is_forwarded = false;  // By another broker, so that there is no connection.
@@ -48,14 +50,16 @@ struct Peer {
     std::optional<std::string> application;
     RefusedBatches refused_batches;
 
+    // Clients that use librdkafka contain "rdkafka" in their name or version.
+    bool is_librdkafka() const {
+        return software_name.find("rdkafka") != std::string::npos ||
+               software_version.find("rdkafka") != std::string::npos;
+    }
     // Returns whether the response to a group heartbeat may be held back without delaying the
     // client's other requests. Some clients wait for it: sarama sends a broker nothing while a
-    // response is due, and franz-go sends a heartbeat before it ends a transaction. Clients that
-    // use librdkafka contain "rdkafka" in their name or version.
+    // response is due, and franz-go sends a heartbeat before it ends a transaction.
     bool supports_long_heartbeats() const {
-        return software_name == "apache-kafka-java" || software_name == "pabal" ||
-               software_name.find("rdkafka") != std::string::npos ||
-               software_version.find("rdkafka") != std::string::npos;
+        return software_name == "apache-kafka-java" || software_name == "pabal" || is_librdkafka();
     }
 };
 

@@ -5,6 +5,7 @@
 // The response is delayed until the group changes, so that members learn of a rebalance at once. It
 // is sent after at most four seconds, or when the client sends another request. Clients that might
 // wait for the response before they send one are answered immediately, as in Kafka.
+// librdkafka may be asked to repeat its first heartbeat (broker/first_heartbeat.h).
 #include "broker/dispatch.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/heartbeat.h"
@@ -20,6 +21,10 @@ io::Task<wire::HeartbeatResponse> handle_heartbeat(Context* context, RequestCont
     }
     io::Gate** delayed = request->peer->supports_long_heartbeats() ? &request->delayed : nullptr;
     response = co_await context->groups.heartbeat(std::move(message), delayed);
+    if (request->peer->is_librdkafka()) {
+        response.error_code = request->peer->first_heartbeat.amend(
+            response.error_code, context->clock.now() - request->received, request->released);
+    }
     co_return response;
 }
 

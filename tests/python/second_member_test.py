@@ -1,0 +1,42 @@
+"""A new member that uses librdkafka learns of the next rebalance before its next heartbeat."""
+
+import confluent_kafka
+
+import pabal
+from clients_world import PATIENCE
+from pabal import real_time
+
+
+def member(cluster):
+    consumer = confluent_kafka.Consumer(
+        {
+            "bootstrap.servers": cluster.bootstrap_servers,
+            "group.id": "billing",
+            "group.protocol": "classic",
+            "heartbeat.interval.ms": 600_000,
+            "session.timeout.ms": 1_800_000,
+            "max.poll.interval.ms": 1_800_000,
+            "auto.offset.reset": "earliest",
+        }
+    )
+    consumer.subscribe(["orders"])
+    return consumer
+
+
+def poll_until(reached, *members):
+    for _ in real_time.attempts(real_time.monotonic() + PATIENCE, 0.001, 0.001):
+        for one in members:
+            one.poll(0.01)
+        if reached():
+            return
+    raise AssertionError([one.assignment() for one in members])
+
+
+def test_a_second_member_gets_its_partition_without_a_further_heartbeat():
+    with pabal.Cluster() as cluster:
+        cluster.create_topic("orders", partitions=2)
+        with member(cluster) as first:
+            poll_until(first.assignment, first)
+            with member(cluster) as second:
+                poll_until(second.assignment, first, second)
+                assert len(first.assignment()) == len(second.assignment()) == 1
