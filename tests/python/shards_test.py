@@ -47,6 +47,20 @@ def test_partitions_are_spread_over_the_shards() -> None:
         assert rows(cluster.brokers[0], "pabal_partitions") == [8]
 
 
+def test_a_light_load_gathers_on_one_shard() -> None:
+    config = {"pabal.shards": 2, "pabal.shards.balance.interval.ms": 50}
+    with pabal.Cluster(config=config) as cluster, cluster.producer(linger_ms=1) as producer:
+        topic, (broker,) = cluster.create_topic(fresh(), partitions=4), cluster.brokers
+        assert rows(broker, "pabal_shard_partitions") == [2, 2]
+
+        def has_gathered() -> bool:
+            for partition in list(range(4)) * 10:
+                producer.send(topic.name, b"x", partition=partition).result()
+            return sorted(rows(broker, "pabal_shard_partitions")) == [0, 4]
+
+        eventually(has_gathered)
+
+
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_transactions_stay_whole_while_partitions_move(
     sharded: pabal.Cluster, protocol: str

@@ -1,16 +1,26 @@
 #include "runtime/partitions/balance.h"
 
 #include <algorithm>
+#include <numeric>
 #include <tuple>
 
 namespace pabal::runtime {
+namespace {
 
-std::vector<PartitionMove> relieve(io::ShardId busy,
-                                   std::vector<std::vector<PartitionLoad>> loads) {
-    constexpr std::size_t most_moves = 8;
+constexpr std::size_t most_moves = 8;
+
+std::vector<std::uint64_t> totals_of(const std::vector<std::vector<PartitionLoad>>& loads) {
     std::vector<std::uint64_t> totals(loads.size());
     for (io::ShardId shard = 0; shard < loads.size(); ++shard)
         for (const PartitionLoad& load : loads[shard]) totals[shard] += load.bytes;
+    return totals;
+}
+
+}  // namespace
+
+std::vector<PartitionMove> relieve(io::ShardId busy,
+                                   std::vector<std::vector<PartitionLoad>> loads) {
+    auto totals = totals_of(loads);
     std::sort(loads[busy].begin(), loads[busy].end(), [](const auto& a, const auto& b) {
         return std::tie(b.bytes, a.id) < std::tie(a.bytes, b.id);
     });
@@ -25,6 +35,20 @@ std::vector<PartitionMove> relieve(io::ShardId busy,
         totals[busy] -= load.bytes;
         *lightest += load.bytes;
     }
+    return moves;
+}
+
+std::vector<PartitionMove> gather(const std::vector<std::vector<PartitionLoad>>& loads,
+                                  const std::vector<std::size_t>& partition_counts) {
+    const auto totals = totals_of(loads);
+    const auto to = static_cast<io::ShardId>(std::ranges::max_element(totals) - totals.begin());
+    std::vector<PartitionMove> moves;
+    for (io::ShardId shard = 0; shard < loads.size(); ++shard) {
+        for (const PartitionLoad& load : loads[shard])
+            if (shard != to && load.movable) moves.push_back({load.id, to});
+    }
+    const auto share = std::reduce(partition_counts.begin(), partition_counts.end()) / loads.size();
+    if (partition_counts[to] + moves.size() > share + most_moves) moves.clear();
     return moves;
 }
 

@@ -1,4 +1,4 @@
-// Decides which partitions move from a busy shard to the others. Pure.
+// Decides which partitions move to another shard. Pure.
 #pragma once
 
 #include <cstdint>
@@ -26,5 +26,11 @@ struct PartitionMove {
 // Returns a few moves that clearly relieve the shard `busy`. `loads` is ordered by shard. A
 // partition that alone fills its shard stays there, and its neighbours leave.
 std::vector<PartitionMove> relieve(io::ShardId busy, std::vector<std::vector<PartitionLoad>> loads);
+
+// Returns the moves that bring all work to the shard with the most. There are none if that shard
+// would get more partitions beyond its share than one call of `relieve` takes away.
+// `partition_counts` includes the idle partitions of each shard.
+std::vector<PartitionMove> gather(const std::vector<std::vector<PartitionLoad>>& loads,
+                                  const std::vector<std::size_t>& partition_counts);
 
 }  // namespace pabal::runtime

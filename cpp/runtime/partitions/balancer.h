@@ -1,5 +1,6 @@
 // Watches how busy the shards of a broker are, and moves partitions away from one that stays busy.
-// Owned by the node; lives on the first shard.
+// While one shard could easily do all the work, it gathers the partitions in use there: waking
+// another thread costs more than a small request. Owned by the node; lives on the first shard.
 #pragma once
 
 #include <vector>
@@ -8,6 +9,7 @@
 #include "base/metrics.h"
 #include "io/mailbox.h"
 #include "metadata/broker_config.h"
+#include "runtime/partitions/balance.h"
 #include "runtime/storage/background_work.h"
 
 namespace pabal::runtime {
@@ -23,8 +25,9 @@ public:
 
 private:
     io::Task<void> run();
-    // Returns the shards that were busy since the last call.
-    io::Task<std::vector<io::ShardId>> find_busy();
+    // Returns the processor time of each shard since the last call.
+    io::Task<std::vector<Duration>> take_busy_times();
+    io::Task<std::vector<PartitionMove>> plan();
 
     Partitions* partitions_;
     Duration interval_;
@@ -33,6 +36,7 @@ private:
     const Logger* log_;
     BackgroundWork background_;
     std::vector<Duration> busy_times_;  // By shard, at the last look.
+    Duration last_total_;               // Of all shards, in the interval before that.
 };
 
 }  // namespace pabal::runtime

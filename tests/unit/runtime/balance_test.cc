@@ -9,10 +9,11 @@ TopicPartition numbered_partition(int index) {
     return {TopicId(), PartitionIndex(index)};
 }
 
-// Numbers the partitions from 0 on, and returns the number and the new shard of those that leave
-// shard 0.
 using Moves = std::vector<std::pair<int, io::ShardId>>;
-Moves moves_for(const std::vector<std::vector<std::uint64_t>>& bytes, bool movable = true) {
+using Work = std::vector<std::vector<std::uint64_t>>;
+
+// Numbers the partitions from 0 on.
+std::vector<std::vector<PartitionLoad>> loads_of(const Work& bytes, bool movable = true) {
     std::vector<std::vector<PartitionLoad>> loads;
     int next = 0;
     for (const auto& shard : bytes) {
@@ -20,10 +21,18 @@ Moves moves_for(const std::vector<std::vector<std::uint64_t>>& bytes, bool movab
         for (const auto each : shard)
             loads.back().push_back({numbered_partition(next++), each, movable});
     }
+    return loads;
+}
+
+// The number and the new shard of each partition that moves.
+Moves numbered(const std::vector<PartitionMove>& planned) {
     Moves moves;
-    for (const auto& move : relieve(0, loads))
-        moves.emplace_back(move.id.partition.value(), move.to);
+    for (const auto& move : planned) moves.emplace_back(move.id.partition.value(), move.to);
     return moves;
+}
+
+Moves moves_for(const Work& bytes, bool movable = true) {
+    return numbered(relieve(0, loads_of(bytes, movable)));
 }
 
 TEST(Balance, the_neighbours_of_a_hot_partition_leave) {
@@ -42,6 +51,19 @@ TEST(Balance, nothing_moves_without_a_clear_gain) {
 
 TEST(Balance, partitions_of_coordinators_stay) {
     EXPECT_EQ(moves_for({{100, 100}, {}}, false), Moves());
+    EXPECT_EQ(numbered(gather(loads_of({{100}, {10}}, false), {1, 1})), Moves());
+}
+
+TEST(Balance, light_work_gathers_where_most_of_it_is) {
+    EXPECT_EQ(numbered(gather(loads_of({{1}, {5}, {2, 2}}), {50, 50, 50})),
+              (Moves{{0, 1}, {2, 1}, {3, 1}}));
+    EXPECT_EQ(numbered(gather(loads_of({{}, {5, 5}}), {0, 2})), Moves());
+}
+
+TEST(Balance, gathering_never_piles_up_more_than_a_burst_can_spread_at_once) {
+    const auto loads = loads_of({{9}, {1, 1}});
+    EXPECT_EQ(gather(loads, {506, 494}).size(), 2u);
+    EXPECT_EQ(gather(loads, {507, 493}).size(), 0u);
 }
 
 }  // namespace
