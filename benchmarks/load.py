@@ -176,7 +176,9 @@ def _plans(topic: Topic, workload: Workload) -> Iterator[str]:
     count = workload.partitions
     for client in range(workload.producers):
         if workload.sticky:
-            yield lines(client, "produce", "", [client % count])
+            # Even clients take the first half of the partitions, which share a shard.
+            own = client % 2 * (count // 2) + client // 2
+            yield lines(client, "produce", "", [own % count])
         else:
             first = client * count // workload.producers
             yield lines(client, "produce", "", [*range(first, count), *range(first)])

@@ -35,7 +35,7 @@ WORKLOADS = {
     "1 MB, one partition per connection": replace(LARGE, sticky=True),
     "1 MB, all partitions in turn": LARGE,
 }
-# Consecutive partitions are on different shards, so one of these shares a shard with the neighbour.
+# The two partitions are on different shards, so one of these shares a shard with the neighbour.
 PROBE = replace(SMALL, producers=2, partitions=2, sticky=True)
 PROBE_RATE = 2000
 NEIGHBOUR = replace(LARGE, codec="zstd", producers=1, partitions=1, in_flight=5)

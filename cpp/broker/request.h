@@ -12,6 +12,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "broker/affinity.h"
+#include "broker/append_lane.h"
 #include "broker/faults/refused_batches.h"
 #include "broker/first_heartbeat.h"
 #include "group/consumer/last_heartbeat.h"
@@ -43,6 +44,7 @@ struct Peer {
     FirstHeartbeat first_heartbeat;
     std::uint64_t share_connection = 0;  // Set once it has opened a share session.
     Affinity affinity;
+    AppendLane append_lane;
     bool is_forwarded = false;  // By another broker, so that there is no connection.
     // For use on the connection's shard.
     std::function<bool()> is_closed = [] { return false; };
@@ -71,8 +73,8 @@ struct RequestContext {
     std::string client_id;       // Empty if the client sent none.
     Instant received;            // Link time at which the frame was complete.
     std::size_t size_bytes = 0;  // The frame's length.
-    // Produce calls this when all its batches are in their logs. The connection's next Produce then
-    // starts, while this one waits for its acknowledgements.
+    // Produce calls this when all its batches are in their logs, or in the connection's AppendLane.
+    // The connection's next Produce then starts, while this one waits for its acknowledgements.
     std::function<void()> appended = [] {};
 
     // The handler sets the following fields.

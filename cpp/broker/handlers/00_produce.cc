@@ -6,10 +6,11 @@
 //       (KIP-890) · 13 topic ids (KIP-516)
 //
 // The handler appends all batches, each on the shard of its partition. Then the connection's next
-// Produce begins, while this one waits for its acknowledgements. Before the first batch of a
-// transaction in a partition, the transaction's coordinator verifies that the partition is part of
-// the transaction or, from version 12 on, adds it. If a transaction of this producer ends in the
-// partition in the meantime, the handler asks the coordinator once more.
+// Produce begins, while this one waits for its acknowledgements; broker/append_lane.h lets it begin
+// earlier. Before the first batch of a transaction in a partition, the transaction's coordinator
+// verifies that the partition is part of the transaction or, from version 12 on, adds it. If a
+// transaction of this producer ends in the partition in the meantime, the handler asks the
+// coordinator once more.
 //
 // Differences from Kafka: if a request names a partition twice, both batches are appended and
 // answered; Kafka keeps only the second. A gap in the sequence numbers is reported only after the
@@ -128,7 +129,8 @@ public:
           request_(request),
           message_(message),
           access_(context, request),
-          acks_(static_cast<RequiredAcks>(message->acks)) {}
+          acks_(static_cast<RequiredAcks>(message->acks)),
+          all_at_once_(request->peer->append_lane.is_empty()) {}
 
     // Gives each partition its place in the response, and adds those that need further steps to
     // `batches`.
@@ -163,8 +165,11 @@ public:
     }
     bool has_appended_all() const { return all_at_once_; }
 
-    io::Task<void> append(io::ShardId shard, std::span<Batches::Part> parts) const {
+    io::Task<void> append(io::ShardId shard, std::span<Batches::Part> parts,
+                          io::Turnstile* arrivals) const {
         Context* context = context_->siblings[shard];
+        std::optional<io::Turnstile::Pass> pass;
+        if (arrivals) co_await pass.emplace(arrivals, &context->clock).admitted();
         auto participation = participation_of(*context, parts);
         if (participation.must_ask()) {
             const bool holds = co_await participation.ask();
@@ -338,9 +343,33 @@ private:
     wire::ProduceRequest* message_;
     Access access_;
     RequiredAcks acks_;
-    bool all_at_once_ = true;
+    bool all_at_once_;
     std::size_t at_once_bytes_ = 0;
 };
+
+// Appends the batches after those of the connection's earlier requests.
+// Invariant: requests-in-order.
+io::Task<void> append_in_order(Context* context, RequestContext* request, const Produce* produce,
+                               Batches* batches) {
+    AppendLane& lane = request->peer->append_lane;
+    if (!lane.admits(batches->only_shard())) {
+        io::Gate emptied(context->clock);
+        lane.open_when_empty(&emptied);
+        co_await emptied.opened(Instant::never());
+    }
+    const auto shard = batches->only_shard();
+    const bool takes_lane = shard && *shard != context->siblings.here();
+    io::Turnstile* arrivals = takes_lane ? lane.arrivals() : nullptr;
+    const Batches::Work work = [produce, arrivals](io::ShardId there, auto parts) {
+        return produce->append(there, parts, arrivals);
+    };
+    if (takes_lane) {
+        lane.enter(*shard);
+        request->appended();
+    }
+    co_await batches->run(work);
+    if (takes_lane) lane.leave();
+}
 
 }  // namespace
 
@@ -351,18 +380,15 @@ io::Task<wire::ProduceResponse> handle_produce(Context* context, RequestContext*
     Batches batches(&context->partitions);
 
     produce.split(&response, &batches);
-    Batches::Work work = [&produce](io::ShardId shard, auto parts) {
-        return produce.append(shard, parts);
-    };
-    if (!produce.has_appended_all()) co_await batches.run(work);
-    request->appended();  // Invariant: requests-in-order.
+    if (!produce.has_appended_all()) co_await append_in_order(context, request, &produce, &batches);
+    request->appended();
 
     for (const auto& part : batches.parts()) request->peer->affinity.used(part.route->shard);
     std::erase_if(batches.parts(), [](const auto& part) { return !part.item.waits; });
     if (!batches.parts().empty()) {
         const Instant deadline =
             context->clock.now() + Duration::milliseconds(std::max(message.timeout_ms, 0));
-        work = [&produce, deadline](io::ShardId, auto parts) {
+        const Batches::Work work = [&produce, deadline](io::ShardId, auto parts) {
             return produce.acknowledge(parts, deadline);
         };
         co_await batches.run(work);

@@ -51,6 +51,8 @@ void Partitions::place(Update* update) {
     for (const auto& [topic_id, changed] : update->delta->topics) {
         const auto topic = update->image->topic(topic_id);
         if (!topic) continue;
+        const std::size_t led_count =
+            topic->partitions.size() / std::max<std::size_t>(update->image->brokers().size(), 1);
         for (const PartitionIndex index : changed.partitions) {
             const TopicPartition id{topic_id, index};
             const auto* image = topic->partition(index);
@@ -59,7 +61,7 @@ void Partitions::place(Update* update) {
             const LogDirectory* found = last_run_.claim(name);
             if (!found) found = adopt_future(id, name, *image);
             Placement& placement = update->placements[id] =
-                placer_.place(name, *image, found, siblings_.count());
+                placer_.place(name, *image, found, siblings_.count(), led_count);
             const LogDirectory& directory = *log_directories()[placement.directory];
             if (directory.online() && placement.misplaced && options_.placed)
                 options_.placed(id, directory.id);

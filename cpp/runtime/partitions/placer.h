@@ -41,9 +41,10 @@ public:
           broker_(broker),
           partition_counts_(directories->all().size()) {}
 
-    // `found` is the directory in which the partition lies already, or null.
+    // `found` is the directory in which the partition lies already, or null. `led_count` is about
+    // the number of the topic's partitions that each broker leads.
     Placement place(const NamedPartition& name, const metadata::PartitionImage& image,
-                    const LogDirectory* found, std::size_t shard_count);
+                    const LogDirectory* found, std::size_t shard_count, std::size_t led_count);
     // Names the directory for a partition that may come later. False if there are too many such.
     bool prefer(const NamedPartition& name, std::size_t directory);
     // These directories get new partitions only if no other one is online (KIP-1066).

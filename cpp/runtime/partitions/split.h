@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -44,6 +45,14 @@ public:
     }
     // Parts may be removed between two runs.
     std::vector<Part>& parts() { return parts_; }
+
+    // Returns the shard that has all parts, if there is one and none of them is about to move.
+    std::optional<io::ShardId> only_shard() const {
+        if (parts_.empty() || is_moving()) return std::nullopt;
+        const io::ShardId shard = parts_.front().route->shard;
+        const auto is_there = [shard](const Part& part) { return part.route->shard == shard; };
+        return std::ranges::all_of(parts_, is_there) ? std::optional(shard) : std::nullopt;
+    }
 
     // A second run must follow without suspending in between.
     io::Task<void> run(Work work, bool in_turn = false) {

@@ -1,5 +1,5 @@
-// A simulated node with two shards, as its clients see it. Even partitions begin on one shard, odd
-// ones on the other.
+// A simulated node with two shards, as its clients see it. Partitions 0 and 1 of a topic with
+// fewer than four begin on different shards.
 #include <numeric>
 
 #include "metadata/broker_config.h"
@@ -81,6 +81,19 @@ TEST_P(Shards, a_slow_batch_delays_its_own_connection_and_no_other) {
     EXPECT_EQ(other.produce({0, 1}), (Bases{0, 0}));
     EXPECT_EQ(slow.produced(), Bases{1});
     EXPECT_EQ(slow.produced(), Bases{1});
+}
+
+TEST_P(Shards, requests_that_follow_a_slow_one_to_its_shard_do_not_overtake_it) {
+    start();
+    auto slow = client();
+    auto other = client();
+    slow.create_topic(4);  // Partitions 2 and 3 are on the other shard.
+    machine.disk().faults.job_least = machine.disk().faults.job_most = Duration::seconds(2);
+    slow.send_produce({2}, 10'000);
+    for (const int partition : {2, 3, 0}) slow.send_produce({partition});
+    scheduler.run_for(Duration::milliseconds(500));
+    EXPECT_EQ(other.produce({3, 0}), (Bases{0, 0}));
+    for (const std::int64_t base : {0, 1, 1, 1}) EXPECT_EQ(slow.produced(), Bases{base});
 }
 
 TEST_P(Shards, a_response_does_not_wait_for_slow_batches_behind_it) {
