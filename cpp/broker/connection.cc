@@ -165,7 +165,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             }
             if (!watching_) {
                 waiting_input_ = true;
-                IoResult<bool> readable = co_await stream_->readable(Instant::never());
+                IoResult<bool> readable = co_await input();
                 waiting_input_ = false;
                 if (!readable.ok()) break;
                 input_ready_ = true;
@@ -210,8 +210,14 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
     co_return std::nullopt;
 }
 
+io::Task<IoResult<bool>> Connection::input() {
+    const bool lacks_rest = logged_in_ && long_frame_ && long_frame_->reserved;
+    stream_->expect(lacks_rest ? long_frame_->length - long_frame_->filled : 1);
+    return stream_->readable(Instant::never());
+}
+
 io::Task<void> Connection::watch_input() {
-    IoResult<bool> readable = co_await stream_->readable(Instant::never());
+    IoResult<bool> readable = co_await input();
     watching_ = false;
     // An error is handled by the next read or write, which fails too.
     static_cast<void>(readable);
@@ -250,7 +256,8 @@ void Connection::expire() {
 }
 
 bool Connection::should_write() {
-    const bool more_follow = is_appending() && calls_.size() >= output_count_;
+    const bool more_follow =
+        (is_appending() || !peer_.append_lane.is_empty()) && calls_.size() >= output_count_;
     if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
         output_due_ = std::min(output_due_, now + output_delay);
@@ -280,9 +287,10 @@ void Connection::read_input() {
             continue;
         }
         release_read_buffer();
-        Buffer buffer = shared_.frame_buffers->take_for_reading();
+        Buffer buffer = shared_.frame_buffers->take(FrameBuffers::read_bytes);
         if (prefix_size_ != 0) std::memcpy(buffer.data(), prefix_, prefix_size_);
-        std::size_t wanted = (large_frames_ ? first_look_bytes : buffer.size()) - prefix_size_;
+        std::size_t wanted =
+            (large_frames_ ? first_look_bytes : FrameBuffers::read_bytes) - prefix_size_;
         IoResult<io::ReadSome> read =
             stream_->read_some(buffer.view().subspan(prefix_size_, wanted));
         std::size_t count = read.ok() ? read->count : 0;
@@ -396,6 +404,8 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
         refuse(close_because);
         return;
     }
+    // A Produce holds on to the read buffer anyway. The last one to end returns it for reuse.
+    if (work->buffer.empty() && work->call.pipelined()) work->buffer = read_buffer_;
     held_bytes_ += reserved_bytes;
     calls_.push_back(std::move(work));
 }

@@ -94,7 +94,7 @@ private:
     struct Work {
         Dispatch::Call call;
         Dispatch::Answer answer;
-        Bytes buffer;  // The frame's own buffer; empty if the frame is part of the read buffer.
+        Bytes buffer;  // The one that holds the frame, if this request has to return it.
         std::size_t reserved_bytes = 0;
         bool is_bare_message = false;  // Of SASL.
         bool appended = false;         // Of Produce.
@@ -126,6 +126,7 @@ private:
     Work* last_started() const { return calls_[started_count_ - 1].get(); }
     bool is_appending() const;
     io::Task<void> work_on(Work* work);
+    io::Task<IoResult<bool>> input();  // Waits until reading is worthwhile.
     io::Task<void> watch_input();
 
     ConnectionShared shared_;

@@ -10,13 +10,6 @@ constexpr std::size_t step_bytes = 64 * 1024;
 
 }  // namespace
 
-Buffer FrameBuffers::take_for_reading() {
-    Buffer buffer = std::move(spare_for_reading_);
-    spare_for_reading_ = Buffer();
-    if (buffer.size() == 0) buffer = Buffer(read_bytes);
-    return buffer;
-}
-
 Buffer FrameBuffers::take(std::size_t length) {
     auto fits = [length](const Buffer& spare) {
         return spare.size() >= length && spare.size() / 2 <= length;
@@ -34,9 +27,7 @@ Buffer FrameBuffers::take(std::size_t length) {
 
 void FrameBuffers::give_back(Bytes whole) {
     Buffer buffer = std::move(whole).reclaim();
-    if (buffer.size() == read_bytes) {
-        spare_for_reading_ = std::move(buffer);
-    } else if (buffer.size() >= step_bytes && buffer.size() <= max_spare_bytes) {
+    if (buffer.size() >= step_bytes && buffer.size() <= max_spare_bytes) {
         spare_bytes_ += buffer.size();
         spares_.push_back(std::move(buffer));
         while (spare_bytes_ > max_spare_bytes) {

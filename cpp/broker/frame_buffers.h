@@ -15,12 +15,11 @@ public:
     // The size of the read buffer. The connections use one in turn, because most reads are handled
     // completely before the next connection reads.
     static constexpr std::size_t read_bytes = 128 * 1024;
-    // The limit on the unused memory that is kept for long frames.
+    // The limit on the unused memory that is kept.
     static constexpr std::size_t max_spare_bytes = 4 << 20;
 
-    Buffer take_for_reading();
-    // Returns a buffer for one long frame. It has at least `length` bytes, which the caller has
-    // reserved, and about twice as many at most.
+    // Returns a buffer for a read, or for one long frame whose length the caller has reserved. It
+    // has at least `length` bytes, and about twice as many at most.
     Buffer take(std::size_t length);
     // Keeps the memory of `whole` for later if it is a complete buffer and no other slice of it
     // exists.
@@ -29,7 +28,6 @@ public:
     std::size_t spare_bytes() const { return spare_bytes_; }
 
 private:
-    Buffer spare_for_reading_;
     std::vector<Buffer> spares_;  // Ordered by their last use, oldest first.
     std::size_t spare_bytes_ = 0;
 };

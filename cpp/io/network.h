@@ -60,6 +60,8 @@ public:
     // Waits until data can be read or the peer has closed, and returns true. Returns false if the
     // deadline passed first. Holds no buffer meanwhile.
     virtual Task<IoResult<bool>> readable(Instant deadline) = 0;
+    // Allows later calls of `readable` to wait until this many bytes can be read.
+    virtual void expect(std::size_t /*bytes*/) {}
     // Reads the available data without waiting.
     virtual IoResult<ReadSome> read_some(MutableByteView into) = 0;
     // Sends all of `rope` in order, with one gathered write as far as the system accepts it. Large

@@ -38,6 +38,8 @@ constexpr Duration refusal_pause = Duration::milliseconds(1);
 constexpr Duration shortage_report_interval = Duration::seconds(10);
 // The head start of an address over the next one: RFC 8305's connection attempt delay.
 constexpr Duration attempt_delay = Duration::milliseconds(250);
+// Fits into a socket's initial receive buffer.
+constexpr std::size_t most_expected_bytes = 64 << 10;
 
 IoError closed_here(const std::string& what) {
     return IoError{ECANCELED, what + ": the connection was closed by this side"};
@@ -205,6 +207,17 @@ public:
         return wait_readable(socket_.shared(), tls_.get(), deadline);
     }
 
+    // Java writes each part of a request as a TLS record of its own, and each would wake the shard.
+    void expect([[maybe_unused]] std::size_t bytes) override {
+#ifdef __linux__
+        if (!tls_ || !socket_->is_open()) return;
+        const auto mark =
+            static_cast<int>(tls_->may_hold_input() ? 1 : std::min(bytes, most_expected_bytes));
+        if (std::exchange(low_water_mark_, mark) != mark)
+            setsockopt(socket_->descriptor(), SOL_SOCKET, SO_RCVLOWAT, &mark, sizeof mark);
+#endif
+    }
+
     IoResult<io::ReadSome> read_some(MutableByteView into) override {
         for (;;) {
             if (!socket_->is_open()) return closed_here("receiving from " + text(peer_));
@@ -259,6 +272,7 @@ private:
     Address local_;
     Address peer_;
     int moving_descriptor_ = -1;
+    int low_water_mark_ = 1;
 };
 
 IoResult<std::unique_ptr<io::Stream>> stream_of(std::shared_ptr<Network::Registry> registry,

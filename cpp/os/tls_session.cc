@@ -128,6 +128,10 @@ bool TlsSession::has_input() const {
     return ended_ || failure_ || (!needs_bytes_ && SSL_has_pending(ssl_));
 }
 
+bool TlsSession::may_hold_input() const {
+    return SSL_has_pending(ssl_) || BIO_get_ktls_recv(SSL_get_rbio(ssl_));
+}
+
 IoResult<io::ReadSome> TlsSession::read(MutableByteView into) {
     std::size_t filled = 0;
     ERR_clear_error();

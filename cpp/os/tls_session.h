@@ -30,6 +30,8 @@ public:
 
     // Returns whether `read` has something to report even if the socket is not readable.
     bool has_input() const;
+    // Whether bytes may have left the socket that `read` has not returned, even a part of a record.
+    bool may_hold_input() const;
     IoResult<io::ReadSome> read(MutableByteView into);
 
     bool kernel_encrypts() const { return kernel_encrypts_; }
