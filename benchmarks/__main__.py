@@ -25,7 +25,7 @@ TABLES_WITH_OPTIONS = {
     "search": "search",
     "streams": "streams.rows",
 }
-NAMES = ("summary", *page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "page")
+NAMES = (*page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "summary", "page")
 
 
 def parse_arguments() -> argparse.Namespace:

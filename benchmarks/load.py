@@ -176,7 +176,7 @@ def _plans(topic: Topic, workload: Workload) -> Iterator[str]:
     count = workload.partitions
     for client in range(workload.producers):
         if workload.sticky:
-            # Even clients take the first half of the partitions, which share a shard.
+            # Even clients take the first half of the partitions; of eight, that is one shard.
             own = client % 2 * (count // 2) + client // 2
             yield lines(client, "produce", "", [own % count])
         else:

@@ -160,6 +160,7 @@ def pinned_pabal(
         **CONFIG,
         "pabal.shards": str(len(cores)),
         "pabal.shards.pin": "true",
+        "pabal.shards.balance.interval.ms": "0",  # The loads rely on where partitions begin.
         "pabal.shards.move.connections": str(move).lower(),
     }
     launcher = raw.pinned(cores)

@@ -25,6 +25,7 @@ class Result:
 
     name: str
     runs: Mapping[str, Sequence[Run]]
+    is_of_brokers: bool = False
 
     @property
     def peer(self) -> str:
@@ -86,14 +87,15 @@ def _percent(share: float) -> str:
 
 
 def _headline(brokers: Sequence[Result]) -> str:
-    if not brokers:
-        return "These figures contain no comparison with Apache Kafka."
+    warm = [one for one in brokers if one.peer and one.compiler_share < WARM_SHARE]
+    if not warm:
+        return "These figures contain no comparison with a warm Apache Kafka."
     costs, rates = (
-        [median(ratios) for result in brokers if (ratios := result.ratios(figure))]
+        [median(ratios) for result in warm if (ratios := result.ratios(figure))]
         for figure in ("cost", "rate")
     )
     text = "With real clients, pabal's brokers need "
-    text += f"**{_span(costs).replace('-', 'to')} times the processor time** of Apache Kafka's"
+    text += f"**{_span(costs).replace('-', 'to')} times the processor time** of a warm Kafka's"
     if rates:
         text += f", at **{_span(rates).replace('-', 'to')} times the throughput**"
     return f"{text}."
@@ -139,9 +141,9 @@ def _picture(path: Path, results: Sequence[Result]) -> str:
 
 def write(path: Path, results: Sequence[Result], conditions: str) -> None:
     """Writes the page, and the picture beside it."""
-    brokers = [result for result in results if result.peer == KAFKA]
+    brokers = [result for result in results if result.is_of_brokers]
     limit = [result for result in results if result.peer == RAW]
-    others = [result for result in results if result.peer not in (KAFKA, RAW)]
+    others = [result for result in results if not result.is_of_brokers and result.peer != RAW]
     ordered = [*brokers, *limit, *others]
     text = TEMPLATE.read_text(encoding="utf-8").format(
         headline=_headline(brokers),
@@ -164,7 +166,7 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
             ),
             ([result.name, result.peer or "nothing", *result.cells()] for result in others),
         ),
-        shortfalls="\n".join(_shortfalls(ordered)) or "pabal is ahead in every row.",
+        shortfalls="\n".join(_shortfalls(ordered)) or "No comparison shows pabal level or behind.",
         runs=len(results[0].runs[PABAL]),
         conditions=conditions,
     )

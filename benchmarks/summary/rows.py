@@ -130,8 +130,12 @@ def draw(folder: Path, path: Path | None) -> None:
         sys.exit(f"{file} does not exist: run `python -m benchmarks summary` first")
     saved = json.loads(file.read_text(encoding="utf-8"))
     results = [
-        page.Result(name, {side: [Run(**run) for run in runs] for side, runs in sides.items()})
-        for name in ROWS
+        page.Result(
+            name,
+            {side: [Run(**run) for run in runs] for side, runs in sides.items()},
+            is_of_brokers=row.stage in ("one", "three"),
+        )
+        for name, row in ROWS.items()
         if (sides := saved["rows"].get(name))
     ]
     page.write(path, results, saved["conditions"])

@@ -64,6 +64,7 @@ def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     assert "*Java producer*, beside Kafka: level in throughput (1.20)." in page
     assert "*Java consumer*, beside Kafka: behind in throughput (0.60)." in page
     assert "*3 replicas, full speed*" not in page
+    assert "**0.25 to 0.25 times the processor time** of a warm Kafka's" in page
     assert "**3.00** (2.00 - 4.00) | 1 | **0.10** (0.10 - 0.10) | 20.0% † |" in page
     assert "In the row with †, the compiler did not get below 5%" in page
     assert sorted(path.name for path in (tmp_path / "docs").iterdir()) == ["speed.md", "speed.svg"]
