@@ -25,8 +25,9 @@ public:
             return ErrorCode::request_timed_out;
         }
         // The member may have joined again meanwhile. It would give up its new assignment.
-        const bool is_outdated =
-            answer == ErrorCode::illegal_generation || answer == ErrorCode::unknown_member_id;
+        const bool is_outdated = answer == ErrorCode::illegal_generation ||
+                                 answer == ErrorCode::unknown_member_id ||
+                                 answer == ErrorCode::fenced_instance_id;
         return state == State::repeated && is_outdated ? ErrorCode::none : answer;
     }
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from pabal.faults.requests import Requests, read_requests
+from pabal.faults.requests import Request, Requests, read_requests
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.plurals import counted
 from pabal.real_time import monotonic
@@ -183,11 +183,17 @@ def _faults(cluster: Cluster) -> str:
     return "\n".join(["faults:", *lines]) if lines else ""
 
 
+def _is_routine(request: Request) -> bool:
+    # This error only asks librdkafka to repeat the first heartbeat of a member.
+    is_repeated = (request.name, request.outcome) == ("Heartbeat", "RequestTimedOut")
+    return request.name in _ROUTINE and not request.fault and (is_repeated or not request.error)
+
+
 def _requests(cluster: Cluster) -> str:
     """The last requests that say something, and the last that faults have hit."""
     file = cluster._fault_table.file
     requests, _ = read_requests(file, file.log_start())
-    telling = [one for one in requests if one.name not in _ROUTINE or one.error or one.fault]
+    telling = [one for one in requests if not _is_routine(one)]
     earlier, last = telling[:-_REQUESTS_SHOWN], telling[-_REQUESTS_SHOWN:]
     shown = Requests([*[one for one in earlier if one.fault][-_HITS_SHOWN:], *last])
     if not shown:
