@@ -1,5 +1,5 @@
-// Tells a connection when most of its requests are for partitions or coordinators of another shard.
-// Pure.
+// Tells a connection which shard suits it: the one whose partitions or coordinators most of its
+// requests use, or the one it was dealt to if they use several alike. Pure.
 #pragma once
 
 #include <cstdint>
@@ -20,12 +20,13 @@ public:
     }
 
     // Counts a finished request. At the end of each window of requests, returns the shard that had
-    // at least about three quarters of their uses.
-    std::optional<io::ShardId> request_ended() {
+    // at least about three quarters of their uses, or `home` if none had much more than half.
+    std::optional<io::ShardId> request_ended(io::ShardId home) {
         if (++request_count_ < window) return std::nullopt;
         const Affinity last = std::exchange(*this, Affinity());
-        if (last.lead_ * 2 < last.use_count_ || last.use_count_ * 2 < window) return std::nullopt;
-        return last.favourite_;
+        if (last.use_count_ * 2 < window) return std::nullopt;
+        if (last.lead_ * 2 >= last.use_count_) return last.favourite_;
+        return last.lead_ * 8 <= last.use_count_ ? std::optional(home) : std::nullopt;
     }
 
 private:

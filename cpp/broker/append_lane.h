@@ -1,6 +1,6 @@
 // The Produce requests of one connection that are being appended on another shard. A request for
 // the same shard follows them without waiting for a round trip; any other one waits until they
-// have ended. Lives on the connection's shard.
+// have ended. Lives on the connection's shard, except for `arrivals`.
 #pragma once
 
 #include <cstddef>

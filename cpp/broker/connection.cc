@@ -60,6 +60,7 @@ void Connection::join_shard(const ConnectionShared& shared) {
 }
 
 io::Task<void> Connection::begin() {
+    home_ = shared_.context->siblings.here();
     io::Clock* clock = &shared_.context->clock;
     const Instant begin_at = *std::exchange(begin_at_, std::nullopt);
     if (begin_at > clock->now() && !input_ended_ && !broken_)
@@ -256,8 +257,7 @@ void Connection::expire() {
 }
 
 bool Connection::should_write() {
-    const bool more_follow =
-        (is_appending() || !peer_.append_lane.is_empty()) && calls_.size() >= output_count_;
+    const bool more_follow = is_appending() && calls_.size() >= output_count_;
     if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
         output_due_ = std::min(output_due_, now + output_delay);
@@ -427,6 +427,7 @@ void Connection::start_work() {
 
 bool Connection::is_appending() const {
     if (running_count_ == 0) return false;
+    if (!peer_.append_lane.is_empty()) return true;
     const Work& last = *last_started();
     return last.call.pipelined() && !last.appended && !last.done;
 }
@@ -480,7 +481,7 @@ void Connection::collect_replies() {
         const wire::ApiKey api{work->call.request.api_key};
         served_ |= logged_in_ && api != wire::ApiKey::api_versions &&
                    api != wire::ApiKey::sasl_authenticate;
-        const auto favourite = peer_.affinity.request_ended();
+        const auto favourite = peer_.affinity.request_ended(home_);
         if (favourite && shared_.connections_move && *favourite != shared_.context->siblings.here())
             destination_ = favourite;
         Dispatch::Answer answer = std::move(work->answer);

@@ -130,6 +130,7 @@ private:
     io::Task<void> watch_input();
 
     ConnectionShared shared_;
+    io::ShardId home_ = io::first_shard;  // The shard that it was dealt to.
     std::unique_ptr<io::Stream> stream_;
     Peer peer_;
     std::unique_ptr<Login> login_;  // Null for PLAINTEXT.

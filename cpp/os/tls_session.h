@@ -30,7 +30,7 @@ public:
 
     // Returns whether `read` has something to report even if the socket is not readable.
     bool has_input() const;
-    // Whether bytes may have left the socket that `read` has not returned, even a part of a record.
+    // Returns whether bytes may have left the socket without reaching the caller of `read`.
     bool may_hold_input() const;
     IoResult<io::ReadSome> read(MutableByteView into);
 

@@ -48,7 +48,11 @@ def test_partitions_are_spread_over_the_shards() -> None:
 
 
 def test_a_light_load_gathers_on_one_shard() -> None:
-    config = {"pabal.shards": 2, "pabal.shards.balance.interval.ms": 50}
+    config = {
+        "pabal.shards": 2,
+        "pabal.shards.balance.interval.ms": 50,
+        "pabal.shards.balance.busy.percent": 100,
+    }
     with pabal.Cluster(config=config) as cluster, cluster.producer(linger_ms=1) as producer:
         topic, (broker,) = cluster.create_topic(fresh(), partitions=4), cluster.brokers
         assert rows(broker, "pabal_shard_partitions") == [2, 2]

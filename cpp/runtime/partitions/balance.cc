@@ -8,6 +8,8 @@ namespace pabal::runtime {
 namespace {
 
 constexpr std::size_t most_moves = 8;
+// With longer runs, a connection that writes to all partitions in turn would move back and forth.
+constexpr std::size_t longest_run = 4;
 
 std::vector<std::uint64_t> totals_of(const std::vector<std::vector<PartitionLoad>>& loads) {
     std::vector<std::uint64_t> totals(loads.size());
@@ -17,6 +19,24 @@ std::vector<std::uint64_t> totals_of(const std::vector<std::vector<PartitionLoad
 }
 
 }  // namespace
+
+io::ShardId Dealer::next(std::size_t shard_count, std::size_t left_count) {
+    if (left_in_round_ == 0) {
+        run_ = std::clamp<std::size_t>(left_count / shard_count, 1, longest_run);
+        left_in_round_ = left_count < shard_count ? 1 : run_ * shard_count;
+    }
+    const io::ShardId shard = turn_ % shard_count;
+    if (--left_in_round_ % run_ == 0) ++turn_;
+    return shard;
+}
+
+Strain strain_of(const std::vector<std::int64_t>& percents, std::int64_t busy_percent) {
+    if (std::ranges::max(percents) >= busy_percent) return Strain::busy;
+    const std::int64_t total = std::reduce(percents.begin(), percents.end());
+    if (total == 0) return Strain::idle;
+    // The margin keeps gathered partitions from leaving again.
+    return total * 5 < busy_percent * 4 ? Strain::light : Strain::moderate;
+}
 
 std::vector<PartitionMove> relieve(io::ShardId busy,
                                    std::vector<std::vector<PartitionLoad>> loads) {

@@ -1,4 +1,4 @@
-// Decides which partitions move to another shard. Pure.
+// Decides on which shard a partition begins, and which partitions move to another one. Pure.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,21 @@
 #include "io/mailbox.h"
 
 namespace pabal::runtime {
+
+// Deals partitions out to the shards in turn, and evenly. Neighbouring partitions go to the same
+// shard, because consecutive requests for one shard travel together (broker/append_lane.h).
+class Dealer {
+public:
+    explicit Dealer(std::size_t turn) : turn_(turn) {}
+
+    // `left_count` partitions of one topic are still to be dealt, including this one.
+    io::ShardId next(std::size_t shard_count, std::size_t left_count);
+
+private:
+    std::size_t turn_;
+    std::size_t run_ = 1;  // The partitions that each shard gets in this round.
+    std::size_t left_in_round_ = 0;
+};
 
 // The work that a partition has caused lately, in bytes.
 struct PartitionLoad {
@@ -22,6 +37,12 @@ struct PartitionMove {
 
     bool operator==(const PartitionMove&) const = default;
 };
+
+// How hard the shards of a broker work. One shard could easily do all of a light load.
+enum class Strain : std::uint8_t { idle, light, moderate, busy };
+
+// `percents` are those of a core, by shard. A shard is busy from `busy_percent` on.
+Strain strain_of(const std::vector<std::int64_t>& percents, std::int64_t busy_percent);
 
 // Returns a few moves that clearly relieve the shard `busy`. `loads` is ordered by shard. A
 // partition that alone fills its shard stays there, and its neighbours leave.

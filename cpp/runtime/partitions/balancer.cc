@@ -1,21 +1,14 @@
 #include "runtime/partitions/balancer.h"
 
 #include <algorithm>
-#include <numeric>
 
 #include "runtime/partitions/partitions.h"
 
 namespace pabal::runtime {
 namespace {
 
-// Limits for the time of all shards together, in percent of the time of one busy shard. The margin
-// of a light load keeps gathered partitions from leaving again.
-constexpr std::int64_t idle_percent = 4;
-constexpr std::int64_t light_percent = 80;
-
-Duration percent_of(Duration whole, std::int64_t percent) {
-    return Duration::microseconds(whole.to_microseconds() * percent / 100);
-}
+// After a burst or a failed move, so that partitions do not move back and forth.
+constexpr Duration gathering_pause = Duration::seconds(600);
 
 }  // namespace
 
@@ -23,11 +16,12 @@ Balancer::Balancer(Partitions* partitions, const metadata::BrokerConfig& config,
                    const Logger* log)
     : partitions_(partitions),
       interval_(Duration::milliseconds(config.integer("pabal.shards.balance.interval.ms"))),
-      least_busy_time_(percent_of(interval_, config.integer("pabal.shards.balance.busy.percent"))),
+      busy_percent_(config.integer("pabal.shards.balance.busy.percent")),
       moves_(&metrics->counter("pabal_partition_moves_total",
                                "Partitions that moved to another shard.")),
       log_(log),
       background_(&partitions->clock()),
+      looked_at_(partitions->clock().now()),
       busy_times_(partitions->siblings().count()) {
     if (busy_times_.size() > 1 && interval_ > Duration()) io::detach(run());
 }
@@ -37,24 +31,26 @@ io::Task<void> Balancer::stop() {
     co_await background_.ended();
 }
 
-io::Task<std::vector<Duration>> Balancer::take_busy_times() {
+io::Task<std::vector<std::int64_t>> Balancer::take_percents() {
     const auto busy_time = [](Partitions* there) { return there->clock().busy_time(); };
-    std::vector<Duration> used;
+    const Instant now = partitions_->clock().now();
+    const Duration elapsed = std::max(now - std::exchange(looked_at_, now), interval_);
+    std::vector<std::int64_t> percents;
     for (io::ShardId shard = 0; shard < busy_times_.size(); ++shard) {
         const Duration total = co_await partitions_->siblings().call(shard, busy_time);
-        used.push_back(total - std::exchange(busy_times_[shard], total));
+        const Duration used = total - std::exchange(busy_times_[shard], total);
+        percents.push_back(100 * used.to_microseconds() / elapsed.to_microseconds());
     }
-    co_return used;
+    co_return percents;
 }
 
 io::Task<std::vector<PartitionMove>> Balancer::plan() {
     const auto& shards = partitions_->siblings();
-    const Duration idle = percent_of(least_busy_time_, idle_percent);
-    const auto used = co_await take_busy_times();
-    const Duration total = std::reduce(used.begin(), used.end());
-    const Duration before = std::exchange(last_total_, total);
+    const auto percents = co_await take_percents();
+    const Strain before = std::exchange(strain_, strain_of(percents, busy_percent_));
+    const bool gathers = strain_ == Strain::light && looked_at_ >= gathers_from_;
     std::vector<PartitionMove> moves;
-    if (total < idle) co_return moves;
+    if (!gathers && strain_ != Strain::busy) co_return moves;
     std::vector<std::vector<PartitionLoad>> loads;
     std::vector<std::size_t> counts;
     for (io::ShardId shard = 0; shard < shards.count(); ++shard) {
@@ -63,11 +59,11 @@ io::Task<std::vector<PartitionMove>> Balancer::plan() {
         loads.push_back(std::move(taken));
         counts.push_back(count);
     }
-    if (before < idle) co_return moves;  // After an idle time, the first loads are old ones.
-    if (std::max(before, total) < percent_of(least_busy_time_, light_percent))
-        co_return gather(loads, counts);
+    if (strain_ != before) co_return moves;  // It may not last, and the loads may be old ones.
+    if (gathers) co_return gather(loads, counts);
     for (io::ShardId shard = 0; moves.empty() && shard < shards.count(); ++shard)
-        if (used[shard] >= least_busy_time_) moves = relieve(shard, loads);
+        if (percents[shard] >= busy_percent_) moves = relieve(shard, loads);
+    if (!moves.empty()) gathers_from_ = looked_at_ + gathering_pause;
     co_return moves;
 }
 
@@ -80,7 +76,10 @@ io::Task<void> Balancer::run() {
         for (const PartitionMove& move : moves) {
             if (background_.stopping()) break;
             const bool moved = co_await partitions_->move(move.id, move.to);
-            if (!moved) continue;
+            if (!moved) {
+                gathers_from_ = looked_at_ + gathering_pause;
+                continue;
+            }
             moves_->add();
             log_->debug("moved a partition to another shard",
                         {{"topic_id", move.id.topic.value().text()},

@@ -25,18 +25,20 @@ public:
 
 private:
     io::Task<void> run();
-    // Returns the processor time of each shard since the last call.
-    io::Task<std::vector<Duration>> take_busy_times();
+    // Returns the percent of a core that each shard has used since the last call.
+    io::Task<std::vector<std::int64_t>> take_percents();
     io::Task<std::vector<PartitionMove>> plan();
 
     Partitions* partitions_;
     Duration interval_;
-    Duration least_busy_time_;  // In one interval.
+    std::int64_t busy_percent_;
     Counter* moves_;
     const Logger* log_;
     BackgroundWork background_;
+    Instant looked_at_;
     std::vector<Duration> busy_times_;  // By shard, at the last look.
-    Duration last_total_;               // Of all shards, in the interval before that.
+    Strain strain_ = Strain::idle;      // Until the last look.
+    Instant gathers_from_;
 };
 
 }  // namespace pabal::runtime

@@ -51,17 +51,23 @@ void Partitions::place(Update* update) {
     for (const auto& [topic_id, changed] : update->delta->topics) {
         const auto topic = update->image->topic(topic_id);
         if (!topic) continue;
-        const std::size_t led_count =
-            topic->partitions.size() / std::max<std::size_t>(update->image->brokers().size(), 1);
+        std::vector<PartitionIndex> added;
+        std::map<BrokerId, std::size_t> left_counts;  // By preferred leader.
         for (const PartitionIndex index : changed.partitions) {
+            const auto* image = topic->partition(index);
+            if (!image || !has_replica(*image, context_.broker_id) || route({topic_id, index}))
+                continue;
+            added.push_back(index);
+            ++left_counts[image->replicas.front()];
+        }
+        for (const PartitionIndex index : added) {
             const TopicPartition id{topic_id, index};
             const auto* image = topic->partition(index);
-            if (!image || !has_replica(*image, context_.broker_id) || route(id)) continue;
             const NamedPartition name(topic->name, index.value());
             const LogDirectory* found = last_run_.claim(name);
             if (!found) found = adopt_future(id, name, *image);
-            Placement& placement = update->placements[id] =
-                placer_.place(name, *image, found, siblings_.count(), led_count);
+            Placement& placement = update->placements[id] = placer_.place(
+                name, *image, found, siblings_.count(), left_counts[image->replicas.front()]--);
             const LogDirectory& directory = *log_directories()[placement.directory];
             if (directory.online() && placement.misplaced && options_.placed)
                 options_.placed(id, directory.id);

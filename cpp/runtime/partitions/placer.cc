@@ -7,8 +7,6 @@ namespace pabal::runtime {
 namespace {
 
 constexpr std::size_t most_preferences = 100'000;
-// With longer runs, a connection that writes to all partitions in turn would move back and forth.
-constexpr std::size_t longest_run = 8;
 
 }  // namespace
 
@@ -37,7 +35,8 @@ bool Placer::prefer(const NamedPartition& name, std::size_t directory) {
 }
 
 Placement Placer::place(const NamedPartition& name, const metadata::PartitionImage& image,
-                        const LogDirectory* found, std::size_t shard_count, std::size_t led_count) {
+                        const LogDirectory* found, std::size_t shard_count,
+                        std::size_t left_count) {
     std::optional<std::size_t> preferred;
     if (const auto entry = preferred_.extract(name)) preferred = entry.mapped();
     const LogDirectory* directory = found ? found : choose_directory(image, preferred);
@@ -45,11 +44,9 @@ Placement Placer::place(const NamedPartition& name, const metadata::PartitionIma
     Placement placement;
     placement.directory = directory->index;
     placement.misplaced = assigned_directory(image, broker_) != directory->id;
-    // Round-robin for each preferred leader, so that the leaders are spread like the followers.
-    // Neighbours share a shard, so that requests for one after the other cross to it together.
-    const auto run = std::clamp<std::size_t>(led_count / shard_count, 1, longest_run);
-    const auto next = next_shards_.try_emplace(image.replicas.front(), next_shards_.size()).first;
-    placement.shard = next->second++ / run % shard_count;
+    // Each preferred leader has its own turns, so that the leaders are spread like the followers.
+    Dealer& dealer = dealers_.try_emplace(image.replicas.front(), dealers_.size()).first->second;
+    placement.shard = dealer.next(shard_count, left_count);
     return placement;
 }
 

@@ -10,6 +10,7 @@
 #include "io/mailbox.h"
 #include "log/partition_log.h"
 #include "metadata/cluster_image.h"
+#include "runtime/partitions/balance.h"
 #include "runtime/storage/log_directories.h"
 #include "runtime/storage/partition_directory.h"
 
@@ -41,10 +42,10 @@ public:
           broker_(broker),
           partition_counts_(directories->all().size()) {}
 
-    // `found` is the directory in which the partition lies already, or null. `led_count` is about
-    // the number of the topic's partitions that each broker leads.
+    // `found` is the directory in which the partition lies already, or null. `left_count` counts
+    // the topic's partitions with this preferred leader that come now, from this one on.
     Placement place(const NamedPartition& name, const metadata::PartitionImage& image,
-                    const LogDirectory* found, std::size_t shard_count, std::size_t led_count);
+                    const LogDirectory* found, std::size_t shard_count, std::size_t left_count);
     // Names the directory for a partition that may come later. False if there are too many such.
     bool prefer(const NamedPartition& name, std::size_t directory);
     // These directories get new partitions only if no other one is online (KIP-1066).
@@ -62,8 +63,8 @@ private:
 
     const LogDirectories* directories_;
     BrokerId broker_;
-    std::vector<std::size_t> partition_counts_;    // By directory.
-    std::map<BrokerId, std::size_t> next_shards_;  // By preferred leader.
+    std::vector<std::size_t> partition_counts_;  // By directory.
+    std::map<BrokerId, Dealer> dealers_;         // By preferred leader.
     std::map<NamedPartition, std::size_t> preferred_;
     std::set<std::size_t> cordoned_;
 };

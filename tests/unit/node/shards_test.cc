@@ -167,6 +167,9 @@ TEST_P(Shards, connections_and_their_sessions_follow_their_partitions) {
     // The writer began on shard 0 and the reader on shard 1.
     EXPECT_EQ(count("pabal_connection_moves_total"), 3);
     EXPECT_EQ(count("pabal_fetch_sessions"), 1);
+    // Otherwise all connections that once shared a favourite would stay on one core.
+    for (int i = 0; i < 70; ++i) exchange_records(&writer, &reader, {0, 1}, &ends);
+    EXPECT_EQ(count("pabal_connection_moves_total"), 4);
 }
 
 TEST_P(Shards, partitions_move_unnoticed_and_synced_records_survive_a_power_failure) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace pabal::runtime {
 namespace {
 
@@ -52,6 +54,29 @@ TEST(Balance, nothing_moves_without_a_clear_gain) {
 TEST(Balance, partitions_of_coordinators_stay) {
     EXPECT_EQ(moves_for({{100, 100}, {}}, false), Moves());
     EXPECT_EQ(numbered(gather(loads_of({{100}, {10}}, false), {1, 1})), Moves());
+}
+
+TEST(Balance, neighbours_share_a_shard_and_no_shard_gets_two_more_than_another) {
+    Dealer six(0);
+    std::vector<io::ShardId> shards;
+    for (std::size_t left = 6; left > 0; --left) shards.push_back(six.next(2, left));
+    EXPECT_EQ(shards, (std::vector<io::ShardId>{0, 0, 0, 1, 1, 1}));
+    for (std::size_t shard_count = 1; shard_count < 9; ++shard_count) {
+        Dealer dealer(1);
+        std::vector<int> counts(shard_count);
+        for (std::size_t topic_size = 1; topic_size < 100; ++topic_size) {
+            for (auto left = topic_size; left > 0; --left) ++counts[dealer.next(shard_count, left)];
+            ASSERT_LE(std::ranges::max(counts) - std::ranges::min(counts), 1);
+        }
+    }
+}
+
+TEST(Balance, a_load_is_light_only_well_below_that_of_a_busy_shard) {
+    EXPECT_EQ(strain_of({0, 0}, 50), Strain::idle);
+    EXPECT_EQ(strain_of({20, 19}, 50), Strain::light);
+    EXPECT_EQ(strain_of({20, 20}, 50), Strain::moderate);
+    EXPECT_EQ(strain_of({0, 50}, 50), Strain::busy);
+    EXPECT_EQ(strain_of({0, 0}, 0), Strain::busy);
 }
 
 TEST(Balance, light_work_gathers_where_most_of_it_is) {
