@@ -90,10 +90,14 @@ def _headline(brokers: Sequence[Result]) -> str:
     warm = [one for one in brokers if one.peer and one.compiler_share < WARM_SHARE]
     if not warm:
         return "These figures contain no comparison with a warm Apache Kafka."
-    costs, rates = (
-        [median(ratios) for result in warm if (ratios := result.ratios(figure))]
-        for figure in ("cost", "rate")
-    )
+
+    def medians(figure: str, results: Sequence[Result]) -> list[float]:
+        return [median(ratios) for result in results if (ratios := result.ratios(figure))]
+
+    # A cold Kafka favours pabal, so such a row can only make the range worse.
+    costs = [*medians("cost", warm), max(medians("cost", brokers))]
+    if rates := medians("rate", warm):
+        rates.append(min(medians("rate", brokers)))
     text = "With real clients, pabal's brokers need "
     text += f"**{_span(costs).replace('-', 'to')} times the processor time** of a warm Kafka's"
     if rates:
