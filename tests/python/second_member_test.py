@@ -38,5 +38,5 @@ def test_a_second_member_gets_its_partition_without_a_further_heartbeat():
         with member(cluster) as first:
             poll_until(first.assignment, first)
             with member(cluster) as second:
-                poll_until(second.assignment, first, second)
+                poll_until(lambda: first.assignment() and second.assignment(), first, second)
                 assert len(first.assignment()) == len(second.assignment()) == 1
