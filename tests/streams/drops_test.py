@@ -175,7 +175,7 @@ def test_a_slow_function_gets_released_rows_in_portions(cluster, is_window):
 
     def notify(row):
         calls.append(row["value"])
-        time.sleep(0.002)
+        time.sleep(0.004)
 
     send(cluster, "in", [b"%d" % n for n in range(600)], timestamps=[START] * 600)
     program = Streams("slow")
@@ -185,7 +185,7 @@ def test_a_slow_function_gets_released_rows_in_portions(cluster, is_window):
     program.run(cluster, until="end")
     assert len(calls) == len(values(cluster, "out")) == 600
     with cluster.admin() as admin:  # Each transaction adds a marker.
-        assert sum(admin.list_offsets("out").values()) >= 603
+        assert sum(admin.list_offsets("out").values()) > 603
 
 
 def test_a_program_that_cannot_commit_does_not_call_itself_running(cluster):
