@@ -3,8 +3,7 @@
 import confluent_kafka
 
 import pabal
-from clients_world import PATIENCE
-from pabal import real_time
+from clients_world import eventually
 
 
 def member(cluster):
@@ -23,20 +22,17 @@ def member(cluster):
     return consumer
 
 
-def poll_until(reached, *members):
-    for _ in real_time.attempts(real_time.monotonic() + PATIENCE, 0.001, 0.001):
-        for one in members:
-            one.poll(0.01)
-        if reached():
-            return
-    raise AssertionError([one.assignment() for one in members])
+def have_partitions(*members):
+    for one in members:
+        one.poll(0)
+    return all(one.assignment() for one in members)
 
 
 def test_a_second_member_gets_its_partition_without_a_further_heartbeat():
     with pabal.Cluster() as cluster:
         cluster.create_topic("orders", partitions=2)
         with member(cluster) as first:
-            poll_until(first.assignment, first)
+            eventually(lambda: have_partitions(first))
             with member(cluster) as second:
-                poll_until(lambda: first.assignment() and second.assignment(), first, second)
+                eventually(lambda: have_partitions(first, second))
                 assert len(first.assignment()) == len(second.assignment()) == 1
