@@ -1,6 +1,6 @@
 """Three servers on three hosts, under network partitions, kills and pauses.
 
-The test creates the hosts as network namespaces. PABAL_CHAOS_SEED determines the faults and their
+The test creates the hosts as network namespaces. PABAL_SEED determines the faults and their
 times, PABAL_CHAOS_SECONDS the duration.
 """
 
@@ -21,6 +21,7 @@ import pytest
 from chaos.history import History
 from chaos.network import Network, NetworkMissing
 from chaos.servers import PORT, Server
+from seed import SEED
 
 pytestmark = pytest.mark.slow
 
@@ -29,7 +30,6 @@ CLIENT = BROKERS  # The clients have a host of their own.
 TOPIC = "orders"
 PARTITIONS = 6
 PATIENCE_SECONDS = 30.0
-SEED = int(os.environ.get("PABAL_CHAOS_SEED", "1"))
 SECONDS = float(os.environ.get("PABAL_CHAOS_SECONDS", "25"))
 
 
@@ -205,7 +205,7 @@ def test_no_record_is_lost_during_partitions_kills_and_pauses(
     assert len(history.acknowledged) > 100
     with capsys.disabled():
         print(f"\nseed {SEED}: {len(history.acknowledged)} records, {len(reports)} faults")
-        if os.environ.get("PABAL_CHAOS_SEED"):
+        if os.environ.get("PABAL_SEED"):
             print("\n".join(reports))
 
 

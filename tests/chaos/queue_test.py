@@ -19,6 +19,7 @@ import pytest
 import pabal
 from clients_world import eventually
 from pabal import watchdog
+from seed import SEED
 
 pytestmark = pytest.mark.slow
 
@@ -26,7 +27,6 @@ NAME = "jobs"
 PARTITIONS = 3
 WORKERS = 3
 PATIENCE = 60
-SEED = int(os.environ.get("PABAL_CHAOS_SEED", "1"))
 SECONDS = float(os.environ.get("PABAL_CHAOS_SECONDS", "0"))
 CONFIG = {
     "min.insync.replicas": 2,

@@ -19,7 +19,7 @@ RELEASED_SHARE = 0.1
 def work(consumer, events):
     accepted = []
     for job in consumer.poll(0.1):
-        if job.delivery_count() == 1 and random.random() < RELEASED_SHARE:
+        if job.delivery_count() == 1 and random.Random(job.value()).random() < RELEASED_SHARE:
             consumer.acknowledge(job, AcknowledgeType.RELEASE)
             continue
         time.sleep(0.002)  # So that most kills hit a worker that holds jobs.

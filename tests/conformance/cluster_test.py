@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 import re
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -294,17 +293,16 @@ def test_a_controller_registers_once_even_if_it_leads_again(
     assert len(registered) == len(set(registered))
 
 
-def test_a_killed_leader_is_replaced_within_two_seconds(cluster: pabal.Cluster) -> None:
-    cluster.create_topic("orders", partitions=12, replication_factor=3)
-    controller = cluster.controller().id
-    victim = next(broker for broker in range(3) if broker != controller)
-    begun = time.monotonic()
-    cluster.broker(victim).kill()
-    eventually(
-        lambda: all(p["leader_id"] != victim for p in described(cluster, "orders", controller))
-    )
-    # The target is half a second; a busy machine may need more.
-    assert time.monotonic() - begun < 2
+def test_a_killed_leader_is_replaced_before_its_session_expires() -> None:
+    config = {"broker.session.timeout.ms": 3_600_000}
+    with pabal.Cluster(brokers=3, isolation="process", config=config) as cluster:
+        cluster.create_topic("orders", partitions=12, replication_factor=3)
+        controller = cluster.controller().id
+        victim = next(broker for broker in range(3) if broker != controller)
+        cluster.broker(victim).kill()
+        eventually(
+            lambda: all(p["leader_id"] != victim for p in described(cluster, "orders", controller))
+        )
 
 
 def test_a_clean_shutdown_moves_leaders_first(cluster: pabal.Cluster) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import random
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -58,7 +59,7 @@ def fill(address: str, topic: str) -> None:
     """Writes more than Kafka copies before it looks at the throttle."""
     with pabal.Producer(address) as producer:
         for _ in range(300):
-            producer.send(topic, os.urandom(100_000))
+            producer.send(topic, random.Random(1).randbytes(100_000))
 
 
 def alter_replica_log_dirs(wire: Wire, root: Path, address: str) -> Iterator[tuple[str, Plain]]:

@@ -6,7 +6,6 @@ import pickle
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from datetime import datetime, timezone
 
@@ -378,13 +377,13 @@ def test_fork_ctrl_c_and_interpreter_exit(cluster: pabal.Cluster) -> None:
 
 
 def test_unreachable_brokers_are_named_in_time() -> None:
-    began = time.monotonic()
     with (
-        pabal.Admin("127.0.0.1:1", default_api_timeout_ms=500) as admin,
+        pabal.Admin(
+            "127.0.0.1:1", default_api_timeout_ms=500, request_timeout_ms=3_600_000
+        ) as admin,
         pytest.raises(errors.BrokerNotAvailableError, match="127.0.0.1:1"),
     ):
         admin.list_topics()
-    assert time.monotonic() - began < 5
 
 
 async def test_the_asyncio_client(servers: str) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import time
 from collections.abc import Iterator
 
 import pytest
@@ -114,16 +113,14 @@ async def test_a_failed_record_is_raised_where_it_is_awaited(cluster: pabal.Clus
 async def test_closing_ends_undelivered_records(tmp_path: object) -> None:
     with pabal.Cluster(isolation="process", data_dir=str(tmp_path)) as cluster:
         topic = cluster.create_topic(fresh()).name
-        producer = aio.Producer(cluster.bootstrap_servers)
+        producer = aio.Producer(cluster.bootstrap_servers, delivery_timeout_ms=3_600_000)
         await producer.send_and_wait(topic, b"first")
         cluster.broker(0).kill()
         lost = await producer.send(topic, b"second")
-        began = time.monotonic()
         with pytest.raises(TimeoutError):
             await producer.close(timeout=0.1)
         with pytest.raises(errors.KafkaError):
             await lost
-        assert time.monotonic() - began < 5
 
 
 async def test_a_cancelled_poll_loses_no_records(
@@ -151,15 +148,12 @@ async def test_a_cancelled_poll_loses_no_records(
         while len(seen) < 100:
             seen += [int(record.value) for record in await consumer.poll(timeout=20)]
         with pytest.raises(asyncio.TimeoutError):
-            await asyncio.wait_for(consumer.poll_arrow(timeout=60), 0.05)
+            await asyncio.wait_for(consumer.poll_arrow(timeout=3600), 0.05)
         await producer.send_and_wait(topic, "last")
-        began = time.monotonic()
-        assert len(await consumer.poll_arrow(timeout=20)) == 1
-        assert time.monotonic() - began < 10
+        assert len(await consumer.poll_arrow(timeout=3600)) == 1
+        # close() does not wait for a cancelled poll either.
         with pytest.raises(asyncio.TimeoutError):
-            await asyncio.wait_for(consumer.poll(timeout=60), 0.05)
-        began = time.monotonic()
-    assert time.monotonic() - began < 10  # close() does not wait for the cancelled poll either.
+            await asyncio.wait_for(consumer.poll(timeout=3600), 0.05)
     assert cancelled > 0
     assert seen == list(range(100))
 

@@ -115,9 +115,7 @@ def test_a_poll_ends_as_soon_as_a_record_arrives(servers: str) -> None:
         assert len(read(reader, 1)) == 1
         for number in range(20):
             producer.send(topic, str(number), partition=0).result(20)
-            began = time.monotonic()
-            assert [record.value for record in read(reader, 1)] == [b"%d" % number]
-            assert time.monotonic() - began < 5
+            assert [record.value for record in reader.poll(timeout=3600)] == [b"%d" % number]
 
 
 def test_many_records_with_small_fetches(servers: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import random
 import re
 import shutil
 from dataclasses import dataclass
@@ -19,7 +20,7 @@ from python.log_directories_test import cluster as three_brokers  # noqa: F401
 from python.log_directories_test import second_directory
 
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
-VALUES = [os.urandom(1000) for _ in range(3000)]
+VALUES = [random.Random(seed).randbytes(1000) for seed in range(3000)]
 
 
 @dataclass

@@ -6,7 +6,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 
 import pytest
 
@@ -153,7 +152,7 @@ def test_an_admin_closed_by_another_thread() -> None:
 
         def ask() -> None:
             try:
-                admin.list_topics(timeout=30)
+                admin.list_topics(timeout=3600)
             except RuntimeError as error:
                 raised.append(error)
 
@@ -162,9 +161,7 @@ def test_an_admin_closed_by_another_thread() -> None:
             thread.start()
         connection, _ = silent.accept()
         with connection:
-            began = time.monotonic()
             admin.close()
             for thread in threads:
                 thread.join(20)
-        assert time.monotonic() - began < 10
         assert [str(error) for error in raised] == ["the client is closed"] * 2

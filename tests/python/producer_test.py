@@ -6,6 +6,7 @@ import gc
 import itertools
 import os
 import pickle
+import random
 import signal
 import subprocess
 import sys
@@ -62,7 +63,7 @@ def test_keys_get_the_same_partitions_as_in_kafka(servers: str) -> None:
     from confluent_kafka import Producer
 
     topic = fresh()
-    keys = [os.urandom(length % 23) for length in range(200)]
+    keys = [random.Random(length).randbytes(length % 23) for length in range(200)]
     theirs: dict[bytes, int] = {}
     # The Java client's default. librdkafka's default is another hash.
     other = Producer({"bootstrap.servers": servers, "partitioner": "murmur2_random"})
@@ -180,8 +181,9 @@ def test_batches_that_are_too_large_for_the_topic_are_split(servers: str, codec:
     topic, limit = fresh(), 2000
     with pabal.Admin(servers) as admin:
         admin.create_topic(topic, partitions=1, config={"max.message.bytes": limit})
-    values = [os.urandom(200).hex() for _ in range(300)]
-    values[100] = os.urandom(2 * limit).hex()
+    chance = random.Random(1)
+    values = [chance.randbytes(200).hex() for _ in range(300)]
+    values[100] = chance.randbytes(2 * limit).hex()
     with pabal.Producer(servers, compression=codec, linger=1000) as producer:
         futures = [producer.send(topic, value) for value in values]
         with pytest.raises(errors.MessageTooLargeError, match=f"^1 record was.*{topic}-0"):
@@ -474,20 +476,19 @@ producer.send(topic, b"parent").result(20)
 def test_control_c_ends_a_wait() -> None:
     done = run(
         """
-producer = pabal.Producer(servers, max_block_ms=60_000)
+producer = pabal.Producer(servers, max_block_ms=3_600_000)
 signal.signal(signal.SIGINT, signal.default_int_handler)  # nohup ignores it.
 threading.Timer(0.3, lambda: os.kill(os.getpid(), signal.SIGINT)).start()
-began = time.monotonic()
 try:
     producer.send(topic, b"")
 except KeyboardInterrupt:
-    print("interrupted", time.monotonic() - began < 5)
+    print("interrupted")
 producer.close()
 """,
         "127.0.0.1:1",
         "any",
     )
-    assert done.stdout.split() == ["interrupted", "True"], done.stderr
+    assert done.stdout.split() == ["interrupted"], done.stderr
 
 
 def test_several_threads_send(cluster: pabal.Cluster) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
+import random
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -126,7 +126,7 @@ def test_a_throttled_move_is_listed_and_cancelled(tool: Tool) -> None:
     tool.admin.create_topic("slow", replicas=[[0], [0]])
     with tool.cluster.producer() as producer:
         for _ in range(12):
-            producer.send("slow", os.urandom(500_000), partition=0)
+            producer.send("slow", random.Random(1).randbytes(500_000), partition=0)
     tool.write(plan("slow", [1]))
     assert "throttle limit was set to 1 B/s\n" in tool.run(f"--execute --throttle 1 {PLAN}")
     listed = "Current partition reassignments:\nslow-0: replicas: 1,0. adding: 1. removing: 0.\n"

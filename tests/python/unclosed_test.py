@@ -32,11 +32,16 @@ elif how == "left":
 
 INTERRUPTED = """
 import os, signal, sys, threading
+from unittest import mock
 import pabal
 
-cluster = pabal.Cluster(brokers=3, isolation=sys.argv[1])
+# Whatever an ordinary exit waits for would take an hour.
+for client in ("producer", "consumer"):
+    mock.patch(f"pabal.{client}._LONGEST_END", 3600).start()
+config = {"broker.session.timeout.ms": 3_600_000}
+cluster = pabal.Cluster(brokers=3, isolation=sys.argv[1], config=config, timeout=3600)
 cluster.create_topic("stuck", replication_factor=3)
-producer = cluster.producer()
+producer = cluster.producer(delivery_timeout_ms=3_600_000)
 producer.send("stuck", b"v").result(30)
 reader = cluster.consumer("stuck", group="stuck", auto_offset_reset="earliest")
 reader.poll(timeout=30)
@@ -148,9 +153,7 @@ def test_ctrl_c_exits_at_once_and_reports_lost_records(isolation: str, form: str
     )
     assert process.stdout is not None
     assert process.stdout.read(11) == b"interrupted"
-    began = time.monotonic()
     _, said = process.communicate(timeout=120)
-    assert time.monotonic() - began < 4
     text = said.decode()
     assert "KeyboardInterrupt" in text
     assert "5 records to stuck" in text
@@ -171,13 +174,12 @@ def silent_address(request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 def test_exit_does_not_wait_for_unreachable_brokers(silent_address: str) -> None:
-    producer = pabal.Producer(silent_address, max_block_ms=200)
+    patient = {"bootstrap_servers": silent_address, "request_timeout_ms": 3_600_000}
+    producer = pabal.Producer(max_block_ms=200, delivery_timeout_ms=7_200_000, **patient)
     with pytest.raises(errors.RequestTimedOutError):
         producer.send("orders", b"tea")
-    reader = pabal.Consumer(bootstrap_servers=silent_address, default_api_timeout_ms=200)
+    reader = pabal.Consumer(default_api_timeout_ms=200, **patient)
     with pytest.raises(errors.KafkaError):
         reader.subscribe("orders")
-    began = time.monotonic()
     producer.close()
-    reader.close()
-    assert time.monotonic() - began < 6
+    reader.close(timeout=3600)

@@ -27,10 +27,10 @@ def test_wait_until_raises_an_error_after_its_timeout(
 ) -> None:
     cluster = pabal_cluster_factory()
     begun = time.monotonic()
-    message = "five topics did not .* was False; all brokers are running"
+    message = "five topics did not .* 0.2 s.* was False; all brokers are running"
     with pytest.raises(TimeoutError, match=message):
         cluster.wait_until(lambda: len(cluster.topics()) == 5, what="five topics", timeout=0.2)
-    assert 0.2 <= time.monotonic() - begun < 10
+    assert time.monotonic() - begun >= 0.2
     cluster.broker(0).kill()
 
     def refused() -> bool:

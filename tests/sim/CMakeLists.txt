@@ -4,22 +4,30 @@ function(pabal_sim name)
     set_tests_properties(sim_${name} PROPERTIES TIMEOUT 600)
 endfunction()
 
+# pabal_sim_seeded(SCENARIO COUNT): the seeds from PABAL_SEED on, which `make check-seeds` draws.
+function(pabal_sim_seeded scenario count)
+    add_test(NAME sim_${scenario}_seeded
+        COMMAND sh -c [[exec "$0" "$@" --seed "${PABAL_SEED:-1000}"]]
+            $<TARGET_FILE:pabal-sim> --quiet --scenario ${scenario} --seeds ${count})
+    set_tests_properties(sim_${scenario}_seeded PROPERTIES TIMEOUT 600 LABELS seeded)
+endfunction()
+
 # Fixed seeds; ten of them must reach the probes that the scenario names. "Twice" checks that equal
-# seeds give equal traces. "Fresh" runs new seeds; a failure prints the command that repeats it.
+# seeds give equal traces. A failure prints the command that repeats it.
 foreach(scenario kill power_loss metadata groups members compaction)
     pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
     pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --seeds 2 --twice)
-    pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 4)
+    pabal_sim_seeded(${scenario} 4)
 endforeach()
 foreach(scenario leader_change members_move cut cluster_power_loss one_power_loss quorum votes voters)
     pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
     pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --twice)
-    pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 2)
+    pabal_sim_seeded(${scenario} 2)
 endforeach()
 foreach(scenario transactions transactions_move decisions eligible reassignments queues)
     pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
     pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --twice)
-    pabal_sim(${scenario}_fresh --scenario ${scenario} --fresh --seeds 2)
+    pabal_sim_seeded(${scenario} 2)
 endforeach()
 pabal_sim(applications --scenario applications --seeds 10 --twice)
 pabal_sim(streams --scenario streams --seeds 6)

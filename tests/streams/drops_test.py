@@ -171,21 +171,25 @@ def test_a_table_starts_at_its_beginning_and_its_topic_is_compacted(cluster):
 
 @pytest.mark.parametrize("is_window", [True, False])
 def test_a_slow_function_gets_released_rows_in_portions(cluster, is_window):
-    calls = []
+    calls, committed = [], set()
 
     def notify(row):
+        # Stays slow until it has seen three commits. With a single portion, it would see none.
         calls.append(row["value"])
-        time.sleep(0.004)
+        if len(committed) < 4:
+            committed.add(reader.end_offsets(("out", 0))["out", 0])
+            time.sleep(0.06)
 
     send(cluster, "in", [b"%d" % n for n in range(600)], timestamps=[START] * 600)
     program = Streams("slow")
     grouped = program.stream("in", str).group_by("value")
     counts = (grouped.window(tumbling(1)) if is_window else grouped).agg(n=col("value").len())
     counts.peek(notify).to("out")
-    program.run(cluster, until="end")
+    cluster.create_topic("out", partitions=1)
+    with cluster.consumer(isolation_level="read_committed") as reader:
+        program.run(cluster, until="end")
     assert len(calls) == len(values(cluster, "out")) == 600
-    with cluster.admin() as admin:  # Each transaction adds a marker.
-        assert sum(admin.list_offsets("out").values()) > 603
+    assert len(committed) == 4
 
 
 def test_a_program_that_cannot_commit_does_not_call_itself_running(cluster):

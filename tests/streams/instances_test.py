@@ -15,6 +15,7 @@ import pytest
 
 import pabal
 from pabal.streams import Running, StreamsError
+from seed import SEED
 from streams.live import BROKERS, PROGRAMS, Instance, Topics, command, eventually, http, metric
 from streams.live_programs import Entry, balances, entries, new_ledger
 
@@ -142,8 +143,7 @@ def test_a_restart_after_sigkill_reads_only_the_tail_of_the_changelog(
 @pytest.mark.timeout(300 + 20 * KILLS)
 def test_each_input_has_one_effect_while_instances_and_brokers_are_killed(spawn: Spawn) -> None:
     """PABAL_TEST_KILLS sets the number of kills."""
-    chance = random.Random(seed := random.randrange(2**32))
-    print(f"seed {seed}")
+    chance = random.Random(SEED)
     with pabal.Cluster(3, isolation="process", config=BROKERS) as cluster:
         cluster.create_topic("entries", partitions=3, replication_factor=3)
         topics, sent = Topics(cluster.bootstrap_servers), []
