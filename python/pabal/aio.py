@@ -45,12 +45,14 @@ from pabal.arguments import Connected
 from pabal.connect import worker as blocking_worker
 from pabal.descriptions import OffsetAndMetadata
 from pabal.duration import Duration, seconds
+from pabal.poller import LONGEST_END, Batch, Poller
 from pabal.producer import Headers
 from pabal.queues import client as queue_client
 from pabal.queues import queue as blocking_queue
 from pabal.queues.job import Job
 from pabal.queues.tasks import Poll, check_awaited, run_in_tasks
 from pabal.queues.threads import check_run
+from pabal.ranges import RangeReader, Ranges
 from pabal.real_time import monotonic, time_until
 
 if TYPE_CHECKING:
@@ -65,7 +67,6 @@ __all__ = ["Admin", "Consumer", "Producer", "Queue", "Worker", "start"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Batch = TypeVar("Batch", list[Record], ArrowBatch)
 Blocking = TypeVar(
     "Blocking",
     bound=blocking_admin.Admin
@@ -92,6 +93,7 @@ class _Client(Connected, Generic[Blocking]):
         # One thread, because a client serves one call at a time.
         self._pool = ThreadPoolExecutor(1, "pabal-aio")
         self._blocking = connect()
+        self._is_closed = False
 
     @classmethod
     def _name(cls) -> str:
@@ -108,14 +110,14 @@ class _Client(Connected, Generic[Blocking]):
 
     async def _call(self, function: Callable[..., T], *arguments: Any, **options: Any) -> T:
         call = functools.partial(function, *arguments, **options)
-        if self._blocking._closed:
+        if self._is_closed:
             return call()
         self._check_loop()
         return await self._loop.run_in_executor(self._pool, call)
 
     async def _end_by(self, function: Callable[..., T], *arguments: Any) -> T:
         """Like `_call`, for calls that close the client: they also work after its loop."""
-        if self._blocking._closed or not self._loop.is_closed():
+        if self._is_closed or not self._loop.is_closed():
             return await self._call(function, *arguments)
         running = asyncio.get_running_loop()
         return await running.run_in_executor(self._pool, functools.partial(function, *arguments))
@@ -123,6 +125,10 @@ class _Client(Connected, Generic[Blocking]):
     async def close(self) -> None:
         """Close the client. Closing it again has no effect."""
         await self._end_by(self._blocking.close)
+        self._end_thread()
+
+    def _end_thread(self) -> None:
+        self._is_closed = True
         self._pool.shutdown(wait=False)
 
     async def __aenter__(self) -> Self:
@@ -187,7 +193,8 @@ class Producer(_Client[blocking_producer.Producer]):
         **config: Unpack[ProducerArguments],
     ) -> None:
         super().__init__(lambda: blocking_producer.Producer(bootstrap_servers, **config))
-        self._core = self._blocking._core
+        self._steps = blocking_producer.ProducerSteps(self._blocking)
+        self._core = blocking_producer.core_of(self._blocking)
         self._core.set_hook(self._watch)
         self._watched: int | None = None
         self._thread = threading.get_ident()
@@ -207,11 +214,10 @@ class Producer(_Client[blocking_producer.Producer]):
         The coroutine itself waits only for the topic's metadata, or while the buffer is full.
         """
         self._check_loop()
-        self._blocking._check_transaction()
-        key, value = self._blocking._serialized(topic, key, value)
-        if partition is None and self._blocking._partitioner is not None:
+        key, value = self._steps.prepare(topic, key, value)
+        if partition is None and self._steps.choose_partition is not None:
             count = await self._call(self._core.partitions, topic)
-            partition = self._blocking._chosen(topic, key, value, count)
+            partition = self._steps.choose_partition(topic, key, value, count)
         options = {
             "key": key,
             "partition": partition,
@@ -282,17 +288,17 @@ class Producer(_Client[blocking_producer.Producer]):
 
     async def close(self, timeout: Duration | None = None) -> None:
         """Flush and close the producer. Closing it again has no effect."""
-        if self._blocking._closed:
+        if self._is_closed:
             return
         try:
-            await self._end_by(self._blocking._settle, timeout)
+            await self._end_by(self._steps.settle, timeout)
         finally:
             if self._watched is not None and not self._loop.is_closed():
                 self._loop.remove_reader(self._watched)
                 self._watched = None
                 self._core.drain()
-            await self._end_by(self._blocking._end)
-            self._pool.shutdown(wait=False)
+            await self._end_by(self._steps.end)
+            self._end_thread()
 
     async def __aexit__(
         self,
@@ -304,7 +310,7 @@ class Producer(_Client[blocking_producer.Producer]):
             await self.close()
             return
         with ending.noted_in(error, "closing the producer"):
-            await self.close(self._blocking._limit_after(error))
+            await self.close(self._steps.limit_after(error))
 
     def _watch(self) -> None:
         # The loop waits on the producer's descriptor, so deliveries need no thread.
@@ -358,8 +364,8 @@ class Transaction(Connected):
 class _Attempt:
     """A poll in a consumer's thread, which goes on for a moment after its task is cancelled."""
 
-    def __init__(self, consumer: blocking_consumer.Consumer) -> None:
-        self._consumer = consumer
+    def __init__(self, poller: Poller) -> None:
+        self._poller = poller
         self.is_cancelled = False
 
     def poll(
@@ -377,13 +383,13 @@ class _Attempt:
         if polled.cancelled() or polled.exception() is not None:
             return
         got = polled.result()
-        if len(got) == 0 or self._consumer._closed:
+        if len(got) == 0 or self._poller.is_closed:
             return
         if isinstance(got, list):
             rows = [(record.topic, record.partition, record.offset) for record in got]
         else:
             rows = [row[:3] for row in got.head(len(got))]
-        self._consumer._rewind({(topic, partition): at for topic, partition, at in reversed(rows)})
+        self._poller.rewind({(topic, partition): at for topic, partition, at in reversed(rows)})
 
 
 class Consumer(_Client[blocking_consumer.Consumer]):
@@ -416,6 +422,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         super().__init__(
             lambda: blocking_consumer.Consumer(bootstrap_servers=bootstrap_servers, **config)
         )
+        self._poller = blocking_consumer.poller_of(self._blocking)
 
     async def subscribe(
         self, *topics: str | Iterable[str], pattern: str | re.Pattern[str] | None = None
@@ -442,24 +449,37 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         """Return the next records as an Arrow record batch."""
         return await self._polled(self._blocking.poll_arrow, timeout, max_records)
 
+    async def read(
+        self, ranges: Ranges | None = None, *, timeout: Duration = 30.0
+    ) -> AsyncIterator[Record]:
+        """Yield the records up to the end that the partitions have when ``async for`` begins.
+
+        See `pabal.Consumer.read`. Cancelling it loses nothing.
+        """
+        await self._begin()
+        reader = await self._call(RangeReader, self._poller, ranges, timeout)
+        while await self._call(reader.advance):
+            for record in reader.fetched():
+                yield record
+
     async def __aiter__(self) -> AsyncIterator[Record]:
         # Records count as read once they are yielded, as with `pabal.Consumer`.
-        consumer = self._blocking
-        while not consumer._closed:
-            if not consumer._ahead:
-                consumer._ahead.extend(await self.poll(timeout=_POLL_SECONDS))
-            while consumer._ahead:
-                yield consumer._ahead.popleft()
+        poller = self._poller
+        while not poller.is_closed:
+            if not poller.ahead:
+                poller.ahead.extend(await self.poll(timeout=_POLL_SECONDS))
+            while poller.ahead:
+                yield poller.ahead.popleft()
 
     async def _polled(
         self, poll: Callable[[Duration, Any], Batch], timeout: Duration, max_records: int | None
     ) -> Batch:
         await self._begin()
         limit = seconds(timeout, "timeout")
-        if self._blocking._closed:
+        if self._is_closed:
             return poll(limit, max_records)
         self._check_loop()
-        attempt = _Attempt(self._blocking)
+        attempt = _Attempt(self._poller)
         polled = self._pool.submit(attempt.poll, poll, limit, max_records)
         try:
             return await asyncio.wrap_future(polled)
@@ -491,10 +511,10 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         """The member's id in its group."""
         return self._blocking.member_id
 
-    async def close(self, timeout: Duration = blocking_consumer._LONGEST_END) -> None:
+    async def close(self, timeout: Duration = LONGEST_END) -> None:
         """Leave the group and close the consumer. Closing it again has no effect."""
         await self._end_by(self._blocking.close, timeout)
-        self._pool.shutdown(wait=False)
+        self._end_thread()
 
     async def __aenter__(self) -> Self:
         await self._begin()
@@ -591,7 +611,7 @@ class Queue(_Client[queue_client.QueueClient]):
         """Send the remaining decisions, release undecided jobs, and leave the group."""
         self.stop()  # Ends a poll of another task, which occupies the thread.
         await self._end_by(self._blocking.close, timeout)
-        self._pool.shutdown(wait=False)
+        self._end_thread()
 
     async def __aenter__(self) -> Self:
         try:

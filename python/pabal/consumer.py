@@ -5,13 +5,12 @@ from __future__ import annotations
 import atexit
 import re
 import weakref
-from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from types import TracebackType
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
-from pabal import _core, ending, errors
+from pabal import _core, ending
 from pabal._core import ArrowBatch, Record
 from pabal.arguments import (
     LOG_END,
@@ -36,12 +35,13 @@ from pabal.client_config import (
 from pabal.client_security import ClientSecurity
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.duration import Duration, seconds
-from pabal.offset_commits import OffsetCommits, Position, positions_of
+from pabal.offset_commits import positions_of
 from pabal.plurals import counted
+from pabal.poller import LONGEST_END, Partition, Poller, first_offsets, list_offsets
+from pabal.ranges import RangeReader, Ranges
 from pabal.real_time import attempts, monotonic, time_until
 from pabal.serializers import Deserializer, record_deserializer
 from pabal.settings import RebalanceListener
-from pabal.subscription import Subscription
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -50,12 +50,8 @@ if TYPE_CHECKING:
 
 __all__ = ["ArrowBatch", "Consumer", "OffsetAndMetadata", "Record", "TopicPartition"]
 
-# How long closing may take to commit and to leave the group; briefly after Ctrl-C or without one.
-_LONGEST_END = 5.0
+# How long closing may take after Ctrl-C, or without a group.
 _BRIEF = 0.5
-
-Partition = tuple[str, int]
-Batch = TypeVar("Batch", list[Record], ArrowBatch)
 
 
 class Consumer(Connected):
@@ -120,18 +116,13 @@ class Consumer(Connected):
         self._group: str | None = options["group_id"]
         if self._group == "":
             raise ValueError("group_id must not be empty; leave it out to read without a group")
-        self._max_poll_records: int = options["max_poll_records"]
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         self._bootstrap = bootstrap_text(bootstrap_servers)
-        self._listeners = {
+        listeners = {
             "assigned": on_assigned,
             "revoked": on_revoked,
             "lost": on_lost if on_lost is not None else on_revoked,
         }
-        self._closed = False
-        self._in_listener = False
-        # Records that an iteration polled but has not yielded. They count as unread.
-        self._ahead: deque[Record] = deque()
         check_callable("key_deserializer", key_deserializer)
         check_callable("value_deserializer", value_deserializer)
         self._security = ClientSecurity(bootstrap_servers, config)
@@ -142,12 +133,8 @@ class Consumer(Connected):
             record_deserializer(key_deserializer, "key"),
             record_deserializer(value_deserializer, "value"),
         )
-        self._subscription = Subscription(self._core, options)
-        commits_itself = options["enable_auto_commit"] and self._group is not None
-        self._commits = OffsetCommits(
-            self._core,
-            options["auto_commit_interval_ms"] / 1000 if commits_itself else None,
-            self._call_seconds,
+        self._poller = Poller(
+            self._core, self._bootstrap, options, listeners, "auto_offset_reset" in config
         )
         _open_consumers.add(self)
         if topics:
@@ -180,8 +167,8 @@ class Consumer(Connected):
         expression = pattern.pattern if isinstance(pattern, re.Pattern) else pattern
         if expression is not None and not text(expression, "pattern"):
             raise ValueError("pattern must not be empty")
-        self._hand_back()
-        self._subscription.replace(names, pattern)
+        with self._poller.reassigning():
+            self._poller.subscription.replace(names, pattern)
 
     def unsubscribe(self) -> None:
         """Stop reading, and leave the group.
@@ -194,9 +181,9 @@ class Consumer(Connected):
         ...     consumer.assignment()
         []
         """
-        self._release(_LONGEST_END)
-        self._ahead.clear()
-        self._subscription.end()
+        self._poller.release(LONGEST_END)
+        with self._poller.reassigning():
+            self._poller.subscription.end()
 
     def assign(self, partitions: Iterable[Partition]) -> None:
         """Read exactly these partitions, without joining a group.
@@ -214,8 +201,8 @@ class Consumer(Connected):
         0
         """
         wanted = topic_partitions(partitions)
-        self._hand_back()
-        self._core.assign(wanted, None if self._group is None else self._call_seconds)
+        with self._poller.reassigning():
+            self._core.assign(wanted, None if self._group is None else self._call_seconds)
 
     def assignment(self) -> list[TopicPartition]:
         """Return the partitions that the consumer reads now.
@@ -257,7 +244,7 @@ class Consumer(Connected):
         ...     [record.value for record in consumer.poll(timeout=10)]
         [b'tea']
         """
-        return self._polled(self._core.poll, timeout, max_records)
+        return self._poller.poll(self._core.poll, timeout, max_records)
 
     def poll_arrow(self, timeout: Duration = 0.0, max_records: int = 1_000_000) -> ArrowBatch:
         """Return the next records as an Arrow record batch, without a Python object for each.
@@ -282,35 +269,50 @@ class Consumer(Connected):
         ...     len(batch), batch.column_names
         (2, ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'])
         """
-        return self._polled(self._core.poll_arrow, timeout, max_records)
+        return self._poller.poll(self._core.poll_arrow, timeout, max_records)
 
-    def _polled(
-        self, poll: Callable[[float, int], Batch], timeout: Duration, max_records: int | None
-    ) -> Batch:
-        if self._in_listener:
-            raise RuntimeError("poll() cannot be called in a rebalance listener")
-        limit = seconds(timeout, "timeout")
-        most = self._max_poll_records
-        if max_records is not None:
-            most = whole(max_records, "max_records", 1)
-        self._hand_back()
-        if self._commits.is_due():
-            self._commits.commit_new(self._positions())
-        self._subscription.match_again()
-        deadline = monotonic() + limit
-        while True:
-            try:
-                # A rebalance ends the wait, because its listeners run in this thread.
-                got = poll(time_until(deadline), most)
-            except errors.UnsupportedVersionError:
-                if self._subscription.fall_back():
-                    continue
-                raise
-            if len(got) > 0:
-                return got
-            if not self._rebalanced():
-                self._subscription.check_reached()
-                return got
+    def read(self, ranges: Ranges | None = None, *, timeout: Duration = 30.0) -> Iterator[Record]:
+        """Yield the records up to the end that the partitions have now, and then stop.
+
+        It continues after the last poll, read or seek, or at the group's committed offset.
+        Otherwise it begins at the first record, unless you have set ``auto_offset_reset``. Only
+        yielded records count as read, also after a ``break``. A member of a group first waits for
+        its partitions. With ``read_committed``, the end is before the first open transaction.
+
+        Parameters
+        ----------
+        ranges : mapping of partition to range, optional
+            Read those of these offsets that exist now, and wait for open transactions among them.
+            The partitions replace the consumer's, as with `assign`.
+        timeout : timedelta or float
+            How long to wait without progress, in seconds. The time in your loop does not count.
+
+        Raises
+        ------
+        TimeoutError
+            If there is no progress in time. The message names the partition and the offset.
+        pabal.errors.KafkaError, pabal.serializers.SerializationError
+            As in `poll`, or if the ends of the partitions cannot be looked up.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", [b"tea", b"coffee", b"mate"]).result()
+        3
+        >>> with cluster.consumer("orders") as consumer:
+        ...     [record.value for record in consumer.read()]
+        ...     [record.value for record in consumer.read({("orders", 0): range(1, 2)})]
+        [b'tea', b'coffee', b'mate']
+        [b'coffee']
+        """
+        reader = RangeReader(self._poller, ranges, timeout)
+        while reader.is_joining:
+            reader.advance()
+        return self._yielded(reader)
+
+    def _yielded(self, reader: RangeReader) -> Iterator[Record]:
+        # As a method, it keeps a consumer alive that nothing else refers to.
+        while reader.advance():
+            yield from reader.fetched()
 
     def __iter__(self) -> Iterator[Record]:
         """Yield records one by one, until the consumer is closed.
@@ -328,47 +330,11 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         1
         """
-        while not self._closed:
-            if not self._ahead:
-                self._ahead.extend(self.poll(timeout=1.0))
-            while self._ahead:
-                yield self._ahead.popleft()
-
-    def _next_ahead(self) -> dict[Partition, int]:
-        """The first offset of each partition that an iteration has not yielded."""
-        first: dict[Partition, int] = {}
-        for record in tuple(self._ahead):  # A copy: another asyncio task may iterate.
-            first.setdefault((record.topic, record.partition), record.offset)
-        return first
-
-    def _hand_back(self) -> None:
-        """Seek back to the records that an iteration has not yielded."""
-        first = self._next_ahead()
-        self._ahead.clear()
-        self._rewind(first)
-
-    def _rewind(self, offsets: Mapping[Partition, int]) -> None:
-        for partition, at in offsets.items():
-            self._core.rewind(partition, at)
-
-    def _go_to(self, partition: Partition, at: int, reset_to: int) -> None:
-        if self._ahead:
-            self._ahead = deque(
-                record
-                for record in tuple(self._ahead)
-                if (record.topic, record.partition) != partition
-            )
-        self._core.seek(partition, at, reset_to)
-
-    def _positions(self) -> list[Position]:
-        """The positions of all assigned partitions, before records that were not yielded."""
-        first = self._next_ahead()
-        return [
-            (topic, partition, first[topic, partition], -1, "")
-            if (topic, partition) in first
-            else (topic, partition, offset, epoch, "")
-            for topic, partition, offset, epoch in self._core.positions()
-        ]
+        while not self._poller.is_closed:
+            if not self._poller.ahead:
+                self._poller.ahead.extend(self.poll(timeout=1.0))
+            while self._poller.ahead:
+                yield self._poller.ahead.popleft()
 
     def seek(self, partition: Partition, offset: int) -> None:
         """Continue reading a partition at ``offset``.
@@ -382,7 +348,7 @@ class Consumer(Connected):
         ...     consumer.poll(timeout=10)[0].value
         b'coffee'
         """
-        self._go_to(topic_partition(partition), whole(offset, "an offset"), LOG_END)
+        self._poller.seek(topic_partition(partition), whole(offset, "an offset"))
 
     def seek_to_beginning(self, *partitions: Partition) -> None:
         """Continue at the log start offset, in these partitions or in all.
@@ -404,9 +370,8 @@ class Consumer(Connected):
 
     def _reset(self, partitions: Sequence[Partition], to: int) -> None:
         wanted = topic_partitions(partitions) or self._core.assignment()
-        offsets = self._core.list_offsets([(*one, to) for one in wanted], self._call_seconds)
-        for one, at in zip(wanted, offsets, strict=True):
-            self._go_to(one, at, to)
+        for one, at in list_offsets(self._core, wanted, to, self._call_seconds).items():
+            self._poller.seek(one, at, to)
 
     def seek_to_time(self, moment: datetime | int, *partitions: Partition) -> None:
         """Continue at the first record at or after a time, or at the log's end if there is none.
@@ -436,7 +401,7 @@ class Consumer(Connected):
         for one in wanted:
             at = found[TopicPartition(*one)]
             if at is not None:
-                self._go_to(one, at, LOG_END)
+                self._poller.seek(one, at)
 
     def offsets_for_times(
         self, moments: Mapping[Partition, datetime | int]
@@ -480,8 +445,8 @@ class Consumer(Connected):
     def _listed(self, partitions: Sequence[Partition], what: int) -> dict[TopicPartition, int]:
         wanted = topic_partitions(partitions) or self._core.assignment()
         self._await_metadata({topic for topic, _ in wanted})
-        offsets = self._core.list_offsets([(*one, what) for one in wanted], self._call_seconds)
-        return {TopicPartition(*one): at for one, at in zip(wanted, offsets, strict=True)}
+        offsets = list_offsets(self._core, wanted, what, self._call_seconds)
+        return {TopicPartition(*one): at for one, at in offsets.items()}
 
     def _await_metadata(self, topics: set[str]) -> None:
         for topic in topics:
@@ -503,7 +468,7 @@ class Consumer(Connected):
         0
         """
         wanted = topic_partition(partition)
-        if self._ahead and (ahead := self._next_ahead().get(wanted)) is not None:
+        if (ahead := first_offsets(self._poller.ahead).get(wanted)) is not None:
             return ahead
         limit = seconds(timeout, "timeout")
         for _ in attempts(monotonic() + limit, longest=0.001):
@@ -527,8 +492,7 @@ class Consumer(Connected):
         """
         wanted = topic_partition(partition)
         position, high_watermark, stable, _ = self._core.state(wanted)
-        if self._ahead:
-            position = self._next_ahead().get(wanted, position)
+        position = first_offsets(self._poller.ahead).get(wanted, position)
         if position < 0 or high_watermark < 0:
             return None
         return max(0, (stable if 0 <= stable < high_watermark else high_watermark) - position)
@@ -546,16 +510,16 @@ class Consumer(Connected):
         [TopicPartition(topic='orders', partition=0)]
         """
         wanted = topic_partitions(partitions)
-        self._hand_back()
-        self._core.pause(wanted, True)
+        self._poller.hand_back()
+        self._poller.pause(wanted, True)
 
     def resume(self, *partitions: Partition) -> None:
         """Read these partitions again after `pause`."""
-        self._core.pause(topic_partitions(partitions), False)
+        self._poller.pause(topic_partitions(partitions), False)
 
     def paused(self) -> list[TopicPartition]:
         """Return the partitions that are paused."""
-        return [TopicPartition(*one) for one in self._core.paused()]
+        return [TopicPartition(*one) for one in self._core.paused() if one not in self._poller.held]
 
     def commit(
         self,
@@ -597,40 +561,11 @@ class Consumer(Connected):
         limit = seconds(timeout, "timeout")
         waits = flag(wait, "wait")
         deadline = monotonic() + limit
-        self._commits.finish(limit if waits else None)
-        positions = self._positions() if offsets is None else positions_of(offsets)
+        self._poller.commits.finish(limit if waits else None)
+        positions = self._poller.positions() if offsets is None else positions_of(offsets)
         # Lost partitions have no positions any more; the core reports that as an error.
-        if positions or (self._has_lost_partitions() and not self._in_listener):
-            self._commits.commit(positions, time_until(deadline), wait=waits)
-
-    def _has_lost_partitions(self) -> bool:
-        rebalance = self._core.rebalance()
-        return rebalance is not None and rebalance[0] == "lost"
-
-    def _of_transaction(
-        self, offsets: Mapping[Partition, int | OffsetAndMetadata] | None
-    ) -> tuple[str, str, int, list[Position]]:
-        """Group, member, generation and offsets, for a transaction that commits them."""
-        if self._group is None:
-            raise ValueError("a transaction can only commit offsets of a consumer with a group_id")
-        if self._commits.are_automatic:
-            raise ValueError(
-                "the consumer commits its offsets itself: create it with enable_auto_commit=False "
-                "to commit them with transactions"
-            )
-        # Read before the check below: the coordinator refuses a generation that ends after this.
-        member, generation = self._core.member()
-        positions = self._positions() if offsets is None else positions_of(offsets)
-        if self._has_lost_partitions() or (
-            self._subscription.joins_group and generation <= 0 and positions
-        ):
-            raise errors.UnknownMemberIdError(
-                f"the consumer was removed from group {self._group}, and its partitions belong to "
-                "other members: abort the transaction and poll again"
-            )
-        if generation <= 0:
-            member, generation = "", -1  # Partitions were assigned by hand, without membership.
-        return self._group, member, generation, positions
+        if positions or (self._poller.has_lost_partitions() and not self._poller.in_listener):
+            self._poller.commits.commit(positions, time_until(deadline), wait=waits)
 
     def committed(
         self, partition: Partition, *, timeout: Duration = 30.0
@@ -655,60 +590,22 @@ class Consumer(Connected):
         """The member's id in its group."""
         return self._core.member()[0]
 
-    def _rebalanced(self) -> bool:
-        """Carry out a rebalance, if there is one; False if not."""
-        rebalance = self._core.rebalance(begin=True)
-        if rebalance is None:
-            return False
-        kind, given = rebalance
-        try:
-            if kind == "revoked":
-                self._commit_last(given, _LONGEST_END)
-            self._notify(kind, given)
-        finally:
-            self._commits.forget(given)
-            self._core.rebalance_done()
-        return True
-
-    def _notify(self, kind: str, partitions: list[Partition]) -> None:
-        listener = self._listeners[kind]
-        if listener is None:
-            return
-        self._in_listener = True
-        try:
-            listener([TopicPartition(*one) for one in partitions])
-        finally:
-            self._in_listener = False
-
-    def _commit_last(self, partitions: list[Partition], limit: float) -> None:
-        if self._commits.are_automatic:
-            given = set(partitions)
-            positions = [one for one in self._positions() if (one[0], one[1]) in given]
-            self._commits.commit_last(positions, limit)
-
-    def _release(self, limit: float) -> None:
-        """Commit the positions, and report the partitions as revoked."""
-        given = self._core.assignment()
-        self._commit_last(given, limit)
-        if self._subscription.joins_group and given:
-            self._notify("revoked", given)
-
-    def close(self, timeout: Duration = _LONGEST_END) -> None:
+    def close(self, timeout: Duration = LONGEST_END) -> None:
         """Leave the group and close the consumer. With automatic commits, commit first.
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
         """
         limit = seconds(timeout, "timeout")
-        if self._closed:
+        if self._poller.is_closed:
             return
-        self._closed = True
+        self._poller.is_closed = True
         _open_consumers.discard(self)
         deadline = monotonic() + limit
         try:
-            self._release(limit)
-            self._commits.finish(time_until(deadline))
+            self._poller.release(limit)
+            self._poller.commits.finish(time_until(deadline))
         finally:
-            self._ahead.clear()
+            self._poller.ahead.clear()
             self._security.close()
             self._core.stop(_BRIEF if self._group is None else max(_BRIEF, time_until(deadline)))
 
@@ -725,14 +622,28 @@ class Consumer(Connected):
             self.close()
             return
         with ending.noted_in(error, "closing the consumer"):
-            self.close(_LONGEST_END if issubclass(kind, Exception) else _BRIEF)
+            self.close(LONGEST_END if issubclass(kind, Exception) else _BRIEF)
 
     def __repr__(self) -> str:
-        if self._closed:
+        if self._poller.is_closed:
             return f"<pabal.Consumer {self._bootstrap} closed>"
         group = "" if self._group is None else f" group={self._group!r}"
         count = len(self._core.assignment())
         return f"<pabal.Consumer {self._bootstrap}{group} {counted(count, 'partition')}>"
+
+
+def poller_of(consumer: Consumer) -> Poller:
+    """Return the inner part of a consumer, on which other parts of pabal build."""
+    return consumer._poller
+
+
+def read_batches(
+    consumer: Consumer, ranges: Ranges | None = None, *, timeout: Duration
+) -> Iterator[list[Record]]:
+    """Like `Consumer.read`, in lists of up to ``max_poll_records``; empty ones while it waits."""
+    reader = RangeReader(consumer._poller, ranges, timeout)
+    while reader.advance():
+        yield list(reader.fetched())
 
 
 _open_consumers: weakref.WeakSet[Consumer] = weakref.WeakSet()
@@ -741,7 +652,7 @@ _open_consumers: weakref.WeakSet[Consumer] = weakref.WeakSet()
 @atexit.register
 def _close_open_consumers() -> None:
     ending.begin()
-    limit = _BRIEF if ending.was_interrupted() else _LONGEST_END
+    limit = _BRIEF if ending.was_interrupted() else LONGEST_END
     for consumer in list(_open_consumers):
         try:
             consumer.close(limit)

@@ -18,7 +18,6 @@ from pabal.client_config import PRODUCER, bootstrap_text, check_callable, resolv
 from pabal.client_security import ClientSecurity
 from pabal.duration import Duration, seconds
 from pabal.frame_values import column_items
-from pabal.offset_commits import Position
 from pabal.partitioners import key_partitioner, serialized_keys
 from pabal.plurals import counted
 from pabal.real_time import monotonic, time_until
@@ -28,8 +27,9 @@ from pabal.settings import Partitioner, PartitionerName
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-    from pabal.consumer import Consumer, Partition
+    from pabal.consumer import Consumer
     from pabal.descriptions import OffsetAndMetadata
+    from pabal.poller import Partition
     from pabal.settings import ProducerSettings
 
 __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Transaction"]
@@ -149,7 +149,6 @@ class Producer(Connected):
         self._core = _core.Producer(self._bootstrap, options)
         self._send = self._core.send
         self._transaction: _State = "none"
-        self._sent_positions: list[tuple[Consumer, list[Position]]] = []
         plain = key_serializer is None and value_serializer is None and self._partitioner is None
         if plain and self._transactional_id is None:
             # There is nothing to do in Python, so callers get the native function.
@@ -205,8 +204,7 @@ class Producer(Connected):
         >>> sent.result(timeout=10)
         pabal.RecordMetadata(topic='orders', partition=0, offset=0, timestamp=1000)
         """
-        self._check_transaction()
-        key_data, value_data = self._serialized(topic, key, value)
+        key_data, value_data = self._prepared(topic, key, value)
         if partition is None and self._partitioner is not None:
             partition = self._chosen(topic, key_data, value_data, self._core.partitions(topic))
         return self._send(
@@ -430,10 +428,11 @@ class Producer(Connected):
         if self._transaction != "open":
             raise RuntimeError("send_offsets() needs an open transaction")
         from pabal import errors
+        from pabal.consumer import poller_of
 
         limit = seconds(timeout, "timeout")
         try:
-            group, member, generation, positions = consumer._of_transaction(offsets)
+            group, member, generation, positions = poller_of(consumer).of_transaction(offsets)
         except errors.KafkaError:
             self._transaction = "broken"
             raise
@@ -444,7 +443,6 @@ class Producer(Connected):
         except BaseException:
             self._transaction = "broken"
             raise
-        self._sent_positions.append((consumer, positions))
 
     def commit_transaction(self, timeout: Duration = 60.0) -> None:
         """Flush, and commit the open transaction. After an error it can only be aborted."""
@@ -462,9 +460,6 @@ class Producer(Connected):
             self._transaction = "broken"
             raise
         self._transaction = "ready"
-        for consumer, positions in self._sent_positions:
-            consumer._commits.remember(positions)
-        self._sent_positions.clear()
 
     def abort_transaction(self, timeout: Duration = 60.0) -> None:
         """Abort the open transaction.
@@ -480,7 +475,6 @@ class Producer(Connected):
             raise RuntimeError("no transaction is open")
         limit = seconds(timeout, "timeout")
         self._transaction = "broken"
-        self._sent_positions.clear()
         self._core.give_transaction_up()
         deadline = monotonic() + limit
         self._flushed(limit)
@@ -612,7 +606,8 @@ class Producer(Connected):
         state = "closed" if self._closed else f"{counted(self.outstanding, 'record')} outstanding"
         return f"<pabal.Producer {self._bootstrap} {state}>"
 
-    def _serialized(self, topic: str, key: object, value: object) -> tuple[object, object]:
+    def _prepared(self, topic: str, key: object, value: object) -> tuple[object, object]:
+        self._check_transaction()
         if self._key_serializer is not None:
             key = serialized(self._key_serializer, key, topic, "key")
         if self._value_serializer is not None:
@@ -624,6 +619,22 @@ class Producer(Connected):
         assert self._partitioner is not None
         key_bytes, value_bytes = _core.bytes_of(key, "key"), _core.bytes_of(value, "value")
         return self._partitioner(topic, key_bytes, value_bytes, partitions)
+
+
+class ProducerSteps:
+    """The steps of sending and closing, for an event loop, which runs only some in a thread."""
+
+    def __init__(self, producer: Producer) -> None:
+        self.prepare = producer._prepared
+        self.choose_partition = None if producer._partitioner is None else producer._chosen
+        self.limit_after = producer._limit_after
+        self.settle = producer._settle
+        self.end = producer._end
+
+
+def core_of(producer: Producer) -> _core.Producer:
+    """Return the native part of a producer, on which other parts of pabal build."""
+    return producer._core
 
 
 class Transaction(Connected):
