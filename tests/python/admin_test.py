@@ -14,6 +14,7 @@ import pytest
 import pabal
 from clients_world import eventually, fresh, read
 from pabal import aio, errors
+from pabal.client_config import ADMIN
 
 
 @pytest.fixture(scope="module")
@@ -376,11 +377,11 @@ def test_fork_ctrl_c_and_interpreter_exit(cluster: pabal.Cluster) -> None:
     assert done.stdout == "interrupted\n"
 
 
-def test_unreachable_brokers_are_named_in_time() -> None:
+def test_unreachable_brokers_are_named_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("default_api_timeout_ms", "request_timeout_ms"):
+        monkeypatch.setitem(ADMIN, name, ADMIN[name]._replace(default=3_600_000))
     with (
-        pabal.Admin(
-            "127.0.0.1:1", default_api_timeout_ms=500, request_timeout_ms=3_600_000
-        ) as admin,
+        pabal.Admin("127.0.0.1:1", default_api_timeout_ms=500) as admin,
         pytest.raises(errors.BrokerNotAvailableError, match="127.0.0.1:1"),
     ):
         admin.list_topics()

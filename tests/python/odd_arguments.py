@@ -25,7 +25,6 @@ import pabal
 from pabal import _core, data_files, record_codec, serializers
 from pabal.client_config import ADMIN, CONSUMER, PRODUCER
 
-SECONDS = 6.0
 # Short timeouts for calls that wait.
 QUICK = {"request_timeout_ms": 200, "default_api_timeout_ms": 300}
 # Calls that end the object, or that wait for something that never happens.
@@ -201,8 +200,7 @@ def uses(caller: Caller, servers: str) -> None:
         *methods(future),
         *loose,
     ]
-    end = time.monotonic() + SECONDS
-    while time.monotonic() < end:
+    for _ in range(6000):
         what, function = caller.dice.choice(targets)
         result = caller.call(function, what)
         if inspect.iscoroutine(result):
@@ -238,8 +236,7 @@ def clusters(caller: Caller) -> None:
             *methods(topic.partition(0)),
             *methods(cluster.group("odd")),
         ]
-        end = time.monotonic() + SECONDS / 2
-        while time.monotonic() < end:
+        for _ in range(400):
             what, function = caller.dice.choice(targets)
             result = caller.call(function, what)
             if isinstance(result, pabal.Producer | pabal.Consumer | pabal.Admin):
@@ -267,8 +264,7 @@ async def awaited(caller: Caller, servers: str) -> None:
     producer = pabal.aio.Producer(servers, max_block_ms=200, delivery_timeout_ms=500)
     consumer = pabal.aio.Consumer("odd", bootstrap_servers=servers, **QUICK)
     targets = [*methods(admin), *methods(producer), *methods(consumer)]
-    end = time.monotonic() + SECONDS / 4
-    while time.monotonic() < end:
+    for _ in range(1000):
         what, function = caller.dice.choice(targets)
         result = caller.call(function, what)
         if inspect.isawaitable(result):
