@@ -14,7 +14,7 @@ import json
 import posixpath
 import re
 import sys
-from collections.abc import Iterator
+from functools import cached_property
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -182,16 +182,21 @@ class Site:
             ),
             self.prose(document),
         ]
-        if is_class:
-            for name, member in public_members(value):
-                document = self.prose(inspect.getdoc(member) or "")
-                function = getattr(member, "__func__", member)
-                shown = "" if isinstance(member, property) else signature(function)
-                parts.append(
-                    f'<h3 class="signature" id="{path}.{name}">{name}'
-                    f"<span>{html.escape(shown)}</span></h3>{document}"
+        fields, methods = [], []
+        for name, member in public_members(value).items() if is_class else ():
+            is_property = isinstance(member, property | cached_property)
+            function = getattr(member, "__func__", member)
+            if is_property or callable(function):
+                shown = "" if is_property else html.escape(signature(function))
+                methods.append(
+                    f'<h3 class="signature" id="{path}.{name}">{name}<span>{shown}</span></h3>'
+                    + self.prose(inspect.getdoc(function) or "")
                 )
-        return "\n".join([*parts, "</section>"])
+            else:
+                fields.append(f'<code id="{path}.{name}">{name}</code>')
+        if fields:
+            parts.append(f"<p><b>Fields</b> {', '.join(fields)}</p>")
+        return "\n".join([*parts, *methods, "</section>"])
 
     def prose(self, text: str) -> str:
         """A docstring in numpydoc's form."""
@@ -304,18 +309,15 @@ def written(annotation: Any) -> Any:
     return Bare(annotation) if isinstance(annotation, str) else annotation
 
 
-def public_members(owner: type) -> Iterator[tuple[str, Any]]:
-    """The methods and properties of a class, with those of bases that have no entry themselves."""
-    members: dict[str, Any] = {}
-    for base in owner.__mro__:
-        has_entry = base.__name__ in getattr(sys.modules.get(base.__module__), "__all__", ())
-        if base is owner or (base.__module__.startswith("pabal.") and not has_entry):
-            for name, member in vars(base).items():
-                members.setdefault(name, member)
-    for name, member in members.items():
-        is_shown = isinstance(member, property | staticmethod | classmethod) or callable(member)
-        if not name.startswith("_") and is_shown and inspect.getdoc(member):
-            yield name, member
+def public_members(owner: type) -> dict[str, Any]:
+    """The members of a class, with those that it inherits from other classes of pabal."""
+    return {
+        name: inspect.getattr_static(owner, name)
+        for base in owner.__mro__
+        if base.__module__.startswith("pabal")
+        for name in vars(base)
+        if not name.startswith("_")
+    }
 
 
 def paragraphs(text: str) -> str:
@@ -359,9 +361,10 @@ def inline(text: str) -> str:
 
 
 def config_table(module: ModuleType) -> str:
-    """A table of all settings of topics, and one of brokers."""
+    """Tables of all settings of topics, groups and brokers."""
     parts = []
-    for title, rows in (("Topics", module.TOPIC), ("Brokers", module.BROKER)):
+    tables = {"Topics": module.TOPIC, "Groups": module.GROUP, "Brokers": module.BROKER}
+    for title, rows in tables.items():
         cells = "".join(
             f"<tr><td><code>{row.name}</code></td><td>{row.type}</td>"
             f"<td>{html.escape(str(row.default))}</td>"

@@ -14,7 +14,7 @@ from urllib.parse import unquote, urlparse
 
 import pytest
 
-import pabal
+from pabal import config
 
 ROOT = Path(__file__).parents[2]
 
@@ -45,10 +45,26 @@ def test_every_public_name_has_an_entry(directory: Path) -> None:
                 assert f'id="{name}.{public}"' in page, public
                 document = inspect.getdoc(value) or ""
                 assert document.split("\n")[0].split("`")[0][:20] in page.replace("&#x27;", "'")
-    cluster = (directory / "reference" / "pabal.html").read_text(encoding="utf-8")
-    for method in vars(pabal.Cluster):
-        if not method.startswith("_"):
-            assert f'id="pabal.Cluster.{method}"' in cluster
+
+
+def test_every_public_member_of_a_class_has_an_entry(directory: Path) -> None:
+    missing = []
+    for path in (directory / "reference").glob("*.html"):
+        anchors = set(re.findall(r' id="([^"]*)"', path.read_text(encoding="utf-8")))
+        module = importlib.import_module(path.stem)
+        for name in getattr(module, "__all__", ()):
+            if inspect.isclass(owner := getattr(module, name)):
+                foreign = [one for one in owner.__mro__ if not one.__module__.startswith("pabal")]
+                members = set(dir(owner)).difference(*map(dir, foreign))
+                wanted = {f"{path.stem}.{name}.{one}" for one in members if one[0] != "_"}
+                missing += sorted(wanted - anchors)
+    assert missing == []
+
+
+def test_every_setting_has_a_row(directory: Path) -> None:
+    page = (directory / "reference" / "pabal.config.html").read_text(encoding="utf-8")
+    rows = re.findall(r"<tr><td><code>(.*?)</code>", page)
+    assert rows == [*config.TOPIC, *config.GROUP, *config.BROKER]
 
 
 def test_signatures_show_the_written_annotations(directory: Path) -> None:
