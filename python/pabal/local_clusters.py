@@ -11,8 +11,8 @@ from typing import Any, Protocol
 class LocalCluster(Protocol):
     """What a stream program needs of a `pabal.Cluster`."""
 
-    _services: list[Callable[[], object]]  # Called before the brokers stop.
-
+    @property
+    def _services(self) -> list[Callable[[], object]]: ...
     @property
     def cluster_id(self) -> str: ...
     @property
@@ -30,5 +30,5 @@ class OpenQueue(Protocol):
 
 open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
-# Called with each cluster that has started.
+# Called with the parts of each cluster that has started.
 start_watchers: list[Callable[[Any], None]] = []

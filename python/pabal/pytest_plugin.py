@@ -338,10 +338,12 @@ def pabal_worker(pabal_cluster: Cluster, pabal_topic_factory: TopicFactory) -> I
 
     Its connectors, their offsets and the topics that they created are deleted after the test.
     """
+    from pabal.cluster.cluster import parts_of
+
     # Depending on the topic factory ends the connectors before the test's topics are deleted.
     worker = pabal_cluster.worker(offsets_topic=_unique_name("connect-offsets"))
     yield worker
-    pabal_cluster._repair()
+    parts_of(pabal_cluster).repair()
     worker._erase()
 
 
@@ -474,9 +476,10 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
 
 def _delete(cluster: Cluster, name: str) -> None:
     """Delete a topic, unless the test already deleted it."""
+    from pabal.cluster.cluster import parts_of
     from pabal.errors import UnknownTopicOrPartitionError
 
-    cluster._repair()
+    parts_of(cluster).repair()
     try:
         cluster.delete_topic(name)
     except UnknownTopicOrPartitionError:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from contextlib import ExitStack
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -147,3 +148,19 @@ def test_settings_that_cannot_apply_are_refused_by_name(
 ) -> None:
     with pytest.raises((ValueError, errors.InvalidConfigError), match=name):
         pabal.Cluster(brokers, config={name: value})
+
+
+@pytest.mark.parametrize(
+    ("is_secured", "names"), [(False, ["PLAINTEXT"]), (True, ["CLIENT", "INTERNAL"])]
+)
+def test_a_broker_without_listeners_takes_free_ports(
+    tmp_path: Path, is_secured: bool, names: list[str]
+) -> None:
+    run = mock.Mock()
+    broker = pabal.Broker(0, tmp_path, {}, run, print, is_controller=True, is_secured=is_secured)
+    broker.start()
+    broker._listeners.release()
+    listeners = dict(one.split("://") for one in run.call_args.args[0]["listeners"].split(","))
+    assert list(listeners) == [*names, "CONTROLLER"]
+    assert listeners[names[0]] == broker.address
+    assert len(set(listeners.values())) == len(listeners)

@@ -11,6 +11,7 @@ import pytest
 
 import pabal
 from conformance.wire import Wire
+from pabal.cluster.cluster import parts_of
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "kafka-users.md").read_text(encoding="utf-8")
@@ -66,7 +67,7 @@ def test_defaults_on_the_page_are_in_effect(pabal_cluster: pabal.Cluster) -> Non
     default = 5
     in_force = {
         name: (value, source)
-        for name, value, source, *_ in pabal_cluster._admin().describe_configs(BROKER, "0")
+        for name, value, source, *_ in parts_of(pabal_cluster).admin().describe_configs(BROKER, "0")
     }
     rows = tables.table(PAGE, "defaults")
     for name, here, kafka, reason in rows:

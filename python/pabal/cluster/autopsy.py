@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from pabal.cluster.cluster import Cluster, parts_of
 from pabal.faults.requests import Request, Requests, read_requests
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.plurals import counted
@@ -13,7 +14,6 @@ from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
     from pabal.cluster.broker import Broker
-    from pabal.cluster.cluster import Cluster
     from pabal.cluster.timeline import Timeline
     from pabal.records import Record
 
@@ -64,8 +64,8 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
     parts = ["\n".join(_brokers(cluster))]
     if cluster.is_closed:
         return "\n\n".join(filter(None, [*parts, _faults(cluster), _requests(cluster)]))
-    if cluster._timeline is not None:
-        parts.append(_timeline(cluster._timeline))
+    if (timeline := parts_of(cluster).timeline) is not None:
+        parts.append(_timeline(timeline))
     if all(broker.is_running for broker in cluster.brokers):
         for section in (_topics(cluster, own), _groups(cluster)):
             try:
@@ -95,7 +95,7 @@ def _timeline(timeline: Timeline) -> str:
 
 
 def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
-    admin = cluster._admin()
+    admin = parts_of(cluster).admin()
     names = [name for name, _ in admin.list_topics(_LONGEST_REQUEST)]
     names.sort(key=lambda name: (name not in own, name))
     shown = [name for name in names if name in own] if own else names
@@ -170,7 +170,7 @@ def _extent(start: int, end: int) -> str:
 
 
 def _groups(cluster: Cluster) -> Iterator[str]:
-    admin = cluster._admin()
+    admin = parts_of(cluster).admin()
     listed = admin.list_groups(_LONGEST_REQUEST)
     for name, _, _, _ in listed[:_GROUPS_SHOWN]:
         yield cluster.group(name).summary(timeout=_LONGEST_REQUEST)
@@ -179,7 +179,7 @@ def _groups(cluster: Cluster) -> Iterator[str]:
 
 
 def _faults(cluster: Cluster) -> str:
-    lines = [f"  {fault}" for fault in list(cluster._fault_table.recent)]
+    lines = [f"  {fault}" for fault in list(parts_of(cluster).fault_table.recent)]
     return "\n".join(["faults:", *lines]) if lines else ""
 
 
@@ -191,7 +191,7 @@ def _is_routine(request: Request) -> bool:
 
 def _requests(cluster: Cluster) -> str:
     """The last requests that say something, and the last that faults have hit."""
-    file = cluster._fault_table.file
+    file = parts_of(cluster).fault_table.file
     requests, _ = read_requests(file, file.log_start())
     telling = [one for one in requests if not _is_routine(one)]
     earlier, last = telling[:-_REQUESTS_SHOWN], telling[-_REQUESTS_SHOWN:]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Literal, Protocol
 
@@ -12,9 +12,9 @@ from pabal.arguments import Connected, whole
 from pabal.cluster.listeners import LOOPBACK_HOSTS, Listeners
 from pabal.cluster.process import ServerProcess
 from pabal.duration import Duration, seconds
-from pabal.real_time import since_1970
+from pabal.real_time import monotonic, since_1970, time_until
 
-__all__ = ["Broker", "BrokerRun"]
+__all__ = ["Broker", "BrokerRun", "start_brokers"]
 
 Isolation = Literal["thread", "process"]
 BrokerChange = Literal["started", "stopped", "killed", "paused", "resumed"]
@@ -53,12 +53,13 @@ class Broker(Connected):
         self,
         broker_id: int,
         directory: Path,
-        listeners: Listeners,
         config: Mapping[str, str],
         start_run: Callable[[Mapping[str, str], bool], BrokerRun],
         before_outage: Callable[[], None],
         *,
         is_controller: bool,
+        is_secured: bool = False,
+        listeners: Listeners | None = None,
         after_kill: Callable[[int], None] = lambda _: None,
     ) -> None:
         self._id = broker_id
@@ -72,7 +73,7 @@ class Broker(Connected):
         self._joins = False
         self._run: BrokerRun | None = None
         self._is_paused = False
-        self._listeners = listeners
+        self._listeners = listeners or Listeners.on_free_ports(is_secured=is_secured)
         # What was done to the broker, and when, in seconds since 1970.
         self._changes: list[tuple[float, BrokerChange]] = []
 
@@ -95,6 +96,11 @@ class Broker(Connected):
     def listeners(self) -> dict[str, str]:
         """``host:port`` of each listener for clients, by its name; the first is `address`."""
         return {name: port.address for name, port in self._listeners.clients.items()}
+
+    @property
+    def is_controller(self) -> bool:
+        """Whether the broker is a controller, too. `Cluster.controller` returns the active one."""
+        return self._is_controller
 
     @property
     def controller_address(self) -> str:
@@ -303,3 +309,15 @@ class Broker(Connected):
         hosts = {*LOOPBACK_HOSTS, *(port.host for port in self._listeners.ports())}
         places = (server.rpartition("/")[2].rpartition(":") for server in servers.split(","))
         return any(host.strip() in hosts and port.strip() in ports for host, _, port in places)
+
+
+def start_brokers(brokers: Iterable[Broker], timeout: float) -> None:
+    """Start those that are not running, all at once, because each waits for a majority."""
+    started: list[Broker] = []
+    deadline = monotonic() + timeout
+    for broker in brokers:
+        if not broker.is_running:
+            broker._begin()
+            started.append(broker)
+    for broker in started:
+        broker._wait(time_until(deadline))

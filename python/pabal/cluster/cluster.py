@@ -1,53 +1,62 @@
-"""A cluster of real brokers on loopback ports, started and controlled from Python."""
+"""A cluster of real brokers on loopback ports, started and controlled from Python.
+
+This file declares and documents what users call. The state is in `Parts`.
+"""
 
 from __future__ import annotations
 
-import atexit
 import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from types import TracebackType
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from pabal import _core, ending
-from pabal.arguments import items, mapping_of, text, topic_count
-from pabal.cluster.broker import Broker, BrokerRun, Isolation
-from pabal.cluster.clients import ClusterClients
+from pabal.arguments import Connected, items, text, topic_count
+from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
+from pabal.cluster import access, resizing
+from pabal.cluster.access import Resources
+from pabal.cluster.broker import Broker, Isolation, start_brokers
+from pabal.cluster.client_settings import Library
 from pabal.cluster.clock import Clock
-from pabal.cluster.defaults import default_properties
-from pabal.cluster.directory import ClusterDirectory, new_cluster_id
-from pabal.cluster.keyring import Keyring
-from pabal.cluster.layout import Layout, Ports
-from pabal.cluster.linking import ClusterLinking
-from pabal.cluster.network import BrokerNetwork
+from pabal.cluster.layout import Ports
 from pabal.cluster.overview import overview_html
-from pabal.cluster.process import ServerProcess
-from pabal.cluster.quorum import MetadataQuorum
-from pabal.cluster.racks import Rack, rack_name, rack_names
-from pabal.cluster.resizing import ClusterResizing
-from pabal.cluster.roster import Roster
+from pabal.cluster.parts import Parts
+from pabal.cluster.racks import Rack, rack_name
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
 from pabal.duration import Duration, seconds
-from pabal.faults.injection import FaultInjection
-from pabal.faults.table import FaultTable, nameless_file
+from pabal.faults import Fault, on_coordinators, on_lines, on_requests
+from pabal.faults.catalog import ErrorChoice
+from pabal.faults.on_requests import Selection
+from pabal.faults.requests import Requests, select_requests
 from pabal.faults.target import OWN_CLIENT_ID
-from pabal.local_clusters import open_clusters, start_watchers
-from pabal.properties import broker_properties, property_texts
-from pabal.real_time import monotonic, time_until
+from pabal.group import Group
+from pabal.properties import property_texts
+from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from typing_extensions import Self
+    from typing_extensions import Self, Unpack
 
-__all__ = ["Cluster"]
+    from pabal.acls import Acl
+    from pabal.admin import Admin
+    from pabal.connect.worker import Worker
+    from pabal.console import Console
+    from pabal.consumer import Consumer
+    from pabal.links import Link
+    from pabal.producer import Producer
+    from pabal.queues import Queue
+    from pabal.registry import Registry
+    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
+
+__all__ = ["Cluster", "parts_of"]
 
 T = TypeVar("T")
 
 
-class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
+class Cluster:
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
     Parameters
@@ -110,457 +119,215 @@ class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
         security: Security | None = None,
         timeout: Duration = 30.0,
     ) -> None:
-        if not isinstance(brokers, int) or isinstance(brokers, bool):
-            raise TypeError(f"brokers must be a number, got {type(brokers).__name__}")
-        if brokers < 1:
-            raise ValueError(f"a cluster needs at least one broker, got {brokers}")
-        if isolation not in ("thread", "process"):
-            raise ValueError(f'isolation must be "thread" or "process", got {isolation!r}')
-        properties = broker_properties(
-            {} if config is None else mapping_of(config, "config by Kafka's names")
-        )
-        if racks is not None and "broker.rack" in properties:
-            raise ValueError("config cannot have broker.rack together with racks=: use one of them")
-        first_racks = {} if racks is None else dict(enumerate(rack_names(racks, brokers)))
-        if data_dir is not None and not isinstance(data_dir, str | os.PathLike):
-            raise TypeError(f"data_dir must be a path, got {type(data_dir).__name__}")
-        if data_dir is not None and "\0" in os.fspath(data_dir):
-            raise ValueError(f"data_dir contains a NUL character: {data_dir!r}")
-        if security is not None:
-            Keyring.check_arguments(security, properties)
-        self._layout = Layout(brokers, port, properties, security)
-        properties = self._layout.properties
-        deadline = monotonic() + seconds(timeout, "timeout")
-        super().__init__()
-        self._pid = os.getpid()
-        self._has_chosen_id = self._layout.first_id != 0
-        self._isolation = isolation
-        self._directory = ClusterDirectory(data_dir)
-        if security is not None:
-            self._keyring = Keyring(security, self._directory.of_keys())
-            properties = self._keyring.broker_properties(properties)
-        elif self._directory.of_keys().exists():
-            raise ValueError(
-                f"the cluster in {self.data_dir} is secured: pass security=pabal.Security(...), "
-                f"or remove {self._directory.of_keys()} to open it to all clients"
-            )
-        self._roster = Roster(self._directory.path)
-        self._stored_id = self._directory.cluster_id()
-        if brokers > 1 and self._stored_id is None:
-            self._stored_id = new_cluster_id()
-        self._world = _core.World()
-        self._fault_file = nameless_file()
-        self._fault_table = FaultTable(self._fault_file, lambda: self._brokers)
-        self._network = BrokerNetwork(self._fault_table, lambda: self._brokers)
-        self._clock = Clock(self._world, lambda: self._brokers, self._check_threads)
-        self._admin_client: _core.Admin | None = None
-        self._timeline: Timeline | None = None  # The latest one.
-        self._closed = False
-        left = len(self._roster.indexes(brokers))
-        self._properties = {**default_properties(min(brokers, left)), **properties}
-        has_dynamic_voters = self._directory.has_dynamic_voters()
-        self._quorum = MetadataQuorum(self._admin, has_dynamic_voters=has_dynamic_voters)
-        if has_dynamic_voters:
-            brokers = max(brokers, self._directory.broker_count())
-        self._brokers = ()
-        try:
-            indexes = self._roster.indexes(brokers)
-            self._layout.check_size(len(indexes))
-            for index in indexes:
-                rack = self._roster.added.get(index, first_racks.get(index))
-                is_voter = has_dynamic_voters or index not in self._roster.added
-                self._append_broker(index, rack, is_controller=is_voter)
-            self._quorum.configure(self._brokers)
-            self._start(time_until(deadline), self._brokers)
-            self._add_first_users(deadline)
-        except BaseException:
-            self._abandon()
-            raise
-        open_clusters.add(self)
-        for watch in start_watchers:
-            watch(self)
-
-    def _append_broker(self, index: int, rack: str | None, *, is_controller: bool) -> Broker:
-        broker = Broker(
-            self._layout.first_id + index,
-            self._layout.directory or self._directory.of_broker(index),
-            self._layout.reserve(index),
-            self._properties if rack is None else {**self._properties, "broker.rack": rack},
-            self._start_run,
-            self._forget_admin,
-            is_controller=is_controller,
-            after_kill=self._fault_table.file.forget_connections,
-        )
-        self._brokers = (*self._brokers, broker)
-        self._network.place(broker)
-        return broker
-
-    def _start_run(self, properties: Mapping[str, str], joins: bool) -> BrokerRun:
-        """Start a broker without waiting for it."""
-        self._check_open()
-        if self._isolation == "process":
-            arguments = ("--no-initial-controllers",) if joins else ()
-            faults = self._fault_file.fileno()
-            return ServerProcess(dict(properties), self._stored_id, arguments, faults=faults)
-        is_temporary, file = self._directory.is_temporary, self._fault_table.file
-        return _core.Broker(
-            dict(properties), self._world, is_temporary, self._stored_id, joins, file
-        )
-
-    def _start(self, timeout: float, brokers: Sequence[Broker]) -> None:
-        started: list[Broker] = []
-        deadline = monotonic() + timeout
-        for broker in brokers:
-            if not broker.is_running:
-                broker._begin()
-                started.append(broker)
-        for broker in started:
-            broker._wait(time_until(deadline))
-
-    @property
-    def brokers(self) -> tuple[Broker, ...]:
-        """The brokers, in the order of their ids."""
-        return self._brokers
-
-    @property
-    def clock(self) -> Clock:
-        """The brokers' clock, which can be moved forward; ``isolation="thread"`` only."""
-        return self._clock
-
-    @property
-    def is_closed(self) -> bool:
-        """Whether `close` was called."""
-        return self._closed
-
-    @property
-    def data_dir(self) -> Path:
-        """The directory that holds the log directories of all brokers."""
-        return self._directory.path
+        deadline = _deadline(timeout)
+        self._parts = Parts(self, brokers, port, racks, isolation, data_dir, config, security)
+        self._parts.open(deadline, access.add_first_users)
 
     @property
     def cluster_id(self) -> str:
         """The cluster id, which stays the same as long as the data exist."""
-        for broker in self._brokers:
-            if broker._run is not None:
-                return broker._run.cluster_id
-        if self._stored_id is not None:
-            return self._stored_id
-        raise RuntimeError("the cluster id is unknown while no broker is running")
-
-    def broker(self, broker_id: int) -> Broker:
-        """The broker with this id.
-
-        Raises
-        ------
-        IndexError
-            If the cluster has no such broker.
-        """
-        wanted = self._broker_id(broker_id)
-        return next(broker for broker in self._brokers if broker.id == wanted)
+        return self._parts.cluster_id
 
     @property
-    def racks(self) -> dict[str, Rack]:
-        """The racks by name; none unless the brokers have ``racks``."""
-        return {one.rack: Rack(self, one.rack) for one in self._brokers if one.rack is not None}
+    def data_dir(self) -> Path:
+        """The directory that holds the log directories of all brokers."""
+        return self._parts.data_dir
 
-    def rack(self, name: str) -> Rack:
-        """The rack with this name.
+    @property
+    def clock(self) -> Clock:
+        """The brokers' clock, which can be moved forward; ``isolation="thread"`` only."""
+        return self._parts.clock
 
-        Raises
-        ------
-        KeyError
-            If the cluster has no such rack.
+    @property
+    def is_closed(self) -> bool:
+        """Whether `close` was called."""
+        return self._parts.is_closed
+
+    def close(self) -> None:
+        """Stop all brokers, and remove the directory if it is temporary.
+
+        A second call does nothing. Neither does a call in a forked child, since the brokers belong
+        to the parent.
         """
-        racks = self.racks
-        if text(name, "name") not in racks:
-            others = f"only {', '.join(racks)}" if racks else "start it with racks=[...]"
-            raise KeyError(f"the cluster has no rack {name}; {others}")
-        return racks[name]
+        self._parts.close()
 
-    def start(self, *, timeout: Duration = 30.0) -> None:
-        """Start all brokers that are not running, and return when they serve clients.
+    # Clients and services
+
+    @property
+    def bootstrap_servers(self) -> str:
+        """The value for a client's ``bootstrap.servers``: ``host:port`` of every broker."""
+        return self._parts.bootstrap_servers
+
+    @property
+    def listeners(self) -> dict[str, str]:
+        """The bootstrap servers of each listener, by its name; the first are `bootstrap_servers`.
+
+        With `Security`, the names are the protocols.
 
         Examples
         --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     for broker in cluster.brokers:
-        ...         broker.kill()
-        ...     cluster.start()
+        >>> cluster.listeners
+        {'PLAINTEXT': '127.0.0.1:...'}
         """
-        self._check_open()
-        self._start(seconds(timeout, "timeout"), self._brokers)
+        return self._parts.logins.listeners
 
-    def add_broker(self, *, rack: str | None = None, timeout: Duration = 30.0) -> Broker:
-        """Start another broker under the next free id, and return when it serves clients.
-
-        It is not a controller, so the metadata quorum stays as it is. New topics use it at once,
-        existing partitions only after `balance`. In a cluster with racks it goes to the one with
-        the fewest brokers, unless ``rack`` names another or a new one.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     cluster.add_broker().id
-        3
-        """
-        self._check_open()
-        chosen = None if rack is None else rack_name(rack)
-        return self._add(chosen, is_controller=False, timeout=seconds(timeout, "timeout"))
-
-    def _add(self, rack: str | None, *, is_controller: bool, timeout: float) -> Broker:
-        self._layout.check_size(len(self._brokers) + 1)
-        self._stored_id = self.cluster_id  # A single broker chose the id itself.
-        if rack is None and self.racks:
-            rack = min(self.racks.values(), key=lambda one: len(one.brokers)).name
-        index = max([self._brokers[-1].id, *self._roster.removed]) + 1
-        added = self._append_broker(index, rack, is_controller=is_controller)
-        self._roster.added[index] = rack
-        self._roster.save()
-        self._quorum.configure(self._brokers)
-        added.start(timeout=timeout)
-        self._forget_admin()  # The next one knows the new broker's address, too.
-        return added
-
-    def controller(self, *, timeout: Duration = 30.0) -> Broker:
-        """The broker that is the active controller.
-
-        Raises
-        ------
-        TimeoutError
-            If there is none in time, e.g. because no majority of the brokers is running.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     cluster.controller().kill()
-        ...     cluster.controller().is_running
-        True
-        """
-        deadline = monotonic() + seconds(timeout, "timeout")
-        return self._quorum.wait_for_leader(self._brokers, deadline)
-
-    def controllers(self, *, timeout: Duration = 30.0) -> tuple[Broker, ...]:
-        """The voters of the metadata quorum, running or not, in the order of their ids.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     len(cluster.controllers())
-        3
-        """
-        voters = self._quorum.describe(monotonic() + seconds(timeout, "timeout")).voters
-        return tuple(broker for broker in self._brokers if broker.id in voters)
-
-    def add_controller(self, broker_id: int | None = None, *, timeout: Duration = 30.0) -> Broker:
-        """Add a voter to the metadata quorum, and return when it is one (KIP-853).
-
-        The new controller catches up as an observer first. From then on the cluster needs a
-        majority of all voters, including the new one.
+    def client_settings(
+        self, user: str | None = None, library: Library = "pabal", *, listener: str | None = None
+    ) -> dict[str, Any]:
+        """The settings with which a client connects: addresses, certificates and login.
 
         Parameters
         ----------
-        broker_id : int, optional
-            A broker of this cluster that is not a voter. If it runs without a controller, it is
-            restarted with one. By default, another broker is started under the next free id.
-        timeout : timedelta or float
-            How long it may take, in seconds.
-
-        Returns
-        -------
-        Broker
-            The new voter.
-
-        Raises
-        ------
-        pabal.errors.InvalidUpdateVersionError
-            If a controller is down: the first change of the voters needs all of them
-            (``kraft.version`` becomes 1), later ones a majority.
-        pabal.errors.DuplicateVoterError
-            If the broker is a voter already.
+        user : str, optional
+            A user of a cluster with `Security`; by default its super user, ``pabal``.
+        library : {"pabal", "librdkafka", "confluent-kafka", "java", "kafka-python", "aiokafka"}
+            The library whose names the settings have.
+        listener : str, optional
+            One of `listeners`; by default the first.
 
         Examples
         --------
-        >>> with Cluster() as cluster:
-        ...     for _ in range(2):
-        ...         _ = cluster.add_controller()
-        ...     cluster.broker(0).kill()
-        ...     cluster.controller().is_running
-        True
+        >>> cluster.client_settings(library="librdkafka")
+        {'bootstrap.servers': '127.0.0.1:...', 'security.protocol': 'PLAINTEXT'}
         """
-        from pabal.errors import DuplicateVoterError
+        return self._parts.logins.client_settings(user, library, listener)
 
-        self._check_open()
-        deadline = monotonic() + seconds(timeout, "timeout")
-        broker = None if broker_id is None else self.broker(broker_id)
-        self._layout.check_size(len(self._brokers) + (broker is None))
-        self._make_voters_dynamic(deadline)
-        if broker is None:
-            broker = self._add(None, is_controller=True, timeout=time_until(deadline))
-        elif broker.id in self._quorum.describe(deadline).voters:
-            raise DuplicateVoterError(f"broker {broker.id} is a voter already")
-        elif not broker._is_controller:
-            broker.stop(timeout=time_until(deadline))
-            broker._is_controller = True
-            self._quorum.configure(self._brokers)
-        broker.start(timeout=time_until(deadline))
-        self._quorum.add_voter(broker, deadline)
-        return broker
-
-    def remove_controller(self, broker_id: int, *, timeout: Duration = 30.0) -> None:
-        """Remove a voter from the metadata quorum. It may be down (KIP-853).
-
-        The broker goes on running. If it was the active controller, another one has taken over when
-        this returns.
-
-        Raises
-        ------
-        IndexError
-            If the cluster has no such broker.
-        pabal.errors.VoterNotFoundError
-            If the broker is not a voter, or the only one.
-        pabal.errors.InvalidUpdateVersionError
-            As `add_controller`.
+    def client_properties(self, user: str | None = None, *, listener: str | None = None) -> Path:
+        """A file with Java's `client_settings`, for ``--command-config``. `close` removes it.
 
         Examples
         --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     cluster.remove_controller(cluster.controller().id)
-        ...     len(cluster.controllers())
-        2
+        >>> print(cluster.client_properties().read_text(), end="")
+        bootstrap.servers=127.0.0.1:...
+        security.protocol=PLAINTEXT
         """
-        from pabal.errors import VoterNotFoundError
+        return self._open().logins.client_properties(user, listener)
 
-        deadline = monotonic() + seconds(timeout, "timeout")
-        self._check_open()
-        broker = self.broker(broker_id)
-        voters = self._quorum.describe(deadline).voters
-        if broker.id not in voters:
-            raise VoterNotFoundError(f"broker {broker.id} is not a voter of the metadata quorum")
-        if len(voters) == 1:
-            raise VoterNotFoundError(f"broker {broker.id} is the only voter: add another one first")
-        self._make_voters_dynamic(deadline)
-        self._quorum.remove_voter(broker, deadline)
+    def producer(
+        self,
+        *,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[ProducerArguments],
+    ) -> Producer:
+        """A `pabal.Producer` that is connected to this cluster. It takes the same settings.
 
-    def _make_voters_dynamic(self, deadline: float) -> None:
-        if self._quorum.make_voters_dynamic(deadline):
-            self._quorum.configure(self._brokers)
-
-    def wait_until(
-        self, condition: Callable[[], T], *, what: str = "", timeout: Duration = 30.0
-    ) -> T:
-        """Return the result of ``condition`` as soon as it is true.
-
-        The condition is called every few milliseconds. An error of ``pabal.errors`` counts as not
-        yet true: requests may fail while brokers die and leaders change.
-
-        Parameters
-        ----------
-        condition : callable
-            Called without arguments.
-        what : str
-            A name for the condition, for the message of the `TimeoutError`.
-
-        Raises
-        ------
-        TimeoutError
-            If the condition is not true in time. The message has its last result, and the brokers
-            that are down.
+        In a cluster with `Security` it logs in as ``user``. Without a user and without security
+        settings it may do everything. The same holds for the other clients, workers and registries.
+        The four clients also take one of the cluster's `listeners`.
 
         Examples
         --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     orders = cluster.create_topic("orders")
-        ...     cluster.broker(0).kill()
-        ...     cluster.wait_until(lambda: orders.partition(0).leader > 0)
-        True
+        >>> with cluster.producer(acks="all") as producer:
+        ...     producer.send("orders", b"tea").result().partition
+        0
         """
-        if not callable(condition):
-            raise TypeError(f"condition must be callable, got {type(condition).__name__}")
-        return wait_until(
-            condition,
-            self._brokers,
-            what=what or getattr(condition, "__name__", "the condition"),
-            timeout=seconds(timeout, "timeout"),
-        )
+        from pabal.producer import Producer
 
-    def wait_until_in_sync(self, *, timeout: Duration = 30.0) -> None:
-        """Return when every partition has a leader and all its replicas are in sync.
+        return Producer(**self._parts.logins.arguments(user, config, listener))
 
-        Raises
-        ------
-        TimeoutError
-            If some are not in time. The message names them.
+    def consumer(
+        self,
+        *topics: str,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[ConsumerArguments],
+    ) -> Consumer:
+        """A `pabal.Consumer` that is connected to this cluster. It takes the same settings.
 
         Examples
         --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     orders = cluster.create_topic("orders")
-        ...     cluster.broker(0).kill()
-        ...     cluster.broker(0).restart()
-        ...     cluster.wait_until_in_sync()
-        ...     len(orders.partition(0).isr)
-        3
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        ...     consumer.poll(timeout=10)[0].value
+        b'tea'
         """
-        wait_until_in_sync(self._admin, self._brokers, seconds(timeout, "timeout"))
+        from pabal.consumer import Consumer
 
-    def timeline(self, *topics: str, groups: Iterable[str] | None = None) -> Timeline:
-        """Record what happens in a ``with`` block: to brokers, partitions, groups and producers.
+        return Consumer(*topics, **self._parts.logins.arguments(user, config, listener))
 
-        ``print(timeline)`` shows it as text and ``timeline.plot()`` as a picture. The times are
-        those of the brokers' own logs, so even the shortest change is included, and nothing runs
-        beside the block.
-
-        Parameters
-        ----------
-        *topics : str
-            Only these topics. By default, all except for internal ones.
-        groups : iterable of str, optional
-            Only these groups. By default, all.
+    def queue(
+        self,
+        *topics: str,
+        group: str,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[QueueArguments],
+    ) -> Queue:
+        """A `pabal.Queue` that is connected to this cluster. It takes the same settings.
 
         Examples
         --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     orders = cluster.create_topic("orders")
-        ...     with cluster.timeline() as timeline:
-        ...         orders.leader(0).kill()
-        ...         _ = cluster.wait_until(lambda: len(orders.partition(0).isr) == 2)
-        ...     len({span.leader for span in timeline.spans if span.leader >= 0})
-        2
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders", tries=5, dead_letters=True) as queue:
+        ...     queue.run(lambda job: print(job.value), until_empty=True)
+        b'to ann'
         """
-        self._check_open()
-        self._timeline = Timeline(
-            lambda: self._brokers,
-            self._clock,
-            [text(topic, "a topic") for topic in topics],
-            None if groups is None else [text(one, "a group") for one in items(groups, "groups")],
-        )
-        return self._timeline
+        from pabal.queues import Queue
 
-    def _repair(self) -> None:
-        """Undo all faults: end those that are set, and resume and start the brokers."""
-        self._check_open()
-        self._end_faults()
-        for broker in self._brokers:
-            if broker.is_paused:
-                broker.resume()
-        self.start()
+        arguments = self._parts.logins.arguments(user, config, listener)
+        return Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
 
-    def _set_clock_back(self, advanced: float) -> None:
-        """Restart the brokers on a new clock. A running broker's clock only moves forward."""
-        for broker in self._brokers:
-            broker.kill()
-        self._world = _core.World()
-        self._clock._set_back(self._world, advanced)
-        self.start()
+    def admin(
+        self,
+        *,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[AdminSettings],
+    ) -> Admin:
+        """A `pabal.Admin` that is connected to this cluster. It takes the same settings.
 
-    def _check_threads(self) -> None:
-        """Refuse to move the clock of brokers in other processes."""
-        self._check_open()
-        if self._isolation == "process":
-            raise RuntimeError(
-                "not possible with brokers in processes of their own: "
-                'start the cluster with isolation="thread", where their clock can be moved'
-            )
+        Examples
+        --------
+        >>> with cluster.admin() as admin:
+        ...     admin.list_topics()
+        []
+        """
+        from pabal.admin import Admin
+
+        return Admin(**self._parts.logins.arguments(user, config, listener))
+
+    def worker(self, *, user: str | None = None, **options: Any) -> Worker:
+        """A `pabal.connect.Worker` with these options. It is closed with the cluster.
+
+        Examples
+        --------
+        >>> with cluster.worker() as worker:
+        ...     worker.statuses()
+        {}
+        """
+        from pabal.connect.worker import Worker
+
+        return self._parts.start_service(Worker, user, options)
+
+    def registry(self, *, user: str | None = None, **options: Any) -> Registry:
+        """A `pabal.registry.Registry` of schemas on a free port. It is closed with the cluster.
+
+        Examples
+        --------
+        >>> with cluster.registry() as registry:
+        ...     registry.url
+        'http://127.0.0.1:...'
+        """
+        from pabal.registry import Registry
+
+        return self._parts.start_service(Registry, user, options)
+
+    def console(self, *, user: str | None = None, **options: Any) -> Console:
+        """A `pabal.Console` with these options and buttons for faults. It ends with the cluster.
+
+        Examples
+        --------
+        >>> cluster.console()
+        <pabal.Console at http://127.0.0.1:...>
+        """
+        from pabal.console import Console
+
+        # Under this id, its requests neither use up faults nor appear among `requests`.
+        defaults = {"cluster": self, "client_id": OWN_CLIENT_ID}
+        return self._parts.start_service(Console, user, defaults | options)
+
+    # Topics, groups and links
 
     def create_topic(
         self,
@@ -598,14 +365,14 @@ class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
         >>> cluster.create_topic("orders", partitions=6, config={"retention.ms": -1}).name
         'orders'
         """
-        topic_id = self._admin().create_topic(
+        topic_id = self._parts.admin().create_topic(
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
             list(property_texts(config, "config").items()),
             seconds(timeout, "timeout"),
         )
-        wait_for_topic(self._brokers, name, topic_id, self._connect)
+        wait_for_topic(self.brokers, name, topic_id, self._parts.connect_to)
         return self._topic(name, topic_id)
 
     def delete_topic(self, name: str, *, timeout: Duration = 30.0) -> None:
@@ -616,7 +383,7 @@ class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
-        self._admin().delete_topic(text(name, "name"), seconds(timeout, "timeout"))
+        self._parts.admin().delete_topic(text(name, "name"), seconds(timeout, "timeout"))
 
     def topic(self, name: str) -> Topic:
         """The topic with this name.
@@ -626,92 +393,987 @@ class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
-        return self._topic(name, self._admin().describe_topic(text(name, "name")).id)
+        return self._topic(name, self._parts.admin().describe_topic(text(name, "name")).id)
 
     def topics(self) -> dict[str, Topic]:
         """All topics by name, except for internal ones."""
-        listing = sorted(self._admin().list_topics())
+        listing = sorted(self._parts.admin().list_topics())
         return {name: self._topic(name, topic_id) for name, topic_id in listing}
 
     def _topic(self, name: str, topic_id: str) -> Topic:
-        return Topic(
-            self._admin, self.broker, name, topic_id, lambda given: self._arguments(None, given)
+        return Topic(self._parts.admin, self.broker, name, topic_id, self._parts.client_arguments)
+
+    def group(self, group_id: str) -> Group:
+        """The consumer group or share group with this id, which need not exist yet.
+
+        Examples
+        --------
+        >>> cluster.group("readers")
+        <pabal.Group 'readers'>
+        """
+        return Group(self._parts.admin, group_id)
+
+    def groups(self) -> dict[str, Group]:
+        """All groups by id."""
+        return {listed[0]: self.group(listed[0]) for listed in self._parts.admin().list_groups()}
+
+    def link(
+        self,
+        source: Cluster | str | Sequence[str],
+        *,
+        topics: str | Iterable[str] = ".*",
+        groups: str | Iterable[str] = (),
+        name: str = "source",
+        source_config: Mapping[str, Any] | None = None,
+        throttle: int | None = None,
+        timeout: Duration = 30.0,
+    ) -> Link:
+        """Copy topics from another cluster, continuously, with the same offsets.
+
+        Parameters
+        ----------
+        source : Cluster, str or list of str
+            A cluster of this process, or the addresses of any pabal or Apache Kafka.
+        topics, groups, name, source_config, throttle
+            As in `pabal.Admin.create_link`.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with pabal.Cluster() as tokyo:
+        ...     tokyo.link(cluster, topics="orders.*", groups=".*").wait_until_in_sync()
+        ...     tokyo.topic("orders").offsets()
+        ((0, 1),)
+        """
+        from pabal.cluster.linking import site_of, source_site
+        from pabal.links.link import create_link
+
+        site = source_site(source._parts if isinstance(source, Cluster) else source, source_config)
+        limit = seconds(timeout, "timeout")
+        return create_link(site_of(self._parts), site, name, topics, groups, throttle, limit)
+
+    def links(self, *, timeout: Duration = 30.0) -> dict[str, Link]:
+        """The links by which this cluster copies from others, by name.
+
+        Examples
+        --------
+        >>> cluster.links()
+        {}
+        """
+        from pabal.cluster.linking import site_of
+        from pabal.links.link import list_links
+
+        return list_links(site_of(self._parts), seconds(timeout, "timeout"))
+
+    # Brokers and controllers
+
+    @property
+    def brokers(self) -> tuple[Broker, ...]:
+        """The brokers, in the order of their ids."""
+        return self._parts.brokers
+
+    def broker(self, broker_id: int) -> Broker:
+        """The broker with this id.
+
+        Raises
+        ------
+        IndexError
+            If the cluster has no such broker.
+        """
+        return self._parts.broker(broker_id)
+
+    @property
+    def racks(self) -> dict[str, Rack]:
+        """The racks by name; none unless the brokers have ``racks``."""
+        return {one.rack: Rack(self, one.rack) for one in self.brokers if one.rack is not None}
+
+    def rack(self, name: str) -> Rack:
+        """The rack with this name.
+
+        Raises
+        ------
+        KeyError
+            If the cluster has no such rack.
+        """
+        racks = self.racks
+        if text(name, "name") not in racks:
+            others = f"only {', '.join(racks)}" if racks else "start it with racks=[...]"
+            raise KeyError(f"the cluster has no rack {name}; {others}")
+        return racks[name]
+
+    def start(self, *, timeout: Duration = 30.0) -> None:
+        """Start all brokers that are not running, and return when they serve clients.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     for broker in cluster.brokers:
+        ...         broker.kill()
+        ...     cluster.start()
+        """
+        start_brokers(self._open().brokers, seconds(timeout, "timeout"))
+
+    def add_broker(self, *, rack: str | None = None, timeout: Duration = 30.0) -> Broker:
+        """Start another broker under the next free id, and return when it serves clients.
+
+        It is not a controller, so the metadata quorum stays as it is. New topics use it at once,
+        existing partitions only after `balance`. In a cluster with racks it goes to the one with
+        the fewest brokers, unless ``rack`` names another or a new one.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     cluster.add_broker().id
+        3
+        """
+        chosen = None if rack is None else rack_name(rack)
+        return resizing.add_broker(self._open(), chosen, seconds(timeout, "timeout"))
+
+    def remove_broker(
+        self,
+        broker_id: int,
+        *,
+        throttle: int | None = DEFAULT_THROTTLE,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Move a broker's replicas to the others, stop it, and delete it with its directory.
+
+        It may be down. Its id is not used again. If it votes in the metadata quorum, a broker
+        without a vote restarts to take its place, if there is one. The first change of the voters
+        needs all of them, so one that is down runs again for a moment. If fewer than three brokers
+        are left, they restart with lower default replication factors.
+
+        Parameters
+        ----------
+        throttle, timeout
+            For the moves, as in `pabal.balancing.Plan.run`.
+
+        Raises
+        ------
+        ValueError
+            If a topic has more replicas than brokers would be left. Nothing has changed then.
+        pabal.errors.InvalidUpdateVersionError
+            If another voter is down at that first change. Nothing has moved then.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> _ = cluster.add_broker()
+        >>> cluster.remove_broker(0)
+        >>> orders.leader(0).id
+        1
+        """
+        resizing.remove_broker(self._open(), broker_id, throttle, timeout)
+
+    def balance(
+        self,
+        *,
+        replication_factors: Mapping[str, int] | None = None,
+        throttle: int | None = DEFAULT_THROTTLE,
+        dry_run: bool = False,
+        timeout: Duration | None = None,
+    ) -> Plan:
+        """Spread replicas, bytes and leaders evenly over brokers and racks, with few moves.
+
+        Parameters
+        ----------
+        replication_factors : mapping of str to int, optional
+            The topics that are to get more or fewer replicas.
+        dry_run : bool
+            Only return the plan, which shows the moves and has a method ``run``.
+        throttle, timeout
+            As in `pabal.balancing.Plan.run`.
+
+        Raises
+        ------
+        ValueError
+            If a topic is unknown, or there are too few brokers for it.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders", partitions=2)
+        >>> _ = cluster.add_broker()
+        >>> len(cluster.balance().moves)
+        1
+        >>> [partition.leader for partition in orders.describe()]
+        [1, 0]
+        """
+        return resizing.balance(self._open(), replication_factors, throttle, dry_run, timeout)
+
+    def controller(self, *, timeout: Duration = 30.0) -> Broker:
+        """The broker that is the active controller.
+
+        Raises
+        ------
+        TimeoutError
+            If there is none in time, e.g. because no majority of the brokers is running.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     cluster.controller().kill()
+        ...     cluster.controller().is_running
+        True
+        """
+        return self._parts.quorum.wait_for_leader(self.brokers, _deadline(timeout))
+
+    def controllers(self, *, timeout: Duration = 30.0) -> tuple[Broker, ...]:
+        """The voters of the metadata quorum, running or not, in the order of their ids.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     len(cluster.controllers())
+        3
+        """
+        return resizing.controllers(self._parts, _deadline(timeout))
+
+    def add_controller(self, broker_id: int | None = None, *, timeout: Duration = 30.0) -> Broker:
+        """Add a voter to the metadata quorum, and return when it is one (KIP-853).
+
+        The new controller catches up as an observer first. From then on the cluster needs a
+        majority of all voters, including the new one.
+
+        Parameters
+        ----------
+        broker_id : int, optional
+            A broker of this cluster that is not a voter. If it runs without a controller, it is
+            restarted with one. By default, another broker is started under the next free id.
+        timeout : timedelta or float
+            How long it may take, in seconds.
+
+        Returns
+        -------
+        Broker
+            The new voter.
+
+        Raises
+        ------
+        pabal.errors.InvalidUpdateVersionError
+            If a controller is down: the first change of the voters needs all of them
+            (``kraft.version`` becomes 1), later ones a majority.
+        pabal.errors.DuplicateVoterError
+            If the broker is a voter already.
+
+        Examples
+        --------
+        >>> with Cluster() as cluster:
+        ...     for _ in range(2):
+        ...         _ = cluster.add_controller()
+        ...     cluster.broker(0).kill()
+        ...     cluster.controller().is_running
+        True
+        """
+        return resizing.add_controller(self._open(), broker_id, _deadline(timeout))
+
+    def remove_controller(self, broker_id: int, *, timeout: Duration = 30.0) -> None:
+        """Remove a voter from the metadata quorum. It may be down (KIP-853).
+
+        The broker goes on running. If it was the active controller, another one has taken over when
+        this returns.
+
+        Raises
+        ------
+        IndexError
+            If the cluster has no such broker.
+        pabal.errors.VoterNotFoundError
+            If the broker is not a voter, or the only one.
+        pabal.errors.InvalidUpdateVersionError
+            As `add_controller`.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     cluster.remove_controller(cluster.controller().id)
+        ...     len(cluster.controllers())
+        2
+        """
+        resizing.remove_controller(self._open(), broker_id, _deadline(timeout))
+
+    # Waiting and observing
+
+    def wait_until(
+        self, condition: Callable[[], T], *, what: str = "", timeout: Duration = 30.0
+    ) -> T:
+        """Return the result of ``condition`` as soon as it is true.
+
+        The condition is called every few milliseconds. An error of ``pabal.errors`` counts as not
+        yet true: requests may fail while brokers die and leaders change.
+
+        Parameters
+        ----------
+        condition : callable
+            Called without arguments.
+        what : str
+            A name for the condition, for the message of the `TimeoutError`.
+
+        Raises
+        ------
+        TimeoutError
+            If the condition is not true in time. The message has its last result, and the brokers
+            that are down.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     cluster.broker(0).kill()
+        ...     cluster.wait_until(lambda: orders.partition(0).leader > 0)
+        True
+        """
+        if not callable(condition):
+            raise TypeError(f"condition must be callable, got {type(condition).__name__}")
+        return wait_until(
+            condition,
+            self.brokers,
+            what=what or getattr(condition, "__name__", "the condition"),
+            timeout=seconds(timeout, "timeout"),
         )
 
-    def close(self) -> None:
-        """Stop all brokers, and remove the directory if it is temporary.
+    def wait_until_in_sync(self, *, timeout: Duration = 30.0) -> None:
+        """Return when every partition has a leader and all its replicas are in sync.
 
-        A second call does nothing. Neither does a call in a forked child, since the brokers belong
-        to the parent.
+        Raises
+        ------
+        TimeoutError
+            If some are not in time. The message names them.
+
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     cluster.broker(0).kill()
+        ...     cluster.broker(0).restart()
+        ...     cluster.wait_until_in_sync()
+        ...     len(orders.partition(0).isr)
+        3
         """
-        if self._closed or self._pid != os.getpid():
-            return
-        self._end_faults()
-        self._closed = True
-        open_clusters.discard(self)
-        self._clock._release_producers()
-        self._close_admin()
-        try:
-            self._close_services()
-            for broker in self._brokers:
-                broker.stop()
-        finally:
-            for broker in self._brokers:
-                broker._listeners.release()
-            if self._timeline is not None:
-                self._timeline._close()  # It reads the directory.
-            self._fault_file.close()
-            self._remove_client_files()
-            self._directory.remove()
+        wait_until_in_sync(self._parts.admin, self.brokers, seconds(timeout, "timeout"))
 
-    def _abandon(self) -> None:
-        """Kill all brokers instead of stopping them."""
-        if self._pid != os.getpid():
-            return
-        self._closed = True
-        self._clock._release_producers()
-        self._close_services()
-        self._close_admin()
-        for broker in self._brokers:
-            broker.kill()
-            broker._listeners.release()
-        self._end_faults()
-        self._fault_file.close()
-        self._remove_client_files()
-        self._directory.remove()
+    def timeline(self, *topics: str, groups: Iterable[str] | None = None) -> Timeline:
+        """Record what happens in a ``with`` block: to brokers, partitions, groups and producers.
 
-    def _check_open(self) -> None:
-        if self._pid != os.getpid():
-            raise RuntimeError(
-                "this cluster belongs to the parent of a fork: connect a client to its "
-                "bootstrap_servers, or start another cluster"
-            )
-        if self._closed:
-            if _core.is_left_behind():
-                raise SystemExit  # The interpreter is ending, and does not wait for this thread.
-            raise RuntimeError("the cluster is closed")
+        ``print(timeline)`` shows it as text and ``timeline.plot()`` as a picture. The times are
+        those of the brokers' own logs, so even the shortest change is included, and nothing runs
+        beside the block.
 
-    def _admin(self) -> _core.Admin:
-        self._check_open()
-        if self._admin_client is None:
-            self._admin_client = self._connect(self._internal_servers())
-        return self._admin_client
+        Parameters
+        ----------
+        *topics : str
+            Only these topics. By default, all except for internal ones.
+        groups : iterable of str, optional
+            Only these groups. By default, all.
 
-    def _connect(self, servers: str) -> _core.Admin:
-        credentials = self._keyring.own_credentials if self._keyring else None
-        return _core.Admin(servers, OWN_CLIENT_ID, credentials=credentials)
+        Examples
+        --------
+        >>> with Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     with cluster.timeline() as timeline:
+        ...         orders.leader(0).kill()
+        ...         _ = cluster.wait_until(lambda: len(orders.partition(0).isr) == 2)
+        ...     len({span.leader for span in timeline.spans if span.leader >= 0})
+        2
+        """
+        self._parts.check_open()
+        self._parts.timeline = Timeline(
+            lambda: self.brokers,
+            self.clock,
+            [text(topic, "a topic") for topic in topics],
+            None if groups is None else [text(one, "a group") for one in items(groups, "groups")],
+        )
+        return self._parts.timeline
 
-    def _forget_admin(self) -> None:
-        """Let the next call connect anew. Another thread may go on with the present client."""
-        self._admin_client = None
+    def requests(
+        self,
+        *names: str,
+        topic: str | None = None,
+        group: str | None = None,
+        transactional_id: str | None = None,
+        client_id: str | None = None,
+        broker: int | None = None,
+    ) -> Requests:
+        """The requests of applications that the brokers have answered, in the order of arrival.
 
-    def _close_admin(self) -> None:
-        admin, self._admin_client = self._admin_client, None
-        if admin is not None:
-            admin.close()
+        They begin with the cluster or with `clear_requests`, and under pytest with the test. The
+        requests of the cluster's own methods and of brokers are left out. About the last 100,000
+        are kept; this warns if earlier ones are missing.
+
+        Parameters
+        ----------
+        *names : str
+            Only these requests, such as ``"Produce"``.
+        topic, group, transactional_id, client_id : str, optional
+            Only those with this name. ``"orders-*"`` selects all that begin like this.
+        broker : int, optional
+            Only those to this broker.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> [(one.topic, one.records, one.outcome) for one in cluster.requests("Produce")]
+        [('orders', 1, 'ok')]
+        """
+        return select_requests(
+            self._parts, names, topic, group, transactional_id, client_id, broker
+        )
+
+    def clear_requests(self) -> None:
+        """Let `requests` begin here.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> cluster.clear_requests()
+        >>> cluster.requests("Produce")
+        no requests
+        """
+        self._parts.fault_table.file.start_log()
+
+    # Users, ACLs, quotas and certificates
+
+    def allow(
+        self, user: str, *operations: str, timeout: Duration = 30.0, **resources: Unpack[Resources]
+    ) -> list[Acl]:
+        """Add ACLs that allow operations, and return them when all brokers apply them.
+
+        Parameters
+        ----------
+        user : str
+            A user's name, or ``"*"`` for all users.
+        *operations : str
+            Kafka's operations, such as ``"read"``, ``"write"``, ``"describe"`` or ``"all"``; or
+            ``"produce"`` and ``"consume"`` for all that such a client needs.
+        **resources
+            ``topic``, ``group`` and ``transactional_id``, each a name, a list or ``"*"``, and
+            ``cluster=True``. With ``prefixed=True`` the names are prefixes; ``host`` limits the
+            ACLs to one IP address.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security(users=["alice"])) as cluster:
+        ...     _ = cluster.allow("alice", "produce", topic="orders")
+        ...     with cluster.producer(user="alice") as producer:
+        ...         producer.send("orders", b"tea").result().offset
+        0
+        """
+        return access.add_rules(
+            self._parts, "allow", user, operations, resources, _deadline(timeout)
+        )
+
+    def deny(
+        self, user: str, *operations: str, timeout: Duration = 30.0, **resources: Unpack[Resources]
+    ) -> list[Acl]:
+        """Add ACLs that deny operations, with the arguments of `allow`. A denial always wins.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security(users=["alice"])) as cluster:
+        ...     cluster.deny("alice", "read", topic="salaries")[0].permission
+        'deny'
+        """
+        return access.add_rules(
+            self._parts, "deny", user, operations, resources, _deadline(timeout)
+        )
+
+    def revoke(self, acls: Iterable[Acl], *, timeout: Duration = 30.0) -> None:
+        """Remove ACLs that `allow` or `deny` returned, and return when no broker applies them.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security(users=["alice"])) as cluster:
+        ...     reading = cluster.allow("alice", "read", topic="orders")
+        ...     cluster.revoke(reading)
+        """
+        access.revoke(self._parts, acls, _deadline(timeout))
+
+    def add_user(self, user: str, password: str | None = None, *, timeout: Duration = 30.0) -> None:
+        """Add a user, change a password or undo `revoke_user`; return when the login works.
+
+        Without ``password``, a user keeps the previous one or gets a random one.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security()) as cluster:
+        ...     cluster.add_user("bob", "secret")
+        ...     cluster.client_settings("bob")["sasl_plain_password"]
+        'secret'
+        """
+        access.add_user(self._parts, user, password, _deadline(timeout))
+
+    def revoke_user(self, user: str, *, timeout: Duration = 30.0) -> None:
+        """Shut a user out, and return when all brokers do. The user's ACLs stay.
+
+        A password becomes invalid, and the user's connections end. A user whose certificate
+        is enough to connect is denied every operation, because brokers read no revocation lists.
+        `client_settings` still returns the old login, so that a test can try it.
+
+        Raises
+        ------
+        pabal.errors.ResourceNotFoundError
+            If no such user has a password.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security(users=["alice"])) as cluster:
+        ...     cluster.revoke_user("alice")
+        """
+        access.revoke_user(self._parts, user, _deadline(timeout))
+
+    def set_quota(
+        self,
+        user: str | None = None,
+        *,
+        client_id: str | None = None,
+        timeout: Duration = 30.0,
+        **limits: float | None,
+    ) -> None:
+        """Limit a user, a client id or their pair, and return when all brokers apply the limits.
+
+        Parameters
+        ----------
+        user, client_id : str, optional
+            A name, or ``"*"`` for each one that has no quota of its own.
+        **limits : float or None
+            For each broker: ``producer_byte_rate``, ``consumer_byte_rate``,
+            ``request_percentage`` and ``controller_mutation_rate``. None removes a limit.
+
+        Examples
+        --------
+        >>> cluster.set_quota(client_id="import", producer_byte_rate=1_000_000)
+        """
+        access.set_quota(self._parts, user, client_id, limits, _deadline(timeout))
+
+    def renew_certificate(
+        self,
+        user: str | None = None,
+        *,
+        valid_for: Duration | None = None,
+        timeout: Duration = 30.0,
+    ) -> None:
+        """Replace the brokers' certificate, or a user's. Open connections are not affected.
+
+        Parameters
+        ----------
+        user : str, optional
+            With ``mutual_tls``: the user whose file is replaced. Running clients use it for new
+            connections, unless it has expired. Without a user, the call returns when all brokers
+            present the new certificate.
+        valid_for : timedelta or float, optional
+            By default the certificate never expires. `Clock.advance` ages the certificates of
+            users; clients check that of the brokers against the real time.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security(users=["alice"], mutual_tls=True)) as cluster:
+        ...     cluster.renew_certificate("alice", valid_for=3600)
+        """
+        access.renew_certificate(self._parts, user, valid_for, _deadline(timeout))
+
+    def expire_certificate(self, user: str | None = None, *, timeout: Duration = 30.0) -> None:
+        """Like `renew_certificate`, with a certificate that expired yesterday.
+
+        Examples
+        --------
+        >>> from pabal import Cluster, Security
+        >>> with Cluster(security=Security()) as cluster:
+        ...     cluster.expire_certificate()
+        """
+        access.expire_certificate(self._parts, user, _deadline(timeout))
+
+    # Faults
+
+    def fail(
+        self,
+        request: str,
+        *,
+        error: ErrorChoice,
+        times: int | None = None,
+        carried_out: bool | None = None,
+        **selection: Unpack[Selection],
+    ) -> Fault:
+        """Answer requests with an error, in the fields in which a real broker gives it.
+
+        An error of a topic or partition hits only the selected ones; the rest of the request
+        succeeds. If several faults select a request, the oldest that is not used up hits it.
+
+        Parameters
+        ----------
+        request : str
+            Its name in Kafka's protocol, such as ``"Produce"``, ``"Fetch"`` or ``"OffsetCommit"``.
+        error : class of `pabal.errors`, str or int
+            The error, or its name or code.
+        times : int, optional
+            How many requests fail, on all brokers together. By default all, until the fault ends.
+        carried_out : bool, optional
+            Whether the request takes effect although it fails. By default only a Produce with
+            ``RequestTimedOut`` or ``NotEnoughReplicasAfterAppend`` does, as on a real broker.
+        topic, group, transactional_id, client_id : str, optional
+            Select only requests with this name. ``"orders-*"`` selects all that begin like this.
+        partition, broker : int, optional
+            Select only requests for this partition, or to this broker.
+        skip : int, optional
+            How many selected requests pass before the first one is hit.
+
+        Raises
+        ------
+        ValueError
+            If there is no such request, or it cannot have this error or be selected in this way.
+
+        Examples
+        --------
+        >>> from pabal.errors import NotEnoughReplicasError
+        >>> with cluster.fail("Produce", topic="orders", error=NotEnoughReplicasError, times=1):
+        ...     _ = producer.send("orders", b"tea").result()
+        >>> [one.outcome for one in cluster.requests("Produce")]
+        ['NotEnoughReplicas', 'ok']
+        """
+        return on_requests.fail(self._open(), request, error, times, carried_out, **selection)
+
+    def lose_response(
+        self, request: str, *, times: int | None = 1, **selection: Unpack[Selection]
+    ) -> Fault:
+        """Carry requests out, and then close their connection instead of answering.
+
+        The client cannot know whether its request took effect, which is how duplicates come about.
+        The arguments are those of `fail`, but by default one response is lost.
+
+        Examples
+        --------
+        >>> with cluster.producer(enable_idempotence=False) as careless:
+        ...     with cluster.lose_response("Produce"):
+        ...         careless.send("orders", b"tea").result().offset
+        1
+        """
+        return on_requests.lose_response(self._open(), request, times, **selection)
+
+    def delay_response(
+        self,
+        request: str,
+        duration: Duration,
+        *,
+        times: int | None = None,
+        **selection: Unpack[Selection],
+    ) -> Fault:
+        """Carry requests out, and answer ``duration`` seconds later, or when the fault ends.
+
+        Later responses on the same connection wait, too. The other arguments are those of `fail`.
+
+        Examples
+        --------
+        >>> with cluster.delay_response("Produce", 60) as fault:
+        ...     sent = producer.send("orders", b"tea")
+        ...     fault.wait()
+        ...     sent.done()
+        False
+        """
+        return on_requests.delay_response(self._open(), request, duration, times, **selection)
+
+    def shorten_fetches(
+        self, records: int, *, times: int | None = None, **selection: Unpack[Selection]
+    ) -> Fault:
+        """Answer each Fetch with at most this many records of a partition, even of one batch.
+
+        A test's few records usually arrive together. Now other faults can fall between them. The
+        other arguments are those of `fail`.
+
+        Examples
+        --------
+        >>> _ = producer.send_many("orders", [b"tea", b"coffee"]).result()
+        >>> with cluster.shorten_fetches(1, times=1), cluster.delay_response("Fetch", 60, skip=1):
+        ...     with cluster.consumer("orders", auto_offset_reset="earliest") as cook:
+        ...         [record.value for record in cook.poll(timeout=10)], list(cook.poll(timeout=0.1))
+        ([b'tea'], [])
+        """
+        return on_requests.shorten_fetches(self._open(), records, times, **selection)
+
+    def before(
+        self, request: str, *, do: Callable[[], object], **selection: Unpack[Selection]
+    ) -> Fault:
+        """Hold the next such request, call ``do`` in another thread, and let the request go on.
+
+        This puts any other fault at an exact place in the application's work. The selection is that
+        of `fail`. An exception of ``do`` is raised when the fault ends.
+
+        Examples
+        --------
+        >>> with cluster.before("Produce", do=cluster.broker(0).restart):
+        ...     producer.send("orders", b"tea").result().offset
+        0
+        """
+        return on_requests.before(self._open(), request, do, **selection)
+
+    def fill_disk(self, broker: int | None = None) -> Fault:
+        """Let one broker or all answer as with a full disk: they refuse records and commits.
+
+        Reading goes on, and so does the replication between brokers.
+
+        Examples
+        --------
+        >>> with cluster.fill_disk() as fault:
+        ...     sent = producer.send("orders", b"tea")
+        ...     fault.wait()
+        >>> sent.result().offset
+        0
+        """
+        return on_requests.fill_disk(self._open(), broker)
+
+    def disconnect(
+        self, *, client_id: str | None = None, broker: int | None = None, timeout: Duration = 30.0
+    ) -> int:
+        """Reset the connections of clients, and return how many there were.
+
+        Parameters
+        ----------
+        client_id : str, optional
+            Only those of this client; ``"billing-*"`` selects all that begin like this.
+        broker : int, optional
+            Only those to this broker.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> cluster.disconnect() > 0
+        True
+        """
+        return on_lines.disconnect(self._open(), client_id, broker, timeout=timeout)
+
+    def cut_clients(self, *, client_id: str | None = None, broker: int | None = None) -> Fault:
+        """Cut the line between clients and brokers, as behind a pulled cable.
+
+        Requests and responses wait until the fault ends, and are lost if the client closes its
+        connection before. New connections open, but get no answer. The selection is that of
+        `disconnect`.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with cluster.cut_clients(broker=0):
+        ...     sent = producer.send("orders", b"coffee")
+        >>> sent.result().offset
+        1
+        """
+        return on_lines.cut_clients(self._open(), client_id, broker)
+
+    def delay_clients(
+        self, duration: Duration, *, client_id: str | None = None, broker: int | None = None
+    ) -> Fault:
+        """Delay requests and responses by ``duration`` seconds each, selected as in `disconnect`.
+
+        Examples
+        --------
+        >>> with cluster.delay_clients(0.01):
+        ...     producer.send("orders", b"tea").result().offset
+        0
+        """
+        return on_lines.delay_clients(self._open(), duration, client_id, broker)
+
+    def partition(
+        self, one: Collection[int], other: Collection[int], *, one_way: bool = False
+    ) -> Fault:
+        """Cut the network between two sets of brokers, until `heal` or the end of the fault.
+
+        Packets are lost without an error, as behind a pulled cable. Clients still reach every
+        broker.
+
+        Parameters
+        ----------
+        one, other : collection of int
+            Ids of brokers.
+        one_way : bool
+            Lose only what ``one`` sends to ``other``.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster(brokers=3) as cluster, cluster.partition([0], [1, 2]):
+        ...     cluster.faults()
+        [<pabal.Fault partition([0], [1, 2])>]
+        """
+        return on_lines.partition(self._open(), one, other, one_way)
+
+    def delay(
+        self,
+        duration: Duration,
+        one: Collection[int] | None = None,
+        other: Collection[int] | None = None,
+        *,
+        one_way: bool = False,
+    ) -> Fault:
+        """Delay the traffic between brokers, until `heal` or the end of the fault.
+
+        Parameters
+        ----------
+        duration : timedelta or float
+            The delay in each direction, in seconds. It replaces an earlier one.
+        one, other : collection of int, optional
+            Delay only the traffic between these brokers.
+        one_way : bool
+            Delay only what ``one`` sends to ``other``.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster(brokers=3) as cluster, cluster.delay(0.02):
+        ...     cluster.create_topic("orders").name
+        'orders'
+        """
+        return on_lines.delay(self._open(), duration, one, other, one_way)
+
+    def rebalance(self, group: str, *, timeout: Duration = 30.0) -> None:
+        """Start a rebalance: the members give up their partitions, and are assigned them again.
+
+        Each member learns of it by its next heartbeat, which a classic one may send only after
+        ``heartbeat.interval.ms``. Those with a cooperative assignor keep their partitions.
+
+        Here and in the other faults, a group or transactional id that ends in ``*`` stands for all
+        that begin like it.
+
+        Raises
+        ------
+        ValueError
+            If the group has no members, or is a share group or a streams group (KIP-1071).
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with cluster.consumer("orders", group="kitchen", auto_offset_reset="earliest") as cook:
+        ...     _ = cook.poll(timeout=10)
+        ...     cluster.rebalance("kitchen")
+        """
+        on_coordinators.rebalance(self._open(), group, timeout)
+
+    def expel(self, group: str, *, client_id: str | None = None, timeout: Duration = 30.0) -> int:
+        """Throw members out of a group, as if their sessions had timed out, and return how many.
+
+        Their commits fail from now on. They lose their partitions, and have to join again.
+
+        Parameters
+        ----------
+        client_id : str, optional
+            Only the members with this ``client.id``; by default all.
+
+        Raises
+        ------
+        ValueError
+            If there is no such member.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with cluster.consumer("orders", group="kitchen", auto_offset_reset="earliest") as cook:
+        ...     _ = cook.poll(timeout=10)
+        ...     cluster.expel("kitchen")
+        1
+        """
+        return on_coordinators.expel(self._open(), group, client_id, timeout=timeout)
+
+    def fence(self, transactional_id: str, *, timeout: Duration = 30.0) -> None:
+        """Fence a producer, as a second one with its id does. Its open transaction is aborted.
+
+        Raises
+        ------
+        ValueError
+            If no producer has used this id.
+
+        Examples
+        --------
+        >>> with cluster.producer(transactional_id="billing") as biller, biller.transaction():
+        ...     _ = biller.send("bills", b"3.50").result()
+        ...     cluster.fence("billing")
+        Traceback (most recent call last):
+          ...
+        pabal.errors.ProducerFencedError: ...
+        """
+        on_coordinators.fence(self._open(), transactional_id, timeout)
+
+    def time_out_transaction(self, transactional_id: str, *, timeout: Duration = 30.0) -> None:
+        """Let the coordinator abort an open transaction, as after ``transaction.timeout.ms``.
+
+        Raises
+        ------
+        ValueError
+            If no transaction with this id is open. One opens with its first record.
+
+        Examples
+        --------
+        >>> with cluster.producer(transactional_id="billing") as biller, biller.transaction():
+        ...     _ = biller.send("bills", b"3.50").result()
+        ...     cluster.time_out_transaction("billing")
+        Traceback (most recent call last):
+          ...
+        pabal.errors...
+        """
+        on_coordinators.time_out_transaction(self._open(), transactional_id, timeout)
+
+    def move_coordinator(
+        self,
+        group: str | None = None,
+        *,
+        transactional_id: str | None = None,
+        timeout: Duration = 30.0,
+    ) -> int:
+        """Move the coordinator of a group or a transactional id to another broker; return its id.
+
+        Raises
+        ------
+        ValueError
+            If the group has no members or the id is unknown, or no other broker can take over.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     _ = cluster.group("kitchen").reset("orders", to="earliest")
+        ...     cluster.move_coordinator("kitchen") == cluster.group("kitchen").coordinator
+        True
+        """
+        return on_coordinators.move_coordinator(
+            self._open(), group, transactional_id, timeout=timeout
+        )
+
+    def move_leader(self, topic: str, partition: int = 0, *, timeout: Duration = 30.0) -> int:
+        """Make another in-sync replica the preferred leader of a partition; return its id.
+
+        Raises
+        ------
+        ValueError
+            If there is no such partition, or no other replica is in sync.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     orders.leader(0).id == cluster.move_leader("orders")
+        False
+        """
+        return on_coordinators.move_leader(self._open(), topic, partition, timeout)
+
+    def faults(self) -> list[Fault]:
+        """The faults that have not ended, oldest first.
+
+        Examples
+        --------
+        >>> _ = cluster.fail("Fetch", error="OffsetOutOfRange", topic="orders")
+        >>> cluster.faults()
+        [<pabal.Fault fail('Fetch', error='OffsetOutOfRange', topic='orders') fired 0 times>]
+        """
+        return self._open().fault_table.active()
+
+    def heal(self) -> None:
+        """End all `faults`, cuts and delays. Traffic that was held back arrives now."""
+        self._open().fault_table.end_all()
 
     def __enter__(self) -> Self:
-        self._check_open()
+        self._parts.check_open()
         return self
 
     def __exit__(
@@ -720,37 +1382,37 @@ class Cluster(ClusterClients, ClusterLinking, ClusterResizing, FaultInjection):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        is_interrupted = kind is not None and issubclass(kind, KeyboardInterrupt)
-        if is_interrupted and self._directory.is_temporary:
-            self._abandon()  # A clean shutdown only delays Ctrl-C when the data are removed anyway.
+        if kind is not None and issubclass(kind, KeyboardInterrupt):
+            self._parts.close(is_interrupted=True)
         else:
             self.close()
 
     def __repr__(self) -> str:
-        state = "closed" if self._closed else self.bootstrap_servers
-        return f"<pabal.Cluster of {len(self._brokers)}: {state}>"
+        state = "closed" if self.is_closed else self.bootstrap_servers
+        return f"<pabal.Cluster of {len(self.brokers)}: {state}>"
 
     def _repr_html_(self) -> str:
-        return overview_html(self._brokers, *self._summary())
+        return overview_html(self._parts)
 
-    def _summary(self) -> tuple[int, list[_core.TopicDescription]]:
-        """The active controller and the topics, as far as brokers answer within a second."""
-        from pabal.errors import PabalError
+    __reduce__: Callable[..., Any] = Connected.__reduce__
 
-        if self._closed or not any(broker.is_running for broker in self._brokers):
-            return -1, []
-        try:
-            topics = self._admin().describe_topics(1.0)
-        except (PabalError, RuntimeError):
-            return -1, []
-        return self._quorum.leader(1.0), [topic for topic in topics if not topic.internal]
+    def _open(self) -> Parts:
+        """The parts, for a call that a closed cluster refuses."""
+        self._parts.check_open()
+        return self._parts
+
+    @property
+    def _services(self) -> list[Callable[[], object]]:
+        return self._parts.services  # For stream programs.
+
+    def _arguments(self, user: str | None, config: Mapping[str, object]) -> dict[str, Any]:
+        return self._parts.logins.arguments(user, config)  # For stream programs.
 
 
-@atexit.register
-def _close_open_clusters() -> None:
-    ending.begin()
-    for cluster in [one for one in open_clusters if isinstance(one, Cluster)]:
-        if ending.was_interrupted() and cluster._directory.is_temporary:
-            cluster._abandon()
-        else:
-            cluster.close()
+def parts_of(cluster: Cluster) -> Parts:
+    """Return the inside of a cluster, for pabal's own fixtures and commands."""
+    return cluster._parts
+
+
+def _deadline(timeout: Duration) -> float:
+    return monotonic() + seconds(timeout, "timeout")

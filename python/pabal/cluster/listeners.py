@@ -99,6 +99,12 @@ class Listeners:
             self.release()
             raise
 
+    @classmethod
+    def on_free_ports(cls, *, is_secured: bool) -> Listeners:
+        """One listener for clients. A secured broker has an internal one, too."""
+        name, internal = ("CLIENT", Endpoint("INTERNAL")) if is_secured else ("PLAINTEXT", None)
+        return cls([(name, Endpoint(name))], Endpoint("CONTROLLER"), internal)
+
     def _reserve(self, endpoint: Endpoint) -> Port:
         self._all.append(Port(endpoint))
         return self._all[-1]

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import os
-from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from pabal import watchdog
-from pabal.arguments import Connected, text
+from pabal.arguments import text
 from pabal.cluster.certificates import write_private
 from pabal.cluster.client_settings import Library, Login, java_properties_text, settings_for
 from pabal.cluster.layout import protocol_of
@@ -20,59 +19,27 @@ if TYPE_CHECKING:
     from pabal.cluster.broker import Broker
     from pabal.cluster.keyring import Keyring
 
-__all__ = ["ClusterLogins"]
+__all__ = ["Logins"]
 
 
-class ClusterLogins(Connected, ABC):
-    """A base of `pabal.Cluster`, which starts the brokers."""
+class Logins:
+    """How clients reach the brokers. A cluster without security has no keyring."""
 
-    _brokers: tuple[Broker, ...]
-    _keyring: Keyring | None = None  # None without security.
-    _client_files: Path | None = None  # Not in the data directory, because they have passwords.
-
-    @property
-    def bootstrap_servers(self) -> str:
-        """The value for a client's ``bootstrap.servers``: ``host:port`` of every broker."""
-        return ",".join(broker.address for broker in self._brokers)
+    def __init__(self, brokers: Callable[[], Sequence[Broker]], keyring: Keyring | None) -> None:
+        self._brokers = brokers
+        self._keyring = keyring
+        self._client_files: Path | None = None  # Not in the data directory: they have passwords.
 
     @property
     def listeners(self) -> dict[str, str]:
-        """The bootstrap servers of each listener, by its name; the first are `bootstrap_servers`.
-
-        With `Security`, the names are the protocols.
-
-        Examples
-        --------
-        >>> cluster.listeners
-        {'PLAINTEXT': '127.0.0.1:...'}
-        """
         return {
-            name: ",".join(broker.listeners[name] for broker in self._brokers)
-            for name in self._brokers[0].listeners
+            name: ",".join(broker.listeners[name] for broker in self._brokers())
+            for name in self._brokers()[0].listeners
         }
 
-    @abstractmethod
-    def _check_open(self) -> None: ...
-
     def client_settings(
-        self, user: str | None = None, library: Library = "pabal", *, listener: str | None = None
+        self, user: str | None = None, library: Library = "pabal", listener: str | None = None
     ) -> dict[str, Any]:
-        """The settings with which a client connects: addresses, certificates and login.
-
-        Parameters
-        ----------
-        user : str, optional
-            A user of a cluster with `Security`; by default its super user, ``pabal``.
-        library : {"pabal", "librdkafka", "confluent-kafka", "java", "kafka-python", "aiokafka"}
-            The library whose names the settings have.
-        listener : str, optional
-            One of `listeners`; by default the first.
-
-        Examples
-        --------
-        >>> cluster.client_settings(library="librdkafka")
-        {'bootstrap.servers': '127.0.0.1:...', 'security.protocol': 'PLAINTEXT'}
-        """
         if user is None and self._keyring is None:
             return settings_for(library, self._login(None, listener))
         name = OWN_USER if user is None else text(user, "user")
@@ -87,24 +54,15 @@ class ClusterLogins(Connected, ABC):
                 "Security(listeners=[...]) adds others"
             )
         if user is None and self._keyring is None:
-            return Login(listeners[name], protocol_of(name, self._brokers[0]._config))
-        return self._secured().login(listeners[name], user, name)
+            return Login(listeners[name], protocol_of(name, self._brokers()[0]._config))
+        return self.secured().login(listeners[name], user, name)
 
-    def client_properties(self, user: str | None = None, *, listener: str | None = None) -> Path:
-        """A file with Java's `client_settings`, for ``--command-config``. `close` removes it.
-
-        Examples
-        --------
-        >>> print(cluster.client_properties().read_text(), end="")
-        bootstrap.servers=127.0.0.1:...
-        security.protocol=PLAINTEXT
-        """
-        self._check_open()
+    def client_properties(self, user: str | None, listener: str | None) -> Path:
         content = java_properties_text(self.client_settings(user, "java", listener=listener))
         self._client_files = self._client_files or watchdog.make_directory()
         return write_private(self._client_files / f"{os.urandom(8).hex()}.properties", content)
 
-    def _arguments(
+    def arguments(
         self, user: str | None, config: Mapping[str, object], listener: str | None = None
     ) -> dict[str, Any]:
         """All arguments of one of pabal's clients."""
@@ -117,15 +75,15 @@ class ClusterLogins(Connected, ABC):
         if has_own_login:
             login = self._login(None, listener)
         else:
-            login = self._keyring.own_login(self._internal_servers())
+            login = self._keyring.own_login(self.internal_servers())
         return with_defaults(config, settings_for("pabal", login))
 
-    def _internal_servers(self) -> str:
+    def internal_servers(self) -> str:
         # Brokers that can answer come first.
-        brokers = sorted(self._brokers, key=lambda one: one.is_paused or not one.is_running)
+        brokers = sorted(self._brokers(), key=lambda one: one.is_paused or not one.is_running)
         return ",".join(broker._internal_address for broker in brokers)
 
-    def _secured(self) -> Keyring:
+    def secured(self) -> Keyring:
         if self._keyring is None:
             raise RuntimeError(
                 "the cluster has no users, ACLs or certificates: "
@@ -133,7 +91,7 @@ class ClusterLogins(Connected, ABC):
             )
         return self._keyring
 
-    def _remove_client_files(self) -> None:
+    def remove_client_files(self) -> None:
         directory, self._client_files = self._client_files, None
         if directory is not None:
             watchdog.remove_directory(directory)

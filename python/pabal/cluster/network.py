@@ -36,4 +36,4 @@ class BrokerNetwork:
         )
 
     def _cuts(self) -> set[tuple[int, int]]:
-        return {pair for fault in self._faults.active() for pair in fault._cuts}
+        return {pair for fault in self._faults.active() for pair in fault.cuts}

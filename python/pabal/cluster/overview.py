@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from pabal import _core
-from pabal.cluster.broker import Broker
+from pabal.cluster.parts import Parts
 from pabal.display import html_table
+from pabal.errors import PabalError
 
 
-def overview_html(
-    brokers: Sequence[Broker], controller: int, topics: Sequence[_core.TopicDescription]
-) -> str:
+def overview_html(parts: Parts) -> str:
     """Return a table of the brokers, and one of the partitions."""
+    brokers = parts.brokers
+    controller, topics = _summary(parts)
     has_racks = any(broker.rack for broker in brokers)
     shown = html_table(
         "pabal cluster",
@@ -37,3 +36,14 @@ def overview_html(
         columns = ("topic", "partition", "leader", "replicas", "in sync")
         shown += html_table("", columns, partitions)
     return shown
+
+
+def _summary(parts: Parts) -> tuple[int, list[_core.TopicDescription]]:
+    """The active controller and the topics, as far as brokers answer within a second."""
+    if parts.is_closed or not any(broker.is_running for broker in parts.brokers):
+        return -1, []
+    try:
+        topics = parts.admin().describe_topics(1.0)
+    except (PabalError, RuntimeError):
+        return -1, []
+    return parts.quorum.leader(1.0), [topic for topic in topics if not topic.internal]

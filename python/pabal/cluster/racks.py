@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from pabal.arguments import Connected, items, text
-from pabal.cluster.broker import Broker
+from pabal.cluster.broker import Broker, start_brokers
 from pabal.duration import Duration, seconds
 
 if TYPE_CHECKING:
@@ -19,7 +19,6 @@ class _Cluster(Protocol):
     @property
     def brokers(self) -> Sequence[Broker]: ...
     def partition(self, one: list[int], other: list[int]) -> Fault: ...
-    def _start(self, timeout: float, brokers: Sequence[Broker]) -> None: ...
 
 
 def rack_name(name: object) -> str:
@@ -90,7 +89,7 @@ class Rack(Connected):
 
     def start(self, *, timeout: Duration = 30.0) -> None:
         """Start those of its brokers that are not running, and return when they serve clients."""
-        self._cluster._start(seconds(timeout, "timeout"), self.brokers)
+        start_brokers(self.brokers, seconds(timeout, "timeout"))
 
     def isolate(self) -> Fault:
         """Cut the network between its brokers and all others. Clients still reach them."""

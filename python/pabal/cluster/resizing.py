@@ -1,209 +1,173 @@
-"""The part of `pabal.Cluster` that balances its brokers, and removes them."""
+"""Adds, balances and removes the brokers and voters of a cluster, as `pabal.Cluster` documents."""
 
 from __future__ import annotations
 
 import shutil
-from abc import abstractmethod
+from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from pabal import _core
 from pabal.arguments import flag
-from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
-from pabal.cluster.access import ClusterAccess
+from pabal.balancing.plan import Plan
 from pabal.cluster.broker import Broker
 from pabal.cluster.defaults import REPLICATION_FACTORS
-from pabal.cluster.layout import Layout
-from pabal.cluster.quorum import MetadataQuorum
-from pabal.cluster.roster import Roster
+from pabal.cluster.parts import Parts
 from pabal.cluster.waiting import wait_until
 from pabal.duration import Duration
-from pabal.errors import InvalidUpdateVersionError
-from pabal.real_time import monotonic
-
-__all__ = ["ClusterResizing"]
+from pabal.errors import DuplicateVoterError, InvalidUpdateVersionError, VoterNotFoundError
+from pabal.real_time import monotonic, time_until
 
 _TIMEOUT = 30.0
 
 
-class ClusterResizing(ClusterAccess):
-    """A base of `pabal.Cluster`, which starts the brokers and changes the voters."""
+def add_broker(
+    parts: Parts, rack: str | None, timeout: float, *, is_controller: bool = False
+) -> Broker:
+    parts.layout.check_size(len(parts.brokers) + 1)
+    parts.stored_id = parts.cluster_id  # A single broker chose the id itself.
+    if rack is None:
+        sizes = Counter(one.rack for one in parts.brokers if one.rack is not None)
+        rack = min(sizes, key=lambda name: sizes[name], default=None)
+    index = max([parts.brokers[-1].id, *parts.roster.removed]) + 1
+    added = parts.append_broker(index, rack, is_controller=is_controller)
+    parts.roster.added[index] = rack
+    parts.roster.save()
+    parts.quorum.configure(parts.brokers)
+    added.start(timeout=timeout)
+    parts.forget_admin()  # The next one knows the new broker's address, too.
+    return added
 
-    _layout: Layout
-    _properties: dict[str, str]
-    _quorum: MetadataQuorum
-    _roster: Roster
 
-    @abstractmethod
-    def broker(self, broker_id: int) -> Broker:
-        """The broker with this id."""
+def controllers(parts: Parts, deadline: float) -> tuple[Broker, ...]:
+    voters = parts.quorum.describe(deadline).voters
+    return tuple(broker for broker in parts.brokers if broker.id in voters)
 
-    @abstractmethod
-    def controllers(self) -> tuple[Broker, ...]:
-        """The voters."""
 
-    @abstractmethod
-    def add_controller(self, broker_id: int) -> Broker:
-        """Make a broker a voter."""
+def add_controller(parts: Parts, broker_id: int | None, deadline: float) -> Broker:
+    broker = None if broker_id is None else parts.broker(broker_id)
+    parts.layout.check_size(len(parts.brokers) + (broker is None))
+    _make_voters_dynamic(parts, deadline)
+    if broker is None:
+        broker = add_broker(parts, None, time_until(deadline), is_controller=True)
+    elif broker.id in parts.quorum.describe(deadline).voters:
+        raise DuplicateVoterError(f"broker {broker.id} is a voter already")
+    elif not broker.is_controller:
+        broker.stop(timeout=time_until(deadline))
+        broker._is_controller = True
+        parts.quorum.configure(parts.brokers)
+    broker.start(timeout=time_until(deadline))
+    parts.quorum.add_voter(broker, deadline)
+    return broker
 
-    @abstractmethod
-    def remove_controller(self, broker_id: int) -> None:
-        """Take a voter out of the quorum."""
 
-    @abstractmethod
-    def _make_voters_dynamic(self, deadline: float) -> None: ...
+def remove_controller(parts: Parts, broker_id: int, deadline: float) -> None:
+    broker = parts.broker(broker_id)
+    voters = parts.quorum.describe(deadline).voters
+    if broker.id not in voters:
+        raise VoterNotFoundError(f"broker {broker.id} is not a voter of the metadata quorum")
+    if len(voters) == 1:
+        raise VoterNotFoundError(f"broker {broker.id} is the only voter: add another one first")
+    _make_voters_dynamic(parts, deadline)
+    parts.quorum.remove_voter(broker, deadline)
 
-    @abstractmethod
-    def _admin(self) -> _core.Admin: ...
 
-    @abstractmethod
-    def _forget_admin(self) -> None: ...
+def _make_voters_dynamic(parts: Parts, deadline: float) -> None:
+    if parts.quorum.make_voters_dynamic(deadline):
+        parts.quorum.configure(parts.brokers)
 
-    def balance(
-        self,
-        *,
-        replication_factors: Mapping[str, int] | None = None,
-        throttle: int | None = DEFAULT_THROTTLE,
-        dry_run: bool = False,
-        timeout: Duration | None = None,
-    ) -> Plan:
-        """Spread replicas, bytes and leaders evenly over brokers and racks, with few moves.
 
-        Parameters
-        ----------
-        replication_factors : mapping of str to int, optional
-            The topics that are to get more or fewer replicas.
-        dry_run : bool
-            Only return the plan, which shows the moves and has a method ``run``.
-        throttle, timeout
-            As in `pabal.balancing.Plan.run`.
-
-        Raises
-        ------
-        ValueError
-            If a topic is unknown, or there are too few brokers for it.
-
-        Examples
-        --------
-        >>> orders = cluster.create_topic("orders", partitions=2)
-        >>> _ = cluster.add_broker()
-        >>> len(cluster.balance().moves)
-        1
-        >>> [partition.leader for partition in orders.describe()]
-        [1, 0]
-        """
-        plan = self._plan((), replication_factors)
-        if not flag(dry_run, "dry_run"):
-            plan.run(throttle=throttle, timeout=timeout)
-        return plan
-
-    def remove_broker(
-        self,
-        broker_id: int,
-        *,
-        throttle: int | None = DEFAULT_THROTTLE,
-        timeout: Duration | None = None,
-    ) -> None:
-        """Move a broker's replicas to the others, stop it, and delete it with its directory.
-
-        It may be down. Its id is not used again. If it votes in the metadata quorum, a broker
-        without a vote restarts to take its place, if there is one. The first change of the voters
-        needs all of them, so one that is down runs again for a moment. If fewer than three brokers
-        are left, they restart with lower default replication factors.
-
-        Parameters
-        ----------
-        throttle, timeout
-            For the moves, as in `pabal.balancing.Plan.run`.
-
-        Raises
-        ------
-        ValueError
-            If a topic has more replicas than brokers would be left. Nothing has changed then.
-        pabal.errors.InvalidUpdateVersionError
-            If another voter is down at that first change. Nothing has moved then.
-
-        Examples
-        --------
-        >>> orders = cluster.create_topic("orders")
-        >>> _ = cluster.add_broker()
-        >>> cluster.remove_broker(0)
-        >>> orders.leader(0).id
-        1
-        """
-        broker = self.broker(broker_id)
-        plan = self._plan([broker.id], None)
-        voters = self.controllers()
-        if broker in voters and not self._quorum.has_dynamic_voters:
-            self._prepare_to_remove_voter(broker, voters)
-            plan = self._plan([broker.id], None)
+def balance(
+    parts: Parts,
+    factors: Mapping[str, int] | None,
+    throttle: int | None,
+    dry_run: bool,
+    timeout: Duration | None,
+) -> Plan:
+    plan = _plan(parts, (), factors)
+    if not flag(dry_run, "dry_run"):
         plan.run(throttle=throttle, timeout=timeout)
-        if broker in voters:
-            heirs = [one for one in self._running() if one not in voters]
-            if heirs:
-                self.add_controller(max(heirs, key=lambda one: one.rack == broker.rack).id)
-            self.remove_controller(broker.id)
-        self._roster.removed.add(broker.id)
-        self._discard([broker])
-        self._lower_defaults()
+    return plan
 
-    def _lower_defaults(self) -> None:
-        """Let new topics, also those of groups, have no more replicas than there are brokers."""
-        count = len(self._brokers)
-        lower = {
-            name: str(count)
-            for name in REPLICATION_FACTORS
-            if name not in self._layout.properties and int(self._properties.get(name, 1)) > count
-        }
-        self._properties |= lower
-        for broker in self._brokers if lower else ():
-            broker._config |= lower
-            if broker in self._running():
-                broker.restart()
 
-    def _prepare_to_remove_voter(self, broker: Broker, voters: Sequence[Broker]) -> None:
-        """Make the voters dynamic, for which the controller has to hear from each of them."""
-        down = [one for one in voters if one not in self._running()]
-        if others := [one.id for one in down if one is not broker]:
-            raise InvalidUpdateVersionError(
-                f"the first change of the voters needs all of them: start broker {others[0]}"
-            )
-        if down:
-            broker.kill()
-            broker.start()
-        self._make_voters_dynamic(monotonic() + _TIMEOUT)
-        if down:
-            broker.stop()
+def remove_broker(
+    parts: Parts, broker_id: int, throttle: int | None, timeout: Duration | None
+) -> None:
+    broker = parts.broker(broker_id)
+    plan = _plan(parts, [broker.id], None)
+    voters = controllers(parts, monotonic() + _TIMEOUT)
+    if broker in voters and not parts.quorum.has_dynamic_voters:
+        _prepare_to_remove_voter(parts, broker, voters)
+        plan = _plan(parts, [broker.id], None)
+    plan.run(throttle=throttle, timeout=timeout)
+    if broker in voters:
+        heirs = [one for one in _running(parts) if one not in voters]
+        if heirs:
+            heir = max(heirs, key=lambda one: one.rack == broker.rack)
+            add_controller(parts, heir.id, monotonic() + _TIMEOUT)
+        remove_controller(parts, broker.id, monotonic() + _TIMEOUT)
+    parts.roster.removed.add(broker.id)
+    discard(parts, [broker])
+    _lower_defaults(parts)
 
-    def _running(self) -> list[Broker]:
-        return [one for one in self._brokers if one.is_running and not one.is_paused]
 
-    def _plan(self, leaving: Sequence[int], factors: Mapping[str, int] | None) -> Plan:
-        """Plan once the controller knows which brokers run."""
-        self._check_open()
-        running = {one.id for one in self._running()}
-        if not self._network.is_cut:
-            wait_until(
-                lambda: {node[0] for node in self._admin().describe_cluster()[2]} == running,
-                self._brokers,
-                what="the controller's list of running brokers",
-                timeout=_TIMEOUT,
-            )
-        return Plan(lambda: self._own_admin(monotonic() + _TIMEOUT), leaving, factors)
+def _lower_defaults(parts: Parts) -> None:
+    """Let new topics, also those of groups, have no more replicas than there are brokers."""
+    count = len(parts.brokers)
+    lower = {
+        name: str(count)
+        for name in REPLICATION_FACTORS
+        if name not in parts.layout.properties and int(parts.properties.get(name, 1)) > count
+    }
+    parts.properties |= lower
+    for broker in parts.brokers if lower else ():
+        broker._config |= lower
+        if broker in _running(parts):
+            broker.restart()
 
-    def _discard(self, brokers: Sequence[Broker]) -> None:
-        """Stop brokers that have neither replicas nor votes, and delete them."""
-        from pabal import admin_requests  # Slow to import.
 
-        for broker in brokers:
-            broker.stop()
-            broker._listeners.release()
-            self._roster.added.pop(broker.id, None)
-        self._roster.save()
-        self._brokers = tuple(one for one in self._brokers if one not in brokers)
-        self._quorum.configure(self._brokers)
-        self._forget_admin()
-        for broker in brokers:
-            shutil.rmtree(broker.directory)
-            admin_requests.send(
-                self._admin(), "UnregisterBroker", {"brokerId": broker.id}, _TIMEOUT
-            )
+def _prepare_to_remove_voter(parts: Parts, broker: Broker, voters: Sequence[Broker]) -> None:
+    """Make the voters dynamic, for which the controller has to hear from each of them."""
+    down = [one for one in voters if one not in _running(parts)]
+    if others := [one.id for one in down if one is not broker]:
+        raise InvalidUpdateVersionError(
+            f"the first change of the voters needs all of them: start broker {others[0]}"
+        )
+    if down:
+        broker.kill()
+        broker.start()
+    _make_voters_dynamic(parts, monotonic() + _TIMEOUT)
+    if down:
+        broker.stop()
+
+
+def _running(parts: Parts) -> list[Broker]:
+    return [one for one in parts.brokers if one.is_running and not one.is_paused]
+
+
+def _plan(parts: Parts, leaving: Sequence[int], factors: Mapping[str, int] | None) -> Plan:
+    """Plan once the controller knows which brokers run."""
+    running = {one.id for one in _running(parts)}
+    if not parts.network.is_cut:
+        wait_until(
+            lambda: {node[0] for node in parts.admin().describe_cluster()[2]} == running,
+            parts.brokers,
+            what="the controller's list of running brokers",
+            timeout=_TIMEOUT,
+        )
+    return Plan(lambda: parts.new_admin(monotonic() + _TIMEOUT), leaving, factors)
+
+
+def discard(parts: Parts, brokers: Sequence[Broker]) -> None:
+    """Stop brokers that have neither replicas nor votes, and delete them."""
+    from pabal import admin_requests  # Slow to import.
+
+    for broker in brokers:
+        broker.stop()
+        broker._listeners.release()
+        parts.roster.added.pop(broker.id, None)
+    parts.roster.save()
+    parts.brokers = tuple(one for one in parts.brokers if one not in brokers)
+    parts.quorum.configure(parts.brokers)
+    parts.forget_admin()
+    for broker in brokers:
+        shutil.rmtree(broker.directory)
+        admin_requests.send(parts.admin(), "UnregisterBroker", {"brokerId": broker.id}, _TIMEOUT)

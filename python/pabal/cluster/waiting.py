@@ -110,7 +110,7 @@ def wait_for_topic(
     brokers: Sequence[Broker],
     topic: str,
     topic_id: str,
-    connect: Callable[[str], _core.Admin],
+    connect_to: Callable[[int], _core.Admin],
 ) -> None:
     """Return when all running brokers have the topic in their metadata.
 
@@ -118,8 +118,7 @@ def wait_for_topic(
     """
 
     def has_topic(broker: Broker, deadline: float) -> bool:
-        # The first request of a client goes to its bootstrap server.
-        with closing(connect(broker._internal_address)) as admin:
+        with closing(connect_to(broker.id)) as admin:
             return admin.describe_topic(topic, time_until(deadline)).id == topic_id
 
     if sum(broker.is_running and not broker.is_paused for broker in brokers) > 1:

@@ -89,11 +89,8 @@ class BackgroundBroker:
         """Always False: no command pauses a broker."""
         return False
 
-    @property
-    def _internal_address(self) -> str:
-        return self.address
-
-    def _apply_faults(self) -> None:
+    def apply_faults(self) -> None:
+        """Make the broker read the table of faults again."""
         if self.is_running:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, signal.SIGUSR1)

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from pabal.cluster import Cluster
+from pabal.cluster.cluster import Cluster, parts_of
 from pabal.command.demo_flights import Flight, flight_schemas, sample_flights
 from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
@@ -145,7 +145,7 @@ def _prepare(cluster: Cluster, flights: Sequence[Flight]) -> None:
 def _repair(cluster: Cluster) -> None:
     """Without brokers, the clients would end only after their time-outs."""
     with suppress(PabalError, TimeoutError, RuntimeError):
-        cluster._repair()
+        parts_of(cluster).repair()
 
 
 def _json(flight: Flight) -> str:

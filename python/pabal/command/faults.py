@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from argparse import Namespace
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import nullcontext
 from functools import cached_property
 from typing import Any
 
 from pabal import _core
-from pabal.command.background import BackgroundBroker, BackgroundCluster, locked
+from pabal.command.background import BackgroundCluster, locked
 from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
-from pabal.faults import Fault, Request
+from pabal.faults import Fault, Request, on_coordinators, on_lines, on_requests
 from pabal.faults.catalog import short_name
-from pabal.faults.injection import FaultInjection
+from pabal.faults.requests import select_requests
 from pabal.faults.table import FaultTable
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.plurals import counted
@@ -23,11 +23,14 @@ from pabal.plurals import counted
 __all__ = ["add_options"]
 
 
-class _Target(FaultInjection):
-    """A cluster in the background, with the methods that a `pabal.Cluster` has for faults."""
+class _Target:
+    """A cluster in the background, as a `FaultTarget`."""
+
+    has_chosen_id = False
 
     def __init__(self, name: str) -> None:
         self._cluster = BackgroundCluster.load(name)
+        self.brokers = self._cluster.brokers
         if not self._cluster.accepts_faults:
             raise PabalError(
                 f"cluster {name} was not started to accept faults: run pabal cluster down {name}, "
@@ -38,28 +41,26 @@ class _Target(FaultInjection):
                 f"cluster {name} is down: start it with pabal cluster up {name} --faults"
             )
         with self._cluster.fault_file.open("r+b") as opened:
-            self._fault_table = FaultTable(opened, lambda: self.brokers)
+            self.fault_table = FaultTable(opened, lambda: self.brokers, self._wake_brokers)
 
-    @property
-    def brokers(self) -> Sequence[BackgroundBroker]:
-        return self._cluster.brokers
-
-    def _check_open(self) -> None:
-        pass
+    def _wake_brokers(self) -> None:
+        for broker in self.brokers:
+            broker.apply_faults()
 
     @cached_property
-    def _own_admin(self) -> _core.Admin:
-        return self._connect(self._cluster.bootstrap_servers)
-
     def _admin(self) -> _core.Admin:
-        return self._own_admin
+        return _core.Admin(self._cluster.bootstrap_servers, OWN_CLIENT_ID)
 
-    def _connect(self, servers: str) -> _core.Admin:
-        return _core.Admin(servers, OWN_CLIENT_ID)
+    def admin(self) -> _core.Admin:
+        return self._admin
+
+    def connect_to(self, broker_id: int) -> _core.Admin:
+        address = next(one.address for one in self.brokers if one.id == broker_id)
+        return _core.Admin(address, OWN_CLIENT_ID)
 
     def fault(self, number: int) -> Fault:
         """The fault with this id."""
-        faults = {fault.id: fault for fault in self.faults()}
+        faults = {fault.id: fault for fault in self.fault_table.active()}
         if number not in faults:
             known = f", only {', '.join(map(str, faults))}" if faults else ""
             raise PabalError(f"cluster {self._cluster.name} has no fault {number}{known}")
@@ -165,9 +166,10 @@ def _run(run: Callable[..., int], name: str, options: Namespace) -> int:
 
 def _call(cluster: _Target, method: str, options: Namespace, given: dict[str, Any]) -> int:
     limit = {"timeout": options.timeout} if method in _WAITING else {}
-    result = getattr(cluster, method)(**given, **limit)
+    module = next(one for one in (on_requests, on_lines, on_coordinators) if method in one.__all__)
+    result = getattr(module, method)(cluster, **given, **limit)
     if isinstance(result, Fault):
-        document, text = _document(result), f"fault {result.id} is set: {result._row.text}"
+        document, text = _document(result), f"fault {result.id} is set: {result.text}"
     elif method in _RESULTS:
         key, words = _RESULTS[method]
         document, text = {key: result}, words(result)
@@ -180,7 +182,7 @@ def _call(cluster: _Target, method: str, options: Namespace, given: dict[str, An
 
 
 def _document(fault: Fault) -> dict[str, Any]:
-    return {"id": fault.id, "fault": fault._row.text, "fired": fault.fired}
+    return {"id": fault.id, "fault": fault.text, "fired": fault.fired}
 
 
 def _print(faults: list[Fault], options: Namespace) -> None:
@@ -188,14 +190,13 @@ def _print(faults: list[Fault], options: Namespace) -> None:
         print_json([_document(fault) for fault in faults])
     elif faults:
         rows = [
-            (str(one.id), "-" if one.fired is None else str(one.fired), one._row.text)
-            for one in faults
+            (str(one.id), "-" if one.fired is None else str(one.fired), one.text) for one in faults
         ]
         print_table(("ID", "FIRED", "FAULT"), rows)
 
 
 def _list(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
-    _print(cluster.faults(), options)
+    _print(cluster.fault_table.active(), options)
     return 0
 
 
@@ -210,16 +211,16 @@ def _end(cluster: _Target, _name: str, options: Namespace, _given: object) -> in
 
 
 def _heal(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
-    faults = cluster.faults()
-    cluster.heal()
+    faults = cluster.fault_table.active()
+    cluster.fault_table.end_all()
     _print(faults, options)
     return 0
 
 
 def _requests(cluster: _Target, _name: str, options: Namespace, given: dict[str, Any]) -> int:
-    requests = cluster.requests(*options.names, **given)
+    requests = select_requests(cluster, options.names, **given)
     if options.clear:
-        cluster.clear_requests()
+        cluster.fault_table.file.start_log()
     if options.json:
         return print_json([_request_document(request) for request in requests])
     print(requests)

@@ -154,7 +154,7 @@ def _brokers(cluster: Breakable) -> tuple[str, list[str]]:
     racks = {one.id: one.rack for one in cluster.brokers}
     if len(racks) == 1 and 0 not in racks:
         return f'with pabal.Cluster(config={{"node.id": {min(racks)}}}) as cluster:', []
-    count = max(one.id for one in cluster.brokers if one._is_controller) + 1
+    count = max(one.id for one in cluster.brokers if one.is_controller) + 1
     names = [racks.get(one) or "gone" for one in range(count)]
     options = f", racks={names}" if any(racks.values()) else ""
     steps = [f"cluster.add_broker(rack={racks.get(one)!r})" for one in range(count, max(racks) + 1)]

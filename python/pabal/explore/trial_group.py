@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import cycle, pairwise
 from types import TracebackType
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pabal.arguments import Connected, text, topic_names
 from pabal.descriptions import TopicPartition
@@ -19,12 +19,30 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from typing_extensions import Self, Unpack
 
-    from pabal.cluster import Cluster
+    from pabal.consumer import Consumer
+    from pabal.group import Group
     from pabal.settings import ConsumerSettings
 
 __all__ = ["Ownership", "Pause", "TrialGroup"]
 
 _POLL_SECONDS = 0.02
+
+
+class _Topic(Protocol):
+    @property
+    def partitions(self) -> int: ...
+
+
+class _Cluster(Protocol):
+    """What a trial needs of a `pabal.Cluster`."""
+
+    @property
+    def consumer(self) -> Callable[..., Consumer]: ...
+    def group(self, group_id: str) -> Group: ...
+    def topic(self, name: str) -> _Topic: ...
+    def wait_until(
+        self, condition: Callable[[], bool], *, what: str, timeout: Duration
+    ) -> bool: ...
 
 
 class Ownership(NamedTuple):
@@ -97,7 +115,7 @@ class TrialGroup(Connected):
     """
 
     def __init__(
-        self, cluster: Cluster, name: str, *topics: str, **config: Unpack[ConsumerSettings]
+        self, cluster: _Cluster, name: str, *topics: str, **config: Unpack[ConsumerSettings]
     ) -> None:
         self._topics = topic_names(topics)
         if not self._topics:
@@ -267,10 +285,11 @@ class TrialGroup(Connected):
         if not self._members or any(member.error for member in self._members.values()):
             return True
         owned = {name: sorted(member.owned()) for name, member in self._members.items()}
-        group = self._group._description()
+        members = self._group.members
         return (
-            group.state == "Stable"
-            and owned == {member.client_id: sorted(member.assignment) for member in group.members}
+            owned == {member.client_id: sorted(member.assignment) for member in members}
+            and self._group.state == "Stable"
+            and self._group.members == members  # No rebalance has ended between the requests.
             and sorted(one for own in owned.values() for one in own) == self._current_partitions()
         )
 
@@ -279,7 +298,7 @@ class _Member:
     """A consumer in a thread of its own, with the times at which it got and lost partitions."""
 
     def __init__(
-        self, name: str, work: float, cluster: Cluster, topics: list[str], config: ConsumerSettings
+        self, name: str, work: float, cluster: _Cluster, topics: list[str], config: ConsumerSettings
     ) -> None:
         self.name = name
         self.began = monotonic()

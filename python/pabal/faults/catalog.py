@@ -376,7 +376,10 @@ def _plain(name: str) -> str:
 
 
 _BY_NAME = {_plain(kind.name): kind for kind in REQUESTS.values()}
-_ERRORS = {_plain(error.__name__): error for error in errors._classes.values()}
+_BY_CODE = {
+    one.code: errors.error_class(one.code) for one in vars(errors).values() if hasattr(one, "code")
+}
+_ERRORS = {_plain(error.__name__): error for error in _BY_CODE.values()}
 _ERRORS["notleaderforpartition"] = errors.NotLeaderOrFollowerError  # Its name before Kafka 2.6.
 
 
@@ -435,7 +438,7 @@ def error_of(kind: RequestKind, error: ErrorChoice) -> tuple[type[errors.KafkaEr
     if isinstance(code, str):
         found = _ERRORS.get(_plain(code))
     elif isinstance(code, int) and not isinstance(code, bool):
-        found = errors._classes.get(code)
+        found = _BY_CODE.get(code)
     else:
         raise TypeError(
             f"error must be a class of pabal.errors, its name or its code, not {error!r}"

@@ -74,13 +74,23 @@ class Fault(Connected):
         self._remove = remove
         self._explain = explain  # Says what the application did instead.
         self._final: int | None = None  # Its count at its end, when the place is free for reuse.
-        self._cuts: list[tuple[int, int]] = []  # The senders and receivers that it separates.
+        self._cuts: list[tuple[int, int]] = []
         self._finish: Callable[[], None] = lambda: None  # Called once, after its end.
 
     @property
     def id(self) -> int:
         """Its number among the faults of the cluster."""
         return self._row.id
+
+    @property
+    def text(self) -> str:
+        """The call that has set it, as Python."""
+        return self._row.text
+
+    @property
+    def cuts(self) -> tuple[tuple[int, int], ...]:
+        """The brokers that `Cluster.partition` has separated, as pairs of sender and receiver."""
+        return tuple(self._cuts)
 
     @property
     def is_active(self) -> bool:

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import errors
 from pabal.display import html_table, printable, text_table
-from pabal.faults.catalog import REQUESTS, short_name
+from pabal.faults.catalog import REQUESTS, request_kind, short_name
+from pabal.faults.target import FaultTarget, is_selected, known_broker, pattern
 from pabal.plurals import counted
 from pabal.real_time import since_1970
 
 if TYPE_CHECKING:
     from pabal import _core
 
-__all__ = ["Request", "Requests", "read_requests"]
+__all__ = ["Request", "Requests", "read_requests", "select_requests"]
 
 _COLUMNS = ("time", "took", "broker", "client", "request", "subject", "outcome")
 _PARTITIONS_SHOWN = 4
@@ -187,3 +189,39 @@ def read_requests(file: _core.FaultFile, start: _core.LogMark) -> tuple[Requests
 
 def _distinct(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(names))
+
+
+def select_requests(
+    target: FaultTarget,
+    names: Iterable[str],
+    topic: str | None = None,
+    group: str | None = None,
+    transactional_id: str | None = None,
+    client_id: str | None = None,
+    broker: int | None = None,
+) -> Requests:
+    """Return the logged requests that match, as `pabal.Cluster.requests` describes."""
+    wanted = {request_kind(name).name for name in names}
+    topic, group = pattern(topic, "topic"), pattern(group, "group")
+    transactional_id = pattern(transactional_id, "transactional_id")
+    client_id = pattern(client_id, "client_id")
+    broker = None if broker is None else known_broker(target, broker)
+    file = target.fault_table.file  # The log outlives the brokers.
+    requests, is_complete = read_requests(file, file.log_start())
+    if not is_complete:
+        warnings.warn(
+            f"only the last {len(requests)} requests are kept; "
+            "call clear_requests() before the part that interests you",
+            RuntimeWarning,
+            stacklevel=3,
+        )
+    return Requests(
+        one
+        for one in requests
+        if (not wanted or one.name in wanted)
+        and any(is_selected(name, by=topic) for name in one.topics or [None])
+        and any(is_selected(name, by=group) for name in one.groups or [None])
+        and is_selected(one.transactional_id, by=transactional_id)
+        and is_selected(one.client_id, by=client_id)
+        and broker in (None, one.broker)
+    )

@@ -28,9 +28,6 @@ class FaultBroker(Protocol):
     def is_running(self) -> bool: ...
     @property
     def is_paused(self) -> bool: ...
-    @property
-    def _internal_address(self) -> str: ...
-    def _apply_faults(self) -> None: ...
 
 
 def nameless_file() -> IO[bytes]:
@@ -49,10 +46,16 @@ class FaultTable:
         The latest faults, ended or not, and the calls that had an effect only once.
     """
 
-    def __init__(self, opened: IO[bytes], brokers: Callable[[], Sequence[FaultBroker]]) -> None:
+    def __init__(
+        self,
+        opened: IO[bytes],
+        brokers: Callable[[], Sequence[FaultBroker]],
+        wake_brokers: Callable[[], None],
+    ) -> None:
         self.file = _core.FaultFile(opened.fileno(), str(opened.name))
         self._pid = os.getpid()
         self._brokers = brokers
+        self._wake_brokers = wake_brokers  # Makes them read the file again.
         self._lock = threading.Lock()
         rows = dict.fromkeys(Row(*row) for row in self.file.faults())
         self._active = [Fault(self.file, row, self._remove) for row in rows]
@@ -88,10 +91,6 @@ class FaultTable:
         with self._lock:
             self._active = [one for one in self._active if one is not fault]
         self.withdraw(fault)
-
-    def _wake_brokers(self) -> None:
-        for broker in self._brokers():
-            broker._apply_faults()
 
     def carry_out(self, effect: str, text: str, row: Mapping[str, Any], timeout: float) -> int:
         """Let each broker that can answer carry out a fault once, and return what it has hit."""

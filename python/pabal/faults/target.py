@@ -1,10 +1,9 @@
-"""What the methods that set faults need of their cluster, and the checks of their arguments."""
+"""What faults need of their cluster, and the checks of their arguments."""
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from pabal.arguments import INT32, text, whole
 
@@ -12,7 +11,14 @@ if TYPE_CHECKING:
     from pabal import _core
     from pabal.faults.table import FaultBroker, FaultTable
 
-__all__ = ["OWN_CLIENT_ID", "FaultTarget", "is_selected", "pattern"]
+__all__ = [
+    "OWN_CLIENT_ID",
+    "FaultTarget",
+    "client_fields",
+    "is_selected",
+    "known_broker",
+    "pattern",
+]
 
 #: Brokers neither log the requests of this client nor apply faults to them.
 OWN_CLIENT_ID = "pabal-cluster"
@@ -46,48 +52,41 @@ def is_selected(name: str | None, by: str | None) -> bool:
     return name.startswith(by[:-1]) if by.endswith("*") else name == by
 
 
-class FaultTarget(ABC):
-    """A cluster whose brokers accept faults."""
+class FaultTarget(Protocol):
+    """A cluster whose brokers accept faults, in this process or in the background."""
 
-    _fault_table: FaultTable
-    _has_chosen_id = False  # Then its single broker is also broker 0, whatever its ``node.id``.
+    fault_table: FaultTable
+    has_chosen_id: bool  # Then its single broker is also broker 0, whatever its ``node.id``.
 
     @property
-    @abstractmethod
     def brokers(self) -> Sequence[FaultBroker]:
         """The brokers, in the order of their ids."""
 
-    @abstractmethod
-    def _check_open(self) -> None: ...
+    def admin(self) -> _core.Admin:
+        """The cluster's own connection, which no fault hits."""
 
-    @abstractmethod
-    def _admin(self) -> _core.Admin: ...
+    def connect_to(self, broker_id: int) -> _core.Admin:
+        """A new such connection, whose first request goes to this broker."""
 
-    @abstractmethod
-    def _connect(self, servers: str) -> _core.Admin: ...
 
-    @property
-    def _table(self) -> FaultTable:
-        self._check_open()
-        return self._fault_table
+def known_broker(target: FaultTarget, broker: int) -> int:
+    """Return the id if the cluster has such a broker."""
+    wanted = whole(broker, "a broker's id", -INT32, INT32)
+    ids = [one.id for one in target.brokers]
+    if wanted in ids:
+        return wanted
+    if wanted == 0 and target.has_chosen_id:
+        return ids[0]
+    has_gaps = len(ids) <= ids[-1] - ids[0]
+    known = ", ".join(map(str, ids)) if has_gaps else f"{ids[0]} to {ids[-1]}"
+    raise IndexError(f"the cluster has no broker {wanted}; its ids are {known}")
 
-    def _broker_id(self, broker: int) -> int:
-        """Return the id if the cluster has such a broker."""
-        wanted, ids = (
-            whole(broker, "a broker's id", -INT32, INT32),
-            [one.id for one in self.brokers],
-        )
-        if wanted in ids:
-            return wanted
-        if wanted == 0 and self._has_chosen_id:
-            return ids[0]
-        has_gaps = len(ids) <= ids[-1] - ids[0]
-        known = ", ".join(map(str, ids)) if has_gaps else f"{ids[0]} to {ids[-1]}"
-        raise IndexError(f"the cluster has no broker {wanted}; its ids are {known}")
 
-    def _clients(self, client_id: str | None, broker: int | None) -> dict[str, object]:
-        """The fields of a fault that select connections."""
-        return {
-            "client_id": pattern(client_id, "client_id"),
-            "broker": None if broker is None else self._broker_id(broker),
-        }
+def client_fields(
+    target: FaultTarget, client_id: str | None, broker: int | None
+) -> dict[str, object]:
+    """The fields of a fault that select connections."""
+    return {
+        "client_id": pattern(client_id, "client_id"),
+        "broker": None if broker is None else known_broker(target, broker),
+    }

@@ -1,0 +1,364 @@
+"""The inside of a `pabal.Cluster`: what it owns, from its start to its end."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import warnings
+from collections.abc import Callable, Container, Iterable, Mapping
+from contextlib import ExitStack
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from pabal import _core, ending
+from pabal.arguments import INT32, mapping_of
+from pabal.cluster.broker import Broker, BrokerRun, Isolation, start_brokers
+from pabal.cluster.clock import Clock
+from pabal.cluster.defaults import default_properties
+from pabal.cluster.directory import ClusterDirectory, new_cluster_id
+from pabal.cluster.keyring import Keyring
+from pabal.cluster.layout import Layout, Ports
+from pabal.cluster.logins import Logins
+from pabal.cluster.network import BrokerNetwork
+from pabal.cluster.process import ServerProcess
+from pabal.cluster.quorum import MetadataQuorum
+from pabal.cluster.racks import rack_names
+from pabal.cluster.roster import Roster
+from pabal.cluster.security import Security
+from pabal.cluster.timeline import Timeline
+from pabal.faults.fault import Fault
+from pabal.faults.table import FaultTable, nameless_file
+from pabal.faults.target import OWN_CLIENT_ID, known_broker
+from pabal.local_clusters import open_clusters, start_watchers
+from pabal.properties import broker_properties
+from pabal.real_time import time_until
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from pabal.admin import Admin
+
+__all__ = ["Parts"]
+
+_START_SECONDS = 30.0
+
+
+class _Service(Protocol):
+    def close(self) -> object: ...
+
+
+S = TypeVar("S", bound=_Service)
+
+
+class Parts:
+    """The brokers, faults, network, clock, keys, services and admin connection of one cluster.
+
+    ``owner`` is the `pabal.Cluster` that users hold; it documents the other arguments. Lower layers
+    see this object as a `FaultTarget` or a `LocalCluster`.
+    """
+
+    def __init__(
+        self,
+        owner: object,
+        brokers: int,
+        port: Ports,
+        racks: Iterable[str] | None,
+        isolation: Isolation,
+        data_dir: str | os.PathLike[str] | None,
+        config: Mapping[str, object] | None,
+        security: Security | None,
+    ) -> None:
+        if not isinstance(brokers, int) or isinstance(brokers, bool):
+            raise TypeError(f"brokers must be a number, got {type(brokers).__name__}")
+        if brokers < 1:
+            raise ValueError(f"a cluster needs at least one broker, got {brokers}")
+        if isolation not in ("thread", "process"):
+            raise ValueError(f'isolation must be "thread" or "process", got {isolation!r}')
+        properties = broker_properties(
+            {} if config is None else mapping_of(config, "config by Kafka's names")
+        )
+        if racks is not None and "broker.rack" in properties:
+            raise ValueError("config cannot have broker.rack together with racks=: use one of them")
+        first_racks = {} if racks is None else dict(enumerate(rack_names(racks, brokers)))
+        if data_dir is not None and not isinstance(data_dir, str | os.PathLike):
+            raise TypeError(f"data_dir must be a path, got {type(data_dir).__name__}")
+        if data_dir is not None and "\0" in os.fspath(data_dir):
+            raise ValueError(f"data_dir contains a NUL character: {data_dir!r}")
+        if security is not None:
+            Keyring.check_arguments(security, properties)
+        self.layout = Layout(brokers, port, properties, security)
+        properties = self.layout.properties
+        self.owner = owner
+        self.services: list[Callable[[], object]] = []  # Called before the brokers stop.
+        self._pid = os.getpid()
+        self.has_chosen_id = self.layout.first_id != 0
+        self._isolation = isolation
+        self._directory = ClusterDirectory(data_dir)
+        self.keyring: Keyring | None = None
+        if security is not None:
+            self.keyring = Keyring(security, self._directory.of_keys())
+            properties = self.keyring.broker_properties(properties)
+        elif self._directory.of_keys().exists():
+            raise ValueError(
+                f"the cluster in {self.data_dir} is secured: pass security=pabal.Security(...), "
+                f"or remove {self._directory.of_keys()} to open it to all clients"
+            )
+        self.logins = Logins(lambda: self.brokers, self.keyring)
+        self.roster = Roster(self._directory.path)
+        self.stored_id = self._directory.cluster_id()
+        if brokers > 1 and self.stored_id is None:
+            self.stored_id = new_cluster_id()
+        self._world = _core.World()
+        self._fault_file = nameless_file()
+        self.fault_table = FaultTable(self._fault_file, lambda: self.brokers, self._wake_brokers)
+        self.network = BrokerNetwork(self.fault_table, lambda: self.brokers)
+        self.clock = Clock(self._world, lambda: self.brokers, self._check_threads)
+        self._admin_client: _core.Admin | None = None
+        self.timeline: Timeline | None = None  # The latest one.
+        self.is_closed = False
+        left = len(self.roster.indexes(brokers))
+        self.properties = {**default_properties(min(brokers, left)), **properties}
+        has_dynamic_voters = self._directory.has_dynamic_voters()
+        self.quorum = MetadataQuorum(self.admin, has_dynamic_voters=has_dynamic_voters)
+        if has_dynamic_voters:
+            brokers = max(brokers, self._directory.broker_count())
+        self.brokers: tuple[Broker, ...] = ()
+        try:
+            indexes = self.roster.indexes(brokers)
+            self.layout.check_size(len(indexes))
+            for index in indexes:
+                rack = self.roster.added.get(index, first_racks.get(index))
+                is_voter = has_dynamic_voters or index not in self.roster.added
+                self.append_broker(index, rack, is_controller=is_voter)
+            self.quorum.configure(self.brokers)
+        except BaseException:
+            self._abandon()
+            raise
+
+    def open(self, deadline: float, prepare: Callable[[Parts, float], None]) -> None:
+        """Start the brokers and call ``prepare``. If either fails, nothing is left behind."""
+        try:
+            start_brokers(self.brokers, time_until(deadline))
+            prepare(self, deadline)
+        except BaseException:
+            self._abandon()
+            raise
+        open_clusters.add(self)
+        for watch in start_watchers:
+            watch(self)
+
+    def append_broker(self, index: int, rack: str | None, *, is_controller: bool) -> Broker:
+        """Add a broker with reserved ports, without starting it."""
+        broker = Broker(
+            self.layout.first_id + index,
+            self.layout.directory or self._directory.of_broker(index),
+            self.properties if rack is None else {**self.properties, "broker.rack": rack},
+            self._start_run,
+            self.forget_admin,
+            is_controller=is_controller,
+            listeners=self.layout.reserve(index),
+            after_kill=self.fault_table.file.forget_connections,
+        )
+        self.brokers = (*self.brokers, broker)
+        self.network.place(broker)
+        return broker
+
+    def _start_run(self, properties: Mapping[str, str], joins: bool) -> BrokerRun:
+        """Start a broker without waiting for it."""
+        self.check_open()
+        if self._isolation == "process":
+            arguments = ("--no-initial-controllers",) if joins else ()
+            faults = self._fault_file.fileno()
+            return ServerProcess(dict(properties), self.stored_id, arguments, faults=faults)
+        is_temporary, file = self._directory.is_temporary, self.fault_table.file
+        return _core.Broker(
+            dict(properties), self._world, is_temporary, self.stored_id, joins, file
+        )
+
+    def _wake_brokers(self) -> None:
+        for broker in self.brokers:
+            broker._apply_faults()
+
+    @property
+    def bootstrap_servers(self) -> str:
+        return ",".join(broker.address for broker in self.brokers)
+
+    @property
+    def data_dir(self) -> Path:
+        return self._directory.path
+
+    @property
+    def cluster_id(self) -> str:
+        for broker in self.brokers:
+            if broker._run is not None:
+                return broker._run.cluster_id
+        if self.stored_id is not None:
+            return self.stored_id
+        raise RuntimeError("the cluster id is unknown while no broker is running")
+
+    def broker(self, broker_id: int) -> Broker:
+        wanted = known_broker(self, broker_id)
+        return next(broker for broker in self.brokers if broker.id == wanted)
+
+    def admin(self) -> _core.Admin:
+        """The cluster's own connection, which no fault hits."""
+        self.check_open()
+        if self._admin_client is None:
+            self._admin_client = self._connect(self.logins.internal_servers())
+        return self._admin_client
+
+    def connect_to(self, broker_id: int) -> _core.Admin:
+        """A new such connection, whose first request goes to this broker."""
+        return self._connect(self.broker(broker_id)._internal_address)
+
+    def _connect(self, servers: str) -> _core.Admin:
+        credentials = self.keyring.own_credentials if self.keyring else None
+        return _core.Admin(servers, OWN_CLIENT_ID, credentials=credentials)
+
+    def forget_admin(self) -> None:
+        """Let the next call connect anew. Another thread may go on with the present client."""
+        self._admin_client = None
+
+    def _close_admin(self) -> None:
+        admin, self._admin_client = self._admin_client, None
+        if admin is not None:
+            admin.close()
+
+    def new_admin(self, deadline: float, broker: Broker | None = None) -> Admin:
+        """A new admin client. Its first request goes to ``broker``."""
+        from pabal.admin import Admin
+
+        self.check_open()
+        brokers = [broker] if broker else self.network.best_connected()
+        settings = {
+            "bootstrap_servers": [one._internal_address for one in brokers],
+            "client_id": OWN_CLIENT_ID,
+            "default_api_timeout_ms": min(max(1, time_until(deadline) * 1000), INT32),
+        }
+        return Admin(**self.client_arguments(settings))
+
+    def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]:
+        """The arguments of a client that may do everything, unless ``config`` has a login."""
+        return self.logins.arguments(None, config)
+
+    def start_service(
+        self, kind: Callable[..., S], user: str | None, options: Mapping[str, object]
+    ) -> S:
+        """Connect a worker, registry or console, which is closed with the cluster."""
+        self.check_open()
+        service = kind(**self.logins.arguments(user, options))
+        self.services.append(service.close)
+        return service
+
+    @property
+    def _services(self) -> list[Callable[[], object]]:
+        return self.services  # For stream programs.
+
+    def close_services(self, keep: Container[object] = ()) -> None:
+        """End workers, registries and stream programs, the latest first, even if one fails."""
+        with ExitStack() as stack:
+            for service in self.services:
+                if service not in keep:
+                    stack.callback(service)
+            self.services = [service for service in self.services if service in keep]
+
+    def end_faults(self, keep: Container[Fault] = ()) -> None:
+        """End all other faults when nobody is left to catch the exception of an action."""
+        try:
+            self.fault_table.end_all(keep)
+        except Exception as error:
+            message = f"the action of before() has failed: {error!r}"
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
+
+    def repair(self) -> None:
+        """Undo all faults: end those that are set, and resume and start the brokers."""
+        self.check_open()
+        self.end_faults()
+        for broker in self.brokers:
+            if broker.is_paused:
+                broker.resume()
+        start_brokers(self.brokers, _START_SECONDS)
+
+    @property
+    def clock_advance(self) -> float:
+        """The seconds by which the clock has been moved."""
+        return self.clock._advanced()
+
+    def call_before_advance(self, callback: Callable[[], None]) -> None:
+        """Call ``callback`` whenever the clock is about to move."""
+        self.clock._before_advance = callback
+
+    def set_clock_back(self, advanced: float) -> None:
+        """Restart the brokers on a new clock. A running broker's clock only moves forward."""
+        for broker in self.brokers:
+            broker.kill()
+        self._world = _core.World()
+        self.clock._set_back(self._world, advanced)
+        start_brokers(self.brokers, _START_SECONDS)
+
+    def _check_threads(self) -> None:
+        """Refuse to move the clock of brokers in other processes."""
+        self.check_open()
+        if self._isolation == "process":
+            raise RuntimeError(
+                "not possible with brokers in processes of their own: "
+                'start the cluster with isolation="thread", where their clock can be moved'
+            )
+
+    def check_open(self) -> None:
+        """Refuse to use a cluster that is closed, or that belongs to another process."""
+        if self._pid != os.getpid():
+            raise RuntimeError(
+                "this cluster belongs to the parent of a fork: connect a client to its "
+                "bootstrap_servers, or start another cluster"
+            )
+        if self.is_closed:
+            if _core.is_left_behind():
+                raise SystemExit  # The interpreter is ending, and does not wait for this thread.
+            raise RuntimeError("the cluster is closed")
+
+    def close(self, *, is_interrupted: bool = False) -> None:
+        """Stop the services and brokers, and release everything."""
+        if is_interrupted and self._directory.is_temporary:
+            self._abandon()  # A clean shutdown only delays Ctrl-C when the data are removed anyway.
+        if self.is_closed or self._pid != os.getpid():
+            return
+        self.end_faults()
+        self.is_closed = True
+        open_clusters.discard(self)
+        self.clock._release_producers()
+        self._close_admin()
+        try:
+            self.close_services()
+            for broker in self.brokers:
+                broker.stop()
+        finally:
+            for broker in self.brokers:
+                broker._listeners.release()
+            if self.timeline is not None:
+                self.timeline._close()  # It reads the directory.
+            self._fault_file.close()
+            self.logins.remove_client_files()
+            self._directory.remove()
+
+    def _abandon(self) -> None:
+        """Kill all brokers instead of stopping them."""
+        if self._pid != os.getpid():
+            return
+        self.is_closed = True
+        self.clock._release_producers()
+        self.close_services()
+        self._close_admin()
+        for broker in self.brokers:
+            broker.kill()
+            broker._listeners.release()
+        self.end_faults()
+        self._fault_file.close()
+        self.logins.remove_client_files()
+        self._directory.remove()
+
+
+@atexit.register
+def _close_open_clusters() -> None:
+    ending.begin()
+    for cluster in [one for one in open_clusters if isinstance(one, Parts)]:
+        cluster.close(is_interrupted=ending.was_interrupted())
