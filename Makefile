@@ -58,10 +58,10 @@ lint: build/.system-lint $(VENV)/.lint
 format: build/.system-lint $(VENV)/.lint
 	$(BIN)/python .ci/lint.py --fix
 
-wheel: build/.system-wheel $(VENV)/.wheel $(VENV)/.installed
+wheel: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
-wheels: build/.system-wheel $(VENV)/.wheel $(VENV)/.installed
+wheels: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py --every-python
 
 docs: $(VENV)/.test $(VENV)/.installed
@@ -134,7 +134,6 @@ build/.system: cmake/system_packages.sh
 
 build/.system-clang: PACKAGES = clang-19 libclang-rt-19-dev
 build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19 node-typescript
-build/.system-wheel: PACKAGES = advancecomp
 build/.system-streams build/.system-clang build/.system-lint build/.system-wheel: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@

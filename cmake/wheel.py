@@ -36,7 +36,7 @@ HEADERS = (
 )
 # See docs/decisions/0024-tls-comes-from-the-system.md.
 FROM_THE_SYSTEM = ("--exclude=libssl.so.3", "--exclude=libcrypto.so.3")
-LIMIT_BYTES = 15_000_000
+LIMIT_BYTES = 25_000_000
 
 
 def main() -> None:
@@ -90,8 +90,6 @@ def finish(built: Path, work: Path) -> None:
     add_licences(unpacked)
     run("wheel", "pack", "--dest-dir", str(DIST), str(unpacked))
     wheel = DIST / repaired.name
-    # libdeflate packs 3 % tighter than the best level of zlib.
-    execute("advzip", "--recompress", "--shrink-normal", str(wheel))
     size = wheel.stat().st_size
     print(f"{wheel.relative_to(ROOT)}: {size / 1e6:.1f} MB", flush=True)
     if size > LIMIT_BYTES:

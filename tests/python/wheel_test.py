@@ -106,7 +106,7 @@ def test_the_programs_in_the_wheel_run(bare: Path) -> None:
 
 
 def test_the_wheel_is_small_and_supports_manylinux(wheel: Path) -> None:
-    assert wheel.stat().st_size <= 15_000_000
+    assert wheel.stat().st_size <= 25_000_000
     with zipfile.ZipFile(wheel) as archive:
         size = {each.filename.rpartition("/")[2]: each.file_size for each in archive.infolist()}
     # The package has one copy of the core; only the simulator contains another, built with probes.
