@@ -6,17 +6,19 @@ side are read as columns instead, or the join is refused.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache
+from itertools import product
 from typing import Any, NamedTuple
 
 from pabal import serializers
 from pabal.rows.column_types import Schema
 from pabal.rows.json_values import from_json
 from pabal.streams.functions.stateless import key_serializer_call
-from pabal.streams.joins import is_record_key
 from pabal.streams.key_samples import Sample, SampledKeys
+from pabal.streams.lineage import CHANGE_KEY, Lineage, is_record_key, key_option
 from pabal.streams.sources import OPAQUE_KEY
 from pabal.streams.steps import Step
 
@@ -28,7 +30,7 @@ _SERIALIZERS: dict[object, serializers.Serializer] = {
     serializers.long_deserializer: serializers.long_serializer,
     from_json: serializers.json_serializer,
 }
-_CHANGE_KEY = ("with_key", "aggregate", "process", "join_table", "join_streams")
+_log = logging.getLogger("pabal.streams")
 
 
 class _Side(NamedTuple):
@@ -47,13 +49,17 @@ def with_joined_keys(
     Raises
     ------
     ValueError
-        If the keys of a topic cannot equal those of the other side.
+        If the keys of a topic cannot equal those of the other side, or if ``on`` names a column
+        of a table that is not its key.
     """
     program = _Program(steps, sample_of)
     joins = [step for step in steps if step.kind.startswith("join")]
     # A source that one join makes read its keys has other keys in its other joins too.
     while any(map(program.adapt, joins)):
         pass
+    for join in joins:
+        if join.options.get("by_name"):
+            program.check_on(join)
     return [program.adapted(step) for step in steps]
 
 
@@ -70,7 +76,7 @@ class _Program:
 
     def adapt(self, join: Step) -> bool:
         """Let one more source of a join read its keys. Return whether one had to."""
-        given = (_key_of(join), join.options.get("right_key"))
+        given = (key_option(join), join.options.get("right_key"))
         sides = [self._side(*each) for each in zip(self._inputs[join], given, strict=True)]
         by_name = join.options.get("by_name") or not given[0] or is_record_key(given[0])
         for side, other in (sides, sides[::-1]):
@@ -85,6 +91,28 @@ class _Program:
                 if options.get("key"):
                     return True
         return False
+
+    def check_on(self, join: Step) -> None:
+        """Refuse an ``on`` that reads as if the table were looked up by another of its columns.
+
+        It only warns if rows may refer to rows of their own kind, as employees do to their boss,
+        or if nothing but the values of some records tells the column from the key.
+        """
+        (left, table), on = self._inputs[join], join.options["key"]
+        lineage = Lineage(self._inputs, self._changed)
+        key = lineage.of_key(table)
+        origins = [lineage.of_value(table, part) for _, part in on]
+        message = _not_the_key(left, table, [name for name, _ in on])
+        if any(one and one.differs_from(part) for one, part in zip(origins, key, strict=False)):
+            pairs = product(lineage.sources(left), lineage.sources(table))
+            if not any(_are_alike(*pair) for pair in pairs):
+                raise ValueError(message)
+            _log.warning("%s", message)
+        elif not key and any(
+            step.kind == "source" and self._keys(step).lack_values_of(name)
+            for step, name in filter(None, origins)
+        ):
+            _log.warning("%s", message)
 
     def adapted(self, step: Step) -> Step:
         """Return a source with its new options, or a sink that writes keys as they were read."""
@@ -112,9 +140,22 @@ class _Program:
             columns = next((side.columns for side in sides if side.columns), ())
             return _Side(columns, tuple(one for side in sides for one in side.sources))
         return self._side(
-            self._inputs[step][0], _key_of(step) if step.kind in _CHANGE_KEY else None
+            self._inputs[step][0], key_option(step) if step.kind in CHANGE_KEY else None
         )
 
 
-def _key_of(step: Step) -> Any:
-    return step.options.get("left_key") or step.options.get("key")
+def _are_alike(source: Step, other: Step) -> bool:
+    """Whether two sources have the same topic or the same columns."""
+    own, others = ({field.name for field in one.shape.schema} for one in (source, other))
+    return own == others or source.options["topic"] == other.options["topic"]
+
+
+def _not_the_key(left: Step, table: Step, on: list[str]) -> str:
+    name, key = table.shape.name, ", ".join(field.name for field in table.shape.key)
+    given = repr(on[0] if len(on) == 1 else on)
+    return (
+        f"the join of {left.shape.name} with {name} compares on={given} with the key of {name}"
+        f"{key and f' ({key})'}, not with its {', '.join(on)}, because a table is looked up by its "
+        f"key. To compare the columns, swap the sides, or aggregate {name} after "
+        f"group_by({given}); if you mean the key, write left_on={given}"
+    )

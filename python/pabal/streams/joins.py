@@ -8,7 +8,7 @@ from typing import Literal, get_args
 
 from pabal.arguments import text
 from pabal.duration import Duration
-from pabal.streams.expressions.functions import record
+from pabal.streams.lineage import Lineage, is_record_key
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.windows import microseconds
 
@@ -77,18 +77,29 @@ def _key(on: Exprs) -> Columns:
 
 def _is_own_key(table: Node, on: Exprs) -> bool:
     own = [repr(part) for _, part in key_of(field.name for field in table.step.shape.key)]
-    return is_record_key(_key(on)) or [repr(part) for _, part in _key(on)] == own
+    has_its_names = [repr(part) for _, part in _key(on)] == own
+    return is_record_key(_key(on)) or (has_its_names and not _overwritten(table, on))
 
 
-def is_record_key(key: Columns) -> bool:
-    """Return whether a key is the one that the record has."""
-    return [repr(part) for _, part in key] in ([repr(record.key)], [repr(record.key_bytes)])
+def _overwritten(table: Node, on: Exprs) -> str | None:
+    """Return a column of ``on`` that is named like a part of the key, but holds another column."""
+    lineage, given = Lineage(), dict(_key(on))
+    for field, part in zip(table.step.shape.key, lineage.of_key(table.step), strict=False):
+        origin = lineage.of_value(table.step, given[field.name]) if field.name in given else None
+        if origin and origin.differs_from(part):
+            return field.name
+    return None
 
 
 def _in_key_order(table: Node, on: Exprs, left_on: Exprs, right_on: Exprs) -> Columns:
     """Return the columns by which a table is looked up, in the order of its key."""
     key, shape = _key(left_on if on is None else on), table.step.shape
     names = [field.name for field in shape.key]
+    if overwritten := _overwritten(table, right_on):
+        raise ValueError(
+            f"the table {shape.name} can only be joined by its key, which its column {overwritten} "
+            "no longer holds; group it by that column, or leave right_on= out"
+        )
     # The order of a source's key is not in the program, so names decide.
     given = [name for name, _ in _key(right_on if on is None else on)]
     if shape.is_key_read and len(key) == len(given) and sorted(given) == sorted(names):

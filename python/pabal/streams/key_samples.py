@@ -95,6 +95,15 @@ class SampledKeys:
         is_binary = len(sizes) == 1 and not self._is_avro and _look(self._raw[0]) == "binary"
         return _JAVA_NUMBERS.get(sizes.pop()) if is_binary else None
 
+    def lack_values_of(self, column: str) -> bool:
+        """Whether a JSON record has a number or word in this column that is not in its key."""
+        for key, value, _ in self._records:
+            cell = (_object_in(value or b"") or {}).get(column)
+            word = str(cell).encode(errors="replace").lower() if type(cell) in (int, str) else b""
+            if word.isalnum() and _look(key) != "binary" and word not in key.lower():
+                return True
+        return False
+
     def options_beside(self, others: Sequence[SampledKeys]) -> dict[str, Any]:
         """Like `options`, for a join with other keys that are bytes so far.
 

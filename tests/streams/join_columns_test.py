@@ -1,0 +1,130 @@
+"""A table is looked up by its key, so a join must not seem to compare another of its columns."""
+
+from dataclasses import dataclass, replace
+
+import pytest
+
+from pabal.streams import Streams, TestDriver, col, record
+
+
+@dataclass
+class Customer:
+    customer_id: int
+    name: str
+
+
+@dataclass
+class Order:
+    order_id: int
+    customer_id: int
+
+
+CUSTOMERS = [Customer(1, "ann"), Customer(2, "bob")]
+ORDERS = [Order(1, 2), Order(2, 2), Order(3, 1)]
+AS_IN_SQL = [(1, "bob"), (2, "bob"), (3, "ann")]
+NOT_THE_KEY = "a table is looked up by its key"
+
+
+@pytest.fixture
+def shop():
+    return Streams("shop")
+
+
+@pytest.fixture
+def customers(shop):
+    return shop.table("customers", Customer, key="customer_id")
+
+
+@pytest.fixture
+def orders(shop):
+    return shop.table("orders", Order, key="order_id")
+
+
+def pairs(shop, joined, order_key=b'{"order_id":%d}'):
+    joined.to("out")
+    test = TestDriver(shop)
+    test.send_many("customers", CUSTOMERS, key="customer_id")
+    for order in ORDERS:
+        test.send("orders", order, key=order_key % order.order_id)
+    test.finish()
+    return sorted((row["order_id"], row["name"]) for row in test.read("out"))
+
+
+@pytest.mark.parametrize("left", ["stream", "table"])
+@pytest.mark.parametrize("how", ["inner", "left"])
+@pytest.mark.parametrize("key", ["order_id", None])
+def test_a_join_on_another_column_than_the_key_is_refused(shop, left, how, key):
+    customers = getattr(shop, left)("customers", Customer, key="customer_id")
+    joined = customers.join(shop.table("orders", Order, key=key), on="customer_id", how=how)
+    with pytest.raises(ValueError, match=f"{NOT_THE_KEY}.*swap the sides.*left_on='customer_id'"):
+        pairs(shop, joined)
+
+
+def test_a_table_that_is_kept_everywhere_is_checked(shop, customers):
+    orders = shop.table("orders", Order, key="order_id", everywhere=True)
+    with pytest.raises(ValueError, match=NOT_THE_KEY):
+        pairs(shop, customers.to_stream().join(orders, on="customer_id"))
+
+
+@pytest.mark.parametrize(
+    "derive",
+    [
+        lambda orders: orders.filter(col("order_id") > 0).select("customer_id"),
+        lambda orders: orders.with_columns(col("customer_id").cast(int)),
+        lambda orders: orders.to_stream().with_key("order_id").table("newest"),
+        lambda orders: orders.to_stream().group_by("order_id").agg(col("customer_id").last()),
+    ],
+)
+def test_the_column_is_followed_through_steps(shop, customers, orders, derive):
+    with pytest.raises(ValueError, match=NOT_THE_KEY):
+        pairs(shop, customers.join(derive(orders), on="customer_id"))
+
+
+def test_the_columns_of_a_group_are_refused_in_another_order(shop, customers, orders):
+    counts = orders.group_by("order_id", "customer_id").agg(n=col("order_id").len())
+    joined = customers.with_columns(order_id=1).join(counts, on=["customer_id", "order_id"])
+    with pytest.raises(ValueError, match=r"the key of \S+ \(order_id, customer_id\)"):
+        pairs(shop, joined)
+
+
+def test_a_column_that_has_taken_the_name_of_the_key_is_not_the_key(shop, customers, orders):
+    buyers = orders.select(number="order_id", order_id="customer_id")
+    with pytest.raises(ValueError, match="its column order_id no longer holds"):
+        customers.join(buyers, left_on="customer_id", right_on="order_id")
+    joined = buyers.join(customers, left_on="order_id").select("name", order_id="number")
+    assert pairs(shop, joined) == AS_IN_SQL
+
+
+@pytest.mark.parametrize("key", [None, int])
+def test_keys_without_a_name_get_a_warning_from_their_values(shop, customers, key, caplog):
+    pairs(shop, customers.join(shop.table("orders", Order, key=key), on="customer_id"), b"%d")
+    assert NOT_THE_KEY in caplog.text
+
+
+@pytest.mark.parametrize("argument", ["on", "left_on"])
+def test_rows_may_refer_to_their_own_table(shop, orders, argument, caplog):
+    orders.join(orders, **{argument: "customer_id"}).table("chain")
+    test = TestDriver(shop)
+    test.send_many("orders", ORDERS, key="order_id")
+    assert test.table("chain")[3]["order_id_right"] == 1
+    assert (NOT_THE_KEY in caplog.text) == (argument == "on")
+
+
+@pytest.mark.parametrize("key", [None, int, "customer_id", {"id": int}])
+@pytest.mark.parametrize(
+    "derive",
+    [
+        lambda table: table.rename({"customer_id": "buyer"}),
+        lambda table: table.with_columns(buyer="customer_id"),
+        lambda table: table.with_columns(buyer=record.key.cast(int)),
+        lambda table: table.map(replace, returns=Customer).with_columns(buyer="customer_id"),
+        lambda table: table.group_by(id="customer_id").agg(
+            col("name").max(), buyer=col("customer_id").max()
+        ),
+    ],
+)
+def test_a_copy_of_the_key_is_joined_without_a_word(shop, orders, key, derive, caplog):
+    customers = derive(shop.table("customers", Customer, key=key))
+    joined = orders.rename({"customer_id": "buyer"}).join(customers, on="buyer")
+    assert pairs(shop, joined) == AS_IN_SQL
+    assert NOT_THE_KEY not in caplog.text
