@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
+import pkgutil
 import re
 import sys
 from collections.abc import Iterator
-from types import SimpleNamespace
+from contextlib import suppress
+from functools import cache
+from types import ModuleType, SimpleNamespace
 from typing import Any, Literal, get_args, get_origin, get_type_hints
 
 
@@ -45,4 +49,18 @@ def choices(hint: Any) -> Iterator[object]:
 def _visible_names(function: Any) -> dict[str, Any]:
     owners = reversed(function.__mro__) if inspect.isclass(function) else [inspect.unwrap(function)]
     modules = (sys.modules.get(getattr(owner, "__module__", "")) for owner in owners)
-    return {name: value for module in modules if module for name, value in vars(module).items()}
+    return {name: value for one in modules if one for name, value in _names_in(one).items()}
+
+
+@cache
+def _names_in(module: ModuleType) -> dict[str, Any]:
+    """Includes what it imports from pabal for type checkers, so that a function may move."""
+    names = {}
+    is_ours = module.__name__.startswith("pabal.") and str(module.__file__).endswith(".py")
+    for node in ast.walk(ast.parse(inspect.getsource(module) if is_ours else "")):
+        if isinstance(node, ast.ImportFrom) and re.match(r"pabal\.(?!settings)", node.module or ""):
+            for one in node.names:
+                with suppress(AttributeError):  # Only a stub has it.
+                    value = pkgutil.resolve_name(f"{node.module}:{one.name}")
+                    names[one.asname or one.name] = value
+    return names | vars(module)

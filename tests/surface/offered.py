@@ -28,11 +28,14 @@ from unittest import mock
 
 import pabal
 from pabal import config, settings
+from pabal.command.cli import main
 from pabal.connect import Sink, Source
+from pabal.http import HttpSettings
 from surface.arguments import accepted
 from surface.connect import connect_lines
 from surface.exposition import metrics_in
 from surface.kafka_connect import kafka_connect_settings
+from surface.operations import operations_lines
 from surface.registry import registry_lines
 from surface.security import security_lines
 from surface.streams import streams_lines, streams_objects
@@ -42,17 +45,26 @@ MODULES = (
     "pabal",
     "pabal.admin",
     "pabal.aio",
+    "pabal.balancing",
+    "pabal.cluster",
+    "pabal.cluster.timeline",
     "pabal.config",
     "pabal.connect",
+    "pabal.console",
     "pabal.data_files",
     "pabal.errors",
     "pabal.explore",
+    "pabal.faults",
+    "pabal.http",
+    "pabal.links",
     "pabal.pytest_plugin",
+    "pabal.queues",
     "pabal.records",
     "pabal.registry",
     "pabal.registry_client",
     "pabal.reset",
     "pabal.schemas",
+    "pabal.search",
     "pabal.serializers",
     "pabal.settings",
     "pabal.simulation",
@@ -60,6 +72,7 @@ MODULES = (
 )
 KAFKA_TOOLS = (
     "kafka-acls",
+    "kafka-cluster",
     "kafka-configs",
     "kafka-console-consumer",
     "kafka-console-producer",
@@ -69,9 +82,15 @@ KAFKA_TOOLS = (
     "kafka-delegation-tokens",
     "kafka-delete-records",
     "kafka-dump-log",
+    "kafka-features",
     "kafka-get-offsets",
+    "kafka-leader-election",
+    "kafka-log-dirs",
+    "kafka-metadata-quorum",
     "kafka-producer-perf-test",
+    "kafka-reassign-partitions",
     "kafka-share-groups",
+    "kafka-storage",
     "kafka-streams-application-reset",
     "kafka-streams-groups",
     "kafka-topics",
@@ -80,14 +99,23 @@ KAFKA_TOOLS = (
 RETURNED = (
     "pabal.Broker",
     "pabal.Clock",
+    "pabal.Fault",
     "pabal.Group",
+    "pabal.Job",
+    "pabal.Link",
     "pabal.PartitionState",
+    "pabal.Rack",
     "pabal.Record",
     "pabal.RecordMetadata",
     "pabal.Topic",
+    "pabal.balancing.Plan",
+    "pabal.cluster.timeline.Timeline",
+    "pabal.faults.Requests",
+    "pabal.search.Found",
     "pabal.simulation.HistoryEvent",
     "pabal.simulation.Progress",
     "pabal.streams.Context",
+    "pabal.streams.Drops",
     "pabal.streams.Expr",
     "pabal.streams.Flow",
     "pabal.streams.Grouped",
@@ -111,7 +139,7 @@ CREATED = (
     "pabal.reset.Shift",
 )
 PUBLIC_BASES = (
-    *("KafkaError", "PabalError", "RetriableError", "ValueError", "tuple"),
+    *("KafkaError", "PabalError", "RetriableError", "ValueError", "list", "tuple"),
     *("Connectors", "Expr", "Flow"),
 )
 # Special methods that users rely on: "with", "for", "await", "in", len() and so on.
@@ -126,6 +154,7 @@ OPERATORS = (
 def offered() -> list[str]:
     """Every line, sorted."""
     lines = {
+        *module_paths(),
         *python_names(),
         *results(),
         *commands(),
@@ -138,6 +167,15 @@ def offered() -> list[str]:
         *kafka_connect_settings(),
     }
     return sorted(lines)
+
+
+def module_paths() -> Iterator[str]:
+    """Every module whose path does not mark it as internal."""
+    package = Path(pabal.__file__).parent
+    for file in package.rglob("*.py"):
+        path = ".".join(file.relative_to(package.parent).with_suffix("").parts)
+        if "._" not in (module := path.removesuffix(".__init__")):
+            yield f"import {module}"
 
 
 def python_names() -> Iterator[str]:
@@ -162,7 +200,7 @@ def python_names() -> Iterator[str]:
 def home(value: Any) -> Iterator[str]:
     """The module that defines a class or function. Editors write imports from there."""
     module = getattr(value, "__module__", None) or ""
-    if module.startswith("pabal.") and "._" not in module:
+    if module.startswith("pabal.") and "._" not in f"{module}.{value.__qualname__}":
         yield f"import {module}:{value.__qualname__}"
 
 
@@ -191,7 +229,8 @@ def members(path: str, owner: type) -> Iterator[str]:
             yield f"python {path.rstrip('. ')} is a {base.__name__}"
     for name in sorted({*dir(owner), *documented_attributes(owner)}):
         member = getattr(owner, name, None)
-        is_inherited = any(member is getattr(base, name, ...) for base in (dict, tuple, Exception))
+        builtins = (dict, list, tuple, Exception)
+        is_inherited = any(member is getattr(base, name, ...) for base in builtins)
         is_hook = name == "from_kafka_connect"  # A class method that users override.
         makes_another = inspect.ismethod(member) and member.__self__ is owner and not is_hook
         is_private = name.startswith("_") and (name not in OPERATORS or member is None)
@@ -211,7 +250,7 @@ def documented_attributes(owner: type) -> list[str]:
     """Attributes that the docstring lists, and the fields of a dataclass."""
     fields = dataclasses.fields(owner) if dataclasses.is_dataclass(owner) else ()
     section = (inspect.getdoc(owner) or "").partition("Attributes\n----------\n")[2]
-    named = re.findall(r"^(\w+(?:, \w+)*) : ", section, re.MULTILINE)
+    named = re.findall(r"^(\w+(?:, \w+)*)(?: : |\n    As in )", section, re.MULTILINE)
     return [field.name for field in fields] + ", ".join(named).split(", ") * bool(named)
 
 
@@ -226,7 +265,7 @@ def signature(function: Any) -> str:
             parameters=[
                 one.replace(annotation=one.empty, default=literal(one.default))
                 for one in found.parameters.values()
-                if one.name != "self"
+                if one.name != "self" and (not one.name.startswith("_") or one.default is one.empty)
             ],
             return_annotation=found.empty,
         )
@@ -274,6 +313,7 @@ def services() -> Iterator[str]:
     with pabal.Cluster(config={"group.initial.rebalance.delay.ms": 0}) as cluster:
         for lines in (streams_lines, connect_lines, registry_lines, security_lines):
             yield from lines(cluster)
+        yield from operations_lines(cluster)
         for path, value in streams_objects(cluster).items():
             yield from members(f"pabal.{path} -> ", type(value))
             yield from home(type(value))
@@ -293,6 +333,8 @@ def client_settings() -> Iterator[str]:
             settings.ProducerSettings,
             settings.ProducerArguments,
         ),
+        "Queue": (settings.ClientSettings, settings.QueueSettings, settings.QueueArguments),
+        "HTTP": (HttpSettings,),
     }.items():
         text = "\n".join(one.__doc__ or "" for one in (settings.SecuritySettings, *types))
         defaults = dict(re.findall(r"^ *(\w+) : (.+)$", text, re.MULTILINE))
@@ -337,6 +379,11 @@ def commands() -> Iterator[str]:
     yield from command("pabal", parser)
     for tool in KAFKA_TOOLS:
         yield from command(f"pabal {tool}", parser_of(tool))
+    # This one becomes pabal-server, and has its options.
+    with mock.patch("os.execv", side_effect=SystemExit) as execute, contextlib.suppress(SystemExit):
+        main(["kafka-server-start", "server.properties"])
+    if execute.called:
+        yield "command pabal kafka-server-start VALUE"
 
 
 def command(path: str, parser: argparse.ArgumentParser) -> Iterator[str]:
@@ -402,11 +449,12 @@ def metrics() -> Iterator[str]:
 
 
 def pytest_words() -> Iterator[str]:
-    """The fixtures, markers and ini options of the pytest plugin."""
+    """The fixtures, markers and options of the pytest plugin."""
     for kind, option, pattern in (
         ("fixture", "--fixtures", r"^(pabal\w*(?: \[\w+ scope\])?)"),
         ("marker", "--markers", r"^@pytest\.mark\.(pabal\w*)"),
         ("ini", "--help", r"^  (pabal\w*) \("),
+        ("option", "--help", r"^  (--pabal[\w-]*)"),
     ):
         with tempfile.TemporaryDirectory() as empty:
             done = subprocess.run(

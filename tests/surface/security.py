@@ -27,7 +27,7 @@ def security_lines(cluster: pabal.Cluster) -> Iterator[str]:
     for field, words in acls.WORDS.items():
         yield from (f"argument pabal.AclFilter {field} accepts {word}" for word in words)
     yield from (f"argument pabal.Cluster.allow operations accepts {role}" for role in acls.ROLES)
-    for client in ("Admin", "Consumer", "Producer"):
+    for client in ("Admin", "Consumer", "Producer", "Queue"):
         for name, setting in settings.table_of(getattr(settings, f"{client}Settings")).items():
             yield from (f"setting {client} {name} accepts {one!r}" for one in setting.choices)
     with cluster.admin() as admin:

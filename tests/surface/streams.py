@@ -91,6 +91,7 @@ def _offline() -> Iterator[str]:
 def _running(cluster: pabal.Cluster) -> Iterator[str]:
     with cluster.producer() as producer:
         producer.send("drinks", b"tea", key="ann").result(30)
+        producer.send("drinks", b"\xff", key="ann").result(30)  # For the metric of dropped rows.
     rows = pabal.Streams("preview").stream("drinks", str).head(1, servers=cluster)
     if isinstance(rows, list) and hasattr(rows, "_repr_html_"):
         yield "python pabal.streams.Flow.head -> a list with _repr_html_"

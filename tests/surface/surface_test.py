@@ -37,9 +37,9 @@ def broken() -> list[str]:
     found = []
     for line in PROMISED:
         name, signature = split(line)
-        if line in lines or (line.startswith("import ") and is_importable(line)):
+        if is_importable(line) if line.startswith("import ") else line in lines:
             continue
-        if name not in signatures:
+        if line.startswith("import ") or name not in signatures:
             found.append(line)
         elif signature and signatures[name]:
             found += [f"{name}: {use}" for use in lost_uses(signature, signatures[name])]
@@ -68,9 +68,10 @@ def test_a_signature_may_grow() -> None:
 
 
 def is_importable(line: str) -> bool:
-    """Whether the name in ``import module:name`` is still there, wherever it is defined now."""
+    """Whether ``import module`` or ``import module:name`` works, wherever the code is now."""
+    module, _, name = line.removeprefix("import ").partition(":")
     try:
-        pkgutil.resolve_name(line.removeprefix("import "))
+        pkgutil.resolve_name(f"{module}:{name}")
     except (ImportError, AttributeError):
         return False
     return True
