@@ -19,6 +19,7 @@ from pabal.connect.row_records import RowRecords, digest_of, name_of, name_of_pl
 from pabal.connect.table_topics import Origin, Replacement, SnapshotRequest
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
+from pabal.consumer import read_batches
 from pabal.plurals import counted
 from pabal.real_time import since_1970
 from pabal.rows import changes
@@ -28,7 +29,7 @@ __all__ = ["Comparison"]
 
 _PAGE_ROWS = 1000
 _PAGE_BYTES = 4 << 20
-_POLL_SECONDS = 0.05
+_TRANSACTION_SECONDS = 900  # How long one may stay open: Kafka's transaction.max.timeout.ms.
 _FIELDS = attrgetter("value", "key", "headers", "timestamp", "partition")
 
 
@@ -80,14 +81,13 @@ class Comparison(Replacement):
         clients = self._task.storage.clients
         if not clients.has_topic(topic):
             return
-        ends = clients.admin.list_offsets(topic)
+        ranges = {at: range(end or 0) for at, end in clients.admin.list_offsets(topic).items()}
         if any(clients.admin.list_offsets(topic, "earliest").values()):
             self.doubt = f"retention has deleted records of {topic}"
-        with clients.consumer() as consumer:
-            consumer.assign(list(ends))
-            while any(consumer.position(at) < (end or 0) for at, end in ends.items()):
+        with clients.consumer(max_poll_records=_PAGE_ROWS) as consumer:
+            for records in read_batches(consumer, ranges, timeout=_TRANSACTION_SECONDS):
                 rows = []
-                for record in consumer.poll(_POLL_SECONDS, _PAGE_ROWS):
+                for record in records:
                     row = self._records.row_of(record, record.partition, record.timestamp)
                     if row is None and record.value is not None:
                         self.doubt = f"{topic} has records in another format"

@@ -7,22 +7,19 @@ that each is sent once, or again after a failure in between.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from pabal import errors
 from pabal._core import DeliveryFuture
-from pabal.consumer import Consumer
+from pabal.consumer import Consumer, read_batches
 from pabal.internal_topics.clients import Clients
 from pabal.producer import Producer
 from pabal.queues.dead_letters import HEADER_PREFIX
 from pabal.queues.group_settings import DEAD_LETTER_TOPIC
-from pabal.real_time import monotonic
-from pabal.records import Record, TopicPartition
+from pabal.records import Record
 
 # The reasons in the letters that brokers write. Those of Apache Kafka lack the jobs' headers.
 _BROKER_REASONS = (b"Offset rejected by client.", b"Offset delivery count exceeded the threshold.")
-_POLL_SECONDS = 0.1
 
 
 class _Origin(NamedTuple):
@@ -39,10 +36,12 @@ def redrive(clients: Clients, group: str) -> int:
     sent: set[_Origin] = set()  # A dead letter may have been written twice.
     with (
         clients.consumer(group_id=f"{topic}.redrive.{group}") as letters,
-        clients.consumer(isolation_level="read_uncommitted") as jobs,
+        clients.consumer(isolation_level="read_uncommitted", max_poll_records=1) as jobs,
         clients.producer() as producer,
     ):
-        for batch in _unread(letters, clients, topic):
+        letters.assign(clients.admin.list_offsets(topic))
+        # It stops at the present end, or jobs that fail again would circle.
+        for batch in filter(None, read_batches(letters, timeout=clients.timeout)):
             futures = []
             for letter in batch:
                 origin = _origin_of(letter, group)
@@ -55,23 +54,6 @@ def redrive(clients: Clients, group: str) -> int:
                 future.result()
             letters.commit({(topic, letter.partition): letter.offset + 1 for letter in batch})
     return len(sent)
-
-
-def _unread(consumer: Consumer, clients: Clients, topic: str) -> Iterator[list[Record]]:
-    """It stops at the present end, or jobs that fail again would circle."""
-    partitions = list(clients.admin.list_offsets(topic))
-    consumer.assign(partitions)
-    ends = {index: end for (_, index), end in consumer.end_offsets().items()}
-    deadline = monotonic() + clients.timeout
-    while any(consumer.position((topic, index)) < end for index, end in ends.items()):
-        polled = consumer.poll(_POLL_SECONDS)
-        if batch := [one for one in polled if one.offset < ends[one.partition]]:
-            yield batch
-            deadline = monotonic() + clients.timeout
-        elif monotonic() > deadline:
-            raise TimeoutError(
-                f"no more dead letters arrived from {topic} in {clients.timeout:g} s"
-            )
 
 
 def _origin_of(letter: Record, group: str) -> _Origin | None:
@@ -93,7 +75,8 @@ def _job_of(letter: Record, origin: _Origin, jobs: Consumer, clients: Clients) -
     is_by_broker = dict(letter.headers).get(f"{HEADER_PREFIX}message") in _BROKER_REASONS
     if _job_headers(letter) or not (is_empty or is_by_broker):
         return letter
-    job = _read(jobs, origin, clients)
+    place = {(origin.topic, origin.partition): range(origin.offset, origin.offset + 1)}
+    job = next(jobs.read(place, timeout=clients.timeout), None) if origin.offset >= 0 else None
     if job is not None and (is_empty or (job.key, job.value) == (letter.key, letter.value)):
         return job
     if is_empty:
@@ -106,22 +89,6 @@ def _job_of(letter: Record, origin: _Origin, jobs: Consumer, clients: Clients) -
 def _warn(letter: Record, text: str) -> None:
     place = f"{letter.topic}-{letter.partition} at offset {letter.offset}"
     logging.getLogger("pabal").warning("the dead letter in %s %s", place, text)
-
-
-def _read(consumer: Consumer, origin: _Origin, clients: Clients) -> Record | None:
-    partition = TopicPartition(origin.topic, origin.partition)
-    start = consumer.beginning_offsets(partition)[partition]
-    if not start <= origin.offset < consumer.end_offsets(partition)[partition]:
-        return None
-    consumer.assign([partition])
-    consumer.seek(partition, origin.offset)
-    deadline = monotonic() + clients.timeout
-    while consumer.position(partition) <= origin.offset:
-        for record in consumer.poll(_POLL_SECONDS, 1):
-            return record if record.offset == origin.offset else None
-        if monotonic() > deadline:
-            raise TimeoutError(f"{origin.topic} was not read within {clients.timeout:g} s")
-    return None
 
 
 def _job_headers(record: Record) -> list[tuple[str, bytes | None]]:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 from pabal import errors
 from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import monotonic
 from pabal.records import Record
 from pabal.rows import announcements, changes
 from pabal.rows.column_types import Type, type_named
@@ -32,7 +31,6 @@ Columns = dict[str, Type]
 _DEPTHS = (8, 128, 2048)
 _SAMPLE_RECORDS = 8  # Of each partition.
 _MOST_BYTES = 64 << 20
-_POLL_SECONDS = 0.002  # Short, because a marker advances the position without ending the poll.
 
 
 @dataclass(frozen=True)
@@ -147,28 +145,19 @@ def _newest_records(clients: Clients, topic: str) -> tuple[Record, ...]:
         return ()
     partitions = [TopicPartition(topic, index) for index in range(count)]
     found: dict[TopicPartition, list[Record]] = {partition: [] for partition in partitions}
-    deadline, bytes_left = monotonic() + clients.timeout, _MOST_BYTES
+    bytes_left = _MOST_BYTES
     with clients.consumer(fetch_max_wait_ms=10) as consumer:
         starts, ends = consumer.beginning_offsets(*partitions), consumer.end_offsets(*partitions)
         for depth in _DEPTHS:
             unread = {at for at in partitions if starts[at] < ends[at] and not _values(found[at])}
-            firsts = {at: max(starts[at], ends[at] - depth) for at in unread}
-            consumer.assign(unread)
-            for at in unread:
-                consumer.seek(at, firsts[at])
-                consumer.resume(at)
-            while unread and bytes_left > 0:
-                if monotonic() >= deadline:
-                    raise TimeoutError(f"topic {topic} was not read within {clients.timeout:.3g} s")
-                for record in consumer.poll(_POLL_SECONDS):
-                    at = TopicPartition(topic, record.partition)
-                    bytes_left -= len(record.value or b"")
-                    if record.offset < ends[at]:
-                        found[at].append(record)
-                if done := {at for at in unread if consumer.position(at) >= ends[at]}:
-                    unread -= done
-                    consumer.pause(*done)
-            ends |= firsts
+            if not unread or bytes_left <= 0:
+                break
+            ranges = {at: range(max(starts[at], ends[at] - depth), ends[at]) for at in unread}
+            for record in consumer.read(ranges, timeout=clients.timeout):
+                found[TopicPartition(topic, record.partition)].append(record)
+                if (bytes_left := bytes_left - len(record.value or b"")) <= 0:
+                    break
+            ends |= {at: offsets.start for at, offsets in ranges.items()}
     newest = (sorted(_values(one) or one, key=lambda r: r.offset) for one in found.values())
     return tuple(record for records in newest for record in records[-_SAMPLE_RECORDS:])
 

@@ -12,9 +12,10 @@ from pabal.connect.definition import Definition
 from pabal.connect.pipeline import decoders_of
 from pabal.connect.status import ConnectorFailed, ConnectorStatus
 from pabal.connect.transforms import ConnectRecord
+from pabal.consumer import read_batches
 from pabal.internal_topics.clients import Clients
 from pabal.plurals import counted
-from pabal.real_time import attempts, monotonic, time_until
+from pabal.real_time import attempts, time_until
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode
@@ -90,20 +91,13 @@ class Flow:
         """Yield the table's changes from a mark until a moment, or until now if that is later."""
         time.sleep(time_until(until))
         self._wait_for(self.source.name)
-        ends = {at: end for at, end in self.mark().items() if end > mark.get(at, 0)}
-        if not ends:
+        ranges = {at: range(mark.get(at, 0), end) for at, end in self.mark().items()}
+        if not any(ranges.values()):
             return
         decoders = decoders_of(self.source.options)
         with self.clients.consumer(isolation_level="read_uncommitted") as consumer:
-            consumer.assign(ends)
-            for at in ends.keys() & mark.keys():
-                consumer.seek(at, mark[at])
-            deadline = monotonic() + self.timeout
-            while any(consumer.position(at) < end for at, end in ends.items()):
-                if monotonic() > deadline:
-                    raise TimeoutError(f"topic {self.topic} was not read to its end in time")
-                if records := consumer.poll(0.1):
-                    yield [_change(record, decoders) for record in records]
+            for records in filter(None, read_batches(consumer, ranges, timeout=self.timeout)):
+                yield [_change(record, decoders) for record in records]
 
     def _wait_for(self, name: str) -> None:
         for _ in attempts(self.start_deadline, 0.01, 0.25):

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from pabal import _core
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
 from pabal.partitioners import partition_for
-from pabal.real_time import monotonic
 from pabal.streams.live.clients import Clients
 
 _SAMPLED_PARTITIONS = 8
 _SAMPLED_RECORDS = 16
-_SAMPLE_SECONDS = 2.0
+_SMALL_FETCHES = {"max_partition_fetch_bytes": 1 << 16}
 
 
 class UnsuitableTopicError(PabalError):
@@ -33,9 +32,11 @@ def check_hashes(clients: Clients, plan: _core.Plan, counts: Mapping[str, int]) 
     names = [one.name for one in plan.topics if one.kind == "source" and one.needs_default_hash]
     ends = _ends(clients, (name for name in names if counts[name] > 1))
     ranges = {at: range(max(0, end - _SAMPLED_RECORDS), end) for at, end in ends.items()}
-    record = _find(
-        clients, ranges, lambda one: right_partition(one) != one.partition, "read_uncommitted"
-    )
+    if not ranges:
+        return
+    with clients.consumer(isolation_level="read_uncommitted", **_SMALL_FETCHES) as consumer:
+        sample = consumer.read(ranges, timeout=clients.timeout)
+        record = next((one for one in sample if right_partition(one) != one.partition), None)
     if record is not None:
         key = record.key[:80].decode(errors="backslashreplace")
         raise UnsuitableTopicError(
@@ -56,10 +57,11 @@ def check_positions(clients: Clients, plan: _core.Plan, counts: Mapping[str, int
 
     # Without transactions, a crash before the first commit leaves the same traces.
     is_exact = clients.settings["processing_guarantee"] == "exactly_once_v2"
-    if not names or not is_exact or has_positions():
+    if not names or not is_exact or has_positions() or not (filled := _ends(clients, names)):
         return
-    ranges = {at: range(end) for at, end in _ends(clients, names).items()}
-    record = _find(clients, ranges, lambda _: True, "read_committed")
+    with clients.consumer(**_SMALL_FETCHES) as consumer:
+        consumer.assign(filled)
+        record = next(consumer.read(timeout=clients.timeout), None)
     if record is not None and not has_positions():
         raise UnsuitableTopicError(
             f"{record.topic} has state, but the group {plan.id} has no committed offsets: they "
@@ -70,17 +72,10 @@ def check_positions(clients: Clients, plan: _core.Plan, counts: Mapping[str, int
 
 def read_entries(clients: Clients, changelog: str) -> Iterator[tuple[bytes, bool]]:
     """Yield the key of each committed record of a changelog, and whether it has a value."""
-    with clients.consumer(isolation_level="read_committed", auto_offset_reset="earliest") as reader:
-        partitions = list(clients.admin.list_offsets(changelog))
-        reader.assign(partitions)
-        ends = reader.end_offsets(*partitions)
-        deadline = monotonic() + clients.timeout
-        while any(reader.position(partition) < end for partition, end in ends.items()):
-            if records := reader.poll(0.01):
-                yield from ((one.key, one.value is not None) for one in records)
-                deadline = monotonic() + clients.timeout
-            elif monotonic() > deadline:
-                raise TimeoutError(f"{changelog} could not be read in {clients.timeout:g} s")
+    with clients.consumer() as consumer:
+        consumer.assign(clients.admin.list_offsets(changelog))
+        for record in consumer.read(timeout=clients.timeout):
+            yield record.key, record.value is not None
 
 
 def _ends(clients: Clients, topics: Iterable[str]) -> dict[TopicPartition, int]:
@@ -90,25 +85,3 @@ def _ends(clients: Clients, topics: Iterable[str]) -> dict[TopicPartition, int]:
         filled = [(at, end) for at, end in clients.admin.list_offsets(topic).items() if end]
         ends |= filled[:_SAMPLED_PARTITIONS]
     return ends
-
-
-def _find(
-    clients: Clients,
-    ranges: Mapping[TopicPartition, range],
-    is_wanted: Callable[[_core.Record], bool],
-    isolation: str,
-) -> _core.Record | None:
-    """Read these offsets, for a limited time, until a record is wanted."""
-    if not ranges:
-        return None
-    deadline = monotonic() + _SAMPLE_SECONDS
-    with clients.consumer(max_partition_fetch_bytes=1 << 16, isolation_level=isolation) as consumer:
-        consumer.assign(ranges)
-        for partition, offsets in ranges.items():
-            consumer.seek(partition, offsets.start)
-        while monotonic() < deadline and any(
-            consumer.position(partition) < offsets.stop for partition, offsets in ranges.items()
-        ):
-            if (record := next(filter(is_wanted, consumer.poll(0.01)), None)) is not None:
-                return record
-    return None

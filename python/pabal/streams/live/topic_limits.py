@@ -6,7 +6,7 @@ import hashlib
 import logging
 import re
 from collections.abc import Mapping
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from pabal import _core
 from pabal.errors import TopicAuthorizationFailedError
@@ -15,7 +15,6 @@ from pabal.streams.live.clients import Clients
 
 _BATCH_OVERHEAD_BYTES = 128  # A batch's header, and the fields of one record.
 _SAMPLED_RECORDS = 1000
-_SAMPLE_SECONDS = 2.0
 # In a task's checkpoint: the wall time at which it last read a record. See stages/source.cc.
 _READ_AT = re.compile(r"[0-9a-f]{8}:-?\d+:(\d+);")
 
@@ -76,11 +75,10 @@ def warn_of_missed_deletions(
             away_ms = since_1970() * 1000 - (int(read_at[1]) / 1000 if read_at else 0)
             if away_ms < by_name[partition.topic]:
                 continue
-            if consumer.end_offsets(partition)[partition] <= committed.offset + 1:
+            if (end := consumer.end_offsets(partition)[partition]) <= committed.offset + 1:
                 continue
-            consumer.assign([partition])
-            consumer.seek(partition, committed.offset)
-            records = consumer.poll(_SAMPLE_SECONDS, max_records=_SAMPLED_RECORDS)
+            unread = {partition: range(committed.offset, end)}
+            records = islice(consumer.read(unread, timeout=clients.timeout), _SAMPLED_RECORDS)
             found = [committed.offset - 1, *(record.offset for record in records)]
             if any(after - before > 1 for before, after in pairwise(found)):
                 _log.warning(

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal.arguments import whole
 from pabal.display import html_table
-from pabal.real_time import monotonic, since_1970
+from pabal.real_time import since_1970
 from pabal.streams.failures import FailureHandler
 from pabal.streams.key_samples import sample_in
 from pabal.streams.live.clients import Clients
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from pabal.streams.live.clients import Servers
 
 _MOST_RECORDS = 100_000  # Of each source.
-_SECONDS_WITHOUT_PROGRESS = 30
 _RESULT = "head-of-step"  # A topic of the driver.
 
 
@@ -76,22 +76,8 @@ def _batches(
 ) -> Iterator[tuple[str, list[in_memory.NewRecord]]]:
     """Yield the records of each topic up to its current end, in batches that grow."""
     for topic, count in counts.items():
-        partitions = [(topic, partition) for partition in range(count)]
-        consumer.assign(partitions)
-        consumer.seek_to_beginning()
-        ends = consumer.end_offsets(*partitions)
-        left, size = _MOST_RECORDS, max(first_size, 1)
-        deadline = monotonic() + _SECONDS_WITHOUT_PROGRESS
-        while left and any(consumer.position(one) < end for one, end in ends.items()):
-            records = consumer.poll(0.05, min(size, left))
-            if records:
-                yield (
-                    topic,
-                    [(r.key, r.value, r.headers, r.timestamp, r.partition) for r in records],
-                )
-                left, size = left - len(records), size * 2
-                deadline = monotonic() + _SECONDS_WITHOUT_PROGRESS
-            elif monotonic() > deadline:
-                raise TimeoutError(
-                    f"head() got no records of {topic} for {_SECONDS_WITHOUT_PROGRESS} s"
-                )
+        consumer.assign((topic, partition) for partition in range(count))
+        records, size = islice(consumer.read(), _MOST_RECORDS), max(first_size, 1)
+        while batch := list(islice(records, min(size, _MOST_RECORDS))):
+            yield topic, [(r.key, r.value, r.headers, r.timestamp, r.partition) for r in batch]
+            size *= 2
