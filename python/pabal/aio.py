@@ -42,8 +42,8 @@ from pabal import ending
 from pabal import producer as blocking_producer
 from pabal._core import ArrowBatch, DeliveryFuture, Record, RecordMetadata
 from pabal.arguments import Connected
-from pabal.connect import worker as blocking_worker
 from pabal.descriptions import OffsetAndMetadata
+from pabal.display import without_examples
 from pabal.duration import Duration, seconds
 from pabal.poller import LONGEST_END, Batch, Poller
 from pabal.producer import Headers
@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
     from pabal.cluster import Cluster
+    from pabal.connect.awaited import Worker
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
     from pabal.streams import Streams, StreamsSettings
     from pabal.streams.live.awaited import AsyncRunning
@@ -152,7 +153,7 @@ def _awaited(
     async def call(self: _Client[Any], /, *arguments: P.args, **options: P.kwargs) -> T:
         return await self._call(method, self._blocking, *arguments, **options)
 
-    call.__doc__ = _without_examples(method)
+    call.__doc__ = without_examples(method)
     return call
 
 
@@ -163,13 +164,8 @@ def _direct(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[An
     def call(self: _Client[Any], /, *arguments: P.args, **options: P.kwargs) -> T:
         return method(self._blocking, *arguments, **options)
 
-    call.__doc__ = _without_examples(method)
+    call.__doc__ = without_examples(method)
     return call
-
-
-def _without_examples(method: Callable[..., object]) -> str:
-    """The documentation of a method, without examples that do not await it."""
-    return re.split(r"\s+Examples\n", method.__doc__ or "")[0]
 
 
 class Producer(_Client[blocking_producer.Producer]):
@@ -714,86 +710,19 @@ class Admin(_Client[blocking_admin.Admin]):
     describe_delegation_tokens = _awaited(blocking_admin.Admin.describe_delegation_tokens)
 
 
-def _in_thread(
-    method: Callable[Concatenate[Any, P], T],
-) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
-    """Like `_awaited`, for a worker, which serves several calls at a time."""
+if not TYPE_CHECKING:
 
-    @functools.wraps(method)
-    async def call(self: Worker, /, *arguments: P.args, **options: P.kwargs) -> T:
-        return await asyncio.to_thread(method, await self._started(), *arguments, **options)
+    def __getattr__(name: str) -> object:
+        # Programs without connectors need not load their many modules.
+        if name != "Worker":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from pabal.connect.awaited import Worker
 
-    call.__doc__ = _without_examples(method)
-    return call
+        return Worker
 
 
-def _close_if_started(starting: Future[blocking_worker.Worker]) -> None:
-    if starting.exception() is None:
-        starting.result().close()
-
-
-class Worker(Connected):
-    """`pabal.connect.Worker` for asyncio: its methods are coroutines with the same arguments.
-
-    Connectors still run in threads and event loops of their own, not in the program's loop.
-
-    Examples
-    --------
-    >>> async def main(servers):
-    ...     async with Worker(servers) as worker:
-    ...         return await worker.statuses()
-    >>> asyncio.run(main(cluster.bootstrap_servers))
-    {}
-    """
-
-    def __init__(
-        self, bootstrap_servers: str | Sequence[str] = "localhost:9092", **options: Any
-    ) -> None:
-        pool = ThreadPoolExecutor(1, "pabal-aio")
-        self._starting = pool.submit(blocking_worker.Worker, bootstrap_servers, **options)
-        pool.shutdown(wait=False)
-
-    async def _started(self) -> blocking_worker.Worker:
-        return await asyncio.shield(asyncio.wrap_future(self._starting))
-
-    async def run(self) -> None:
-        """Wait until this is cancelled or the worker is closed. Signals are left to the program."""
-        worker = await self._started()
-        while worker._has_work():
-            await asyncio.sleep(_SLICE_SECONDS)
-
-    async def __aenter__(self) -> Self:
-        try:
-            await self._started()
-        except asyncio.CancelledError:
-            self._starting.add_done_callback(_close_if_started)
-            raise
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
-
-    create = _in_thread(blocking_worker.Worker.create)
-    check = _in_thread(blocking_worker.Worker.check)
-    serve = _in_thread(blocking_worker.Worker.serve)
-    serve_metrics = _in_thread(blocking_worker.Worker.serve_metrics)
-    statuses = _in_thread(blocking_worker.Worker.statuses)
-    status = _in_thread(blocking_worker.Worker.status)
-    config = _in_thread(blocking_worker.Worker.config)
-    metrics = _in_thread(blocking_worker.Worker.metrics)
-    pause = _in_thread(blocking_worker.Worker.pause)
-    stop = _in_thread(blocking_worker.Worker.stop)
-    resume = _in_thread(blocking_worker.Worker.resume)
-    restart = _in_thread(blocking_worker.Worker.restart)
-    delete = _in_thread(blocking_worker.Worker.delete)
-    reset_topics = _in_thread(blocking_worker.Worker.reset_topics)
-    offsets = _in_thread(blocking_worker.Worker.offsets)
-    set_offsets = _in_thread(blocking_worker.Worker.set_offsets)
-    reset_offsets = _in_thread(blocking_worker.Worker.reset_offsets)
-    wait_until_caught_up = _in_thread(blocking_worker.Worker.wait_until_caught_up)
-    snapshot = _in_thread(blocking_worker.Worker.snapshot)
-    verify = _in_thread(blocking_worker.Worker.verify)
-    close = _in_thread(blocking_worker.Worker.close)
+def __dir__() -> list[str]:
+    return [*globals(), "Worker"]
 
 
 def start(

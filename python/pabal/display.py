@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -220,3 +221,8 @@ def plot_axes(ax: Axes | None, *, size: tuple[float, float] = (6, 3)) -> Axes:
     figure: Any = pyplot.figure(figsize=size, layout="constrained")
     axes: Axes = figure.subplots()
     return axes
+
+
+def without_examples(method: object) -> str:
+    """The documentation of a method, without examples that do not await it."""
+    return re.split(r"\s+Examples\n", method.__doc__ or "")[0]

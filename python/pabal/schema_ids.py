@@ -160,6 +160,11 @@ class SchemaDeserializer(ABC):
         return found
 
 
+def registry_of(deserializer: object) -> RegistryClient | None:
+    """Return the registry that a deserializer asks, if it has one."""
+    return deserializer._registry if isinstance(deserializer, SchemaDeserializer) else None
+
+
 def _client(registry: str | RegistryClient | None) -> RegistryClient | None:
     if registry is None or isinstance(registry, RegistryClient):
         return registry

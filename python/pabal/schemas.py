@@ -143,6 +143,24 @@ class AvroDeserializer(SchemaDeserializer):
         return value
 
 
+class AvroExtension(AvroDeserializer):
+    """A base for other parts of pabal, which override the two steps of decoding."""
+
+    def prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
+        """Return a writer's schema in the form that `decode` takes."""
+        return super()._prepare(schema, imports)
+
+    def decode(self, written: Any, data: bytes) -> Any:
+        """Return the object in ``data``."""
+        return super()._decode(written, data)
+
+    def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
+        return self.prepare(schema, imports)
+
+    def _decode(self, written: Any, data: bytes) -> Any:
+        return self.decode(written, data)
+
+
 class JsonSchemaSerializer(SchemaSerializer):
     """Encodes objects like `pabal.serializers.json_serializer`, and checks them against a schema.
 
@@ -338,6 +356,12 @@ class ProtobufDeserializer(SchemaDeserializer):
         if wanted is not kind and wanted.DESCRIPTOR.full_name != kind.DESCRIPTOR.full_name:
             raise ValueError(f"expected a {wanted.__name__}, not {kind.__name__}")
         return wanted.FromString(data)
+
+
+def has_record_schema(serializer: object) -> bool:
+    """Return whether a serializer expects objects with named fields."""
+    schema = getattr(serializer, "_schema", None)
+    return isinstance(schema, dict) and schema.get("type") in ("record", "object")
 
 
 def _parsed_avro(schema: object, imports: Mapping[str, str]) -> Any:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import subprocess
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -170,3 +172,13 @@ async def test_a_group_continues_after_the_last_yielded_record(cluster: pabal.Cl
             async for record in consumer:
                 assert record.value == b"%d" % number
                 break
+
+
+def test_connectors_are_loaded_on_first_use() -> None:
+    program = """if True:
+        import sys, pabal.aio
+        assert not {"pabal.connect", "pabal.rows", "pabal.streams"} & set(sys.modules)
+        assert "Worker" in dir(pabal.aio) and not hasattr(pabal.aio, "Walker")
+        from pabal.aio import Worker
+    """
+    subprocess.run([sys.executable, "-c", program], check=True)

@@ -13,6 +13,7 @@ from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
 from pabal.command.records import json_of_record
 from pabal.command.terminal import Progress
+from pabal.consumer import poller_of
 from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.real_time import monotonic
@@ -103,7 +104,7 @@ def _print_records(options: Namespace, sieve: Sieve) -> None:
                     f"stopped before the end, after {counted(count, 'record')}: no more arrived "
                     f"within {options.timeout:g} s"
                 )
-                raise TimeoutError(consumer._core.outages.explain(late))
+                raise TimeoutError(poller_of(consumer).core.outages.explain(late))
         progress.clear()
 
 

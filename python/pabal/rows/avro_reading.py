@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
+from pabal.libraries import library
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
 from pabal.rows.avro import from_avro, own_name
@@ -22,7 +23,8 @@ from pabal.rows.decoding import restore_variants, types_in_header
 from pabal.rows.json_values import spelled, to_text
 from pabal.rows.type_names import FLOATS, INTEGER_DIGITS, is_type, widened
 from pabal.schema_ids import Field as Side
-from pabal.schemas import AvroDeserializer
+from pabal.schema_ids import registry_of
+from pabal.schemas import AvroExtension
 
 __all__ = ["AvroReader", "Reading"]
 
@@ -63,7 +65,7 @@ class Reading:
         return {field.name: field.type.name for field in fields if field.type.kind != "null"}
 
 
-class AvroReader(AvroDeserializer):
+class AvroReader(AvroExtension):
     """Reads keys and values in Confluent's wire format. A call returns the data and its reading."""
 
     def as_json(self, data: bytes, headers: Headers, side: Side) -> tuple[bytes | None, Headers]:
@@ -93,24 +95,25 @@ class AvroReader(AvroDeserializer):
 
     def latest(self, subject: str) -> Reading | None:
         """Return the reading of a subject's latest schema; None if it has none in Avro."""
-        assert isinstance(self._registry, RegistryClient)
-        if (schema := latest_schema(self._registry, subject)) is None:
+        registry = registry_of(self)
+        assert registry is not None
+        if (schema := latest_schema(registry, subject)) is None:
             return None
-        return self._prepare(schema.text, self._registry.imports(schema.references))
+        return self.prepare(schema.text, registry.imports(schema.references))
 
-    def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Reading:
-        parsed = super()._prepare(schema, imports)
+    def prepare(self, schema: Any, imports: Mapping[str, str]) -> Reading:
+        parsed = super().prepare(schema, imports)
         reading = _reading(parsed, {})
-        bare = self._avro.parse_schema(reading.bare)
+        bare = library("fastavro", "fastavro").parse_schema(reading.bare)
         if '"io.debezium.' not in schema:
             return Reading(bare, reading.type, reading.convert)
         # A payload holds the underlying values of logical types.
         avro = json.loads(schema, object_hook=_as_in_payload)
-        bare = super()._prepare(avro, imports)
+        bare = super().prepare(avro, imports)
         return Reading(bare, reading.type, connect_schema=from_avro(avro, {}))
 
-    def _decode(self, written: Reading, data: bytes) -> tuple[Any, Reading]:
-        return written.convert(super()._decode(written.bare, data)), written
+    def decode(self, written: Reading, data: bytes) -> tuple[Any, Reading]:
+        return written.convert(super().decode(written.bare, data)), written
 
 
 def latest_schema(registry: RegistryClient, subject: str) -> Any:

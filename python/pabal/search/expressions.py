@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from decimal import Decimal
-from typing import TYPE_CHECKING
 
 from pabal import _core
 from pabal.rows.column_types import hidden
 from pabal.search import terms
 from pabal.search.terms import VALUE, FilterError, Term, call, constant
-
-if TYPE_CHECKING:
-    from pabal.streams import Expr
+from pabal.streams.expressions.expr import Expr, Tree, tree_of
 
 _PARTS = {hidden(name): Term(name) for name in ("key", "topic", "partition", "offset", "timestamp")}
 _COMPARED = {
@@ -36,24 +33,27 @@ _RENAMED = {
 }
 
 
-def translate(expression: Expr) -> Term:
+def translate(expression: object) -> Term:
     """Return the condition, or raise a `FilterError` that names a part that needs types."""
+    if not isinstance(expression, Expr):
+        kind = type(expression).__name__
+        raise TypeError(f"where must be a str like 'amount > 100' or an expression, not {kind}")
     _core.expression_text(expression)  # Checks the depth and the size.
-    return _term(expression)
+    return _term(tree_of(expression))
 
 
-def _term(node: Expr) -> Term:
-    function = node._function
-    given = [one for one in node._arguments if one._function != "option"]
-    options = {one._value for one in node._arguments if one._function == "option"}
-    if function == "col" and isinstance(node._value, str):
-        if node._value in _PARTS or not node._value.startswith(hidden("")):
-            return _PARTS.get(node._value) or terms.member(VALUE, node._value)
+def _term(node: Tree) -> Term:
+    function = node.function
+    given = [one for one in node.arguments if one.function != "option"]
+    options = {one.value for one in node.arguments if one.function == "option"}
+    if function == "col" and isinstance(node.value, str):
+        if node.value in _PARTS or not node.value.startswith(hidden("")):
+            return _PARTS.get(node.value) or terms.member(VALUE, node.value)
     elif function == "lit":
         return _constant(node)
-    elif function == "header" and isinstance(given[1]._value, str):
-        return call("header", value=given[1]._value)
-    elif function == "cast" and node._type is not None and node._type.kind == "text":
+    elif function == "header" and isinstance(given[1].value, str):
+        return call("header", value=given[1].value)
+    elif function == "cast" and node.type is not None and node.type.kind == "text":
         if terms.is_raw(term := _term(given[0])):
             return term
     elif function in _COMPARED:
@@ -73,8 +73,8 @@ def _term(node: Expr) -> Term:
         return terms.calculate("-", constant(0), _term(given[0]))
     elif function == "str.contains" and "literal" in options:
         return _compared("contains", *given)
-    elif len(given) == 2 and given[1]._function == "lit":
-        match function, given[1]._value:
+    elif len(given) == 2 and given[1].function == "lit":
+        match function, given[1].value:
             case "str.contains", str(pattern):
                 return terms.matches(_term(given[0]), pattern)
             case "struct.field", str(name):
@@ -84,27 +84,27 @@ def _term(node: Expr) -> Term:
     raise _unsupported(node)
 
 
-def _compared(function: str, left: Expr, right: Expr) -> Term:
-    def operand(node: Expr, beside: Expr) -> Term:
-        is_time = node._function == "lit" and node._type and node._type.kind == "timestamp"
-        if is_time and beside._value == hidden("timestamp") and isinstance(node._value, int):
-            return constant(Decimal(f"{node._value}e-3"))  # From microseconds.
+def _compared(function: str, left: Tree, right: Tree) -> Term:
+    def operand(node: Tree, beside: Tree) -> Term:
+        is_time = node.function == "lit" and node.type and node.type.kind == "timestamp"
+        if is_time and beside.value == hidden("timestamp") and isinstance(node.value, int):
+            return constant(Decimal(f"{node.value}e-3"))  # From microseconds.
         return _term(node)
 
     return terms.compare(function, operand(left, right), operand(right, left))
 
 
-def _constant(node: Expr) -> Term:
-    kind = "text" if node._type is None else node._type.kind
+def _constant(node: Tree) -> Term:
+    kind = "text" if node.type is None else node.type.kind
     if kind == "decimal":
-        return constant(Decimal(str(node._value)))
+        return constant(Decimal(str(node.value)))
     if kind not in ("boolean", "integer", "real", "text", "bytes"):
         raise _unsupported(node)
-    return constant(node._value)
+    return constant(node.value)
 
 
-def _unsupported(node: Expr) -> FilterError:
+def _unsupported(node: Tree) -> FilterError:
     return FilterError(
-        f"a search cannot compute {node!r}, because its records have no declared types: "
-        "docs/search.md lists the functions that it has"
+        f"a search cannot compute {node.expression!r}, because its records have no declared "
+        "types: docs/search.md lists the functions that it has"
     )

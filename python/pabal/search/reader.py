@@ -9,7 +9,7 @@ from typing import Any
 
 from pabal.admin import Admin
 from pabal.arguments import LOG_END, LOG_START
-from pabal.consumer import Consumer
+from pabal.consumer import Consumer, poller_of
 from pabal.errors import (
     BrokerNotAvailableError,
     KafkaError,
@@ -85,6 +85,7 @@ class Reader(ExitStack):
             fetch_max_wait_ms=wait_ms,
         )
         self._consumer = self.enter_context(Consumer(bootstrap_servers=self._servers, **settings))
+        self._fetcher = poller_of(self._consumer).core
 
     def partitions(self) -> list[int]:
         """Return the topic's partitions, and note their leaders."""
@@ -118,7 +119,7 @@ class Reader(ExitStack):
         for led in by_leader.values():
             queries = [(self._topic, partition, timestamp) for partition in led]
             try:
-                offsets = self._consumer._core.list_offsets(queries, self._timeout)
+                offsets = self._fetcher.list_offsets(queries, self._timeout)
                 found.update(zip(led, offsets, strict=True))
             except (KafkaError, TimeoutError) as error:
                 if not _may_pass(error):
@@ -171,25 +172,25 @@ class Reader(ExitStack):
     def _poll(self, active: Mapping[int, Window], stops: dict[int, int]) -> list[Sifted]:
         # Markers move a position without ending a poll, so a window near its end polls briefly.
         wait = 0.2 if self._is_following else 0.005
-        replacement_count = self._consumer._core.replacement_count()
+        replacement_count = self._fetcher.replacement_count()
         try:
             sifted = self._sieve.poll(self._consumer, wait, stops)
         except OffsetOutOfRangeError:
             for window in active.values():
-                if self._consumer._core.state((self._topic, window.partition))[0] < 0:
+                if self._fetcher.state((self._topic, window.partition))[0] < 0:
                     self._catch_up(window)
             return []
-        if self._consumer._core.replacement_count() != replacement_count:
+        if self._fetcher.replacement_count() != replacement_count:
             self.problems.update(dict.fromkeys(active, "the topic was deleted and created again"))
             return []
         now, problem_count = monotonic(), len(self.problems)
-        for _, partition, position, _ in self._consumer._core.positions():
+        for _, partition, position, _ in self._fetcher.positions():
             window = active[partition]
             if position > window.position:
                 window.position, window.moved_at = min(position, window.stop), now
             elif not sifted and not self._is_following and now - window.moved_at > self._timeout:
                 late = f"no records arrived within {self._timeout:g} s"
-                self.problems[partition] = self._consumer._core.outages.explain(late)
+                self.problems[partition] = self._fetcher.outages.explain(late)
         if len(self.problems) > problem_count:  # Spares the other partitions the same wait.
             self.partitions_if_known()
             if self._outage:

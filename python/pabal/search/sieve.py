@@ -6,7 +6,7 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core
-from pabal.consumer import Consumer
+from pabal.consumer import Consumer, poller_of
 from pabal.plurals import counted
 from pabal.records import Record
 from pabal.search.terms import KEY, FilterError, Term, call, constant
@@ -65,7 +65,8 @@ class Sieve:
     def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
         """Return the next matches below the offsets in ``stops``. The consumer has no group."""
         most = _MOST if self._decoder is None else _MOST_DECODED
-        runs = consumer._core.sift(timeout, most, self._filter or _core.RecordSieve(), stops)
+        sieve = self._filter or _core.RecordSieve()
+        runs = poller_of(consumer).core.sift(timeout, most, sieve, stops)
         found = []
         for partition, count, size, first_timestamp, last_timestamp, taken in runs:
             self.read_count += count
@@ -124,7 +125,7 @@ def _records(count: int) -> str:
 
 
 def _condition(where: str | Expr | None, key: str | bytes | None) -> Term:
-    from pabal.search import expressions, language, terms
+    from pabal.search import language, terms
 
     conditions = []
     if isinstance(key, str):
@@ -136,9 +137,8 @@ def _condition(where: str | Expr | None, key: str | bytes | None) -> Term:
     if isinstance(where, str):
         conditions.append(language.parse(where))
     elif where is not None:
-        if not hasattr(where, "_function"):
-            kind = type(where).__name__
-            raise TypeError(f"where must be a str like 'amount > 100' or an expression, not {kind}")
+        from pabal.search import expressions  # It loads all of Streams.
+
         conditions.append(expressions.translate(where))
     return call("all", *conditions)
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
+from pabal.schema_ids import registry_of
 from pabal.serializers import Deserializer
 from pabal.streams.functions.translation import Translation
 
@@ -78,7 +79,7 @@ class Reading:
             "translation": "all" if is_foreign or self.key_deserializer else which,
             "is_key_declared": self.key is not None or bool(found.key),
             "needs_plain_keys": False,
-            "registry_of_values": getattr(self.deserializer, "_registry", None),
+            "registry_of_values": registry_of(self.deserializer),
         }
 
     def _key_columns(self, rows: RowType, found: TopicTypes) -> tuple[Schema, bool]:

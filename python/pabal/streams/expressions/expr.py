@@ -12,7 +12,7 @@ from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from numbers import Integral
-from typing import Literal, NoReturn, TypeAlias
+from typing import Literal, NamedTuple, NoReturn, TypeAlias
 from uuid import UUID
 
 from pabal import _core
@@ -368,3 +368,19 @@ def _stored(value: object) -> object:
     if isinstance(value, timedelta):
         return value // _MICROSECOND
     return str(value) if isinstance(value, Decimal) else value
+
+
+class Tree(NamedTuple):
+    """The structure of an expression, for packages that translate it."""
+
+    function: str
+    arguments: tuple[Tree, ...]
+    value: float | str | bytes | None
+    type: Type | None
+    expression: Expr
+
+
+def tree_of(expression: Expr) -> Tree:
+    """Return the structure of an expression."""
+    arguments = tuple(map(tree_of, expression._arguments))
+    return Tree(expression._function, arguments, expression._value, expression._type, expression)

@@ -17,6 +17,7 @@ from pabal.rows.column_types import Schema
 from pabal.rows.kinds import Errors, Kinds, with_types
 from pabal.rows.row_types import RowType, entering, row_type, untyped
 from pabal.rows.type_hints import shown, without_none
+from pabal.schemas import has_record_schema
 from pabal.serializers import Deserializer, Serializer, json_serializer, serialized
 from pabal.streams.functions.batch_runner import BatchRunner, table_maker
 from pabal.streams.functions.calls import Call, Outcome, Runner, failure
@@ -212,7 +213,7 @@ def key_serializer_call(serializer: Serializer, key: Schema, topic: str) -> Call
     label = Signature("key_serializer", serializer).label
     message_type = getattr(serializer, "message_type", None)
     first, *others = key
-    takes_dict = others or message_type or _has_record_schema(serializer)
+    takes_dict = others or message_type or has_record_schema(serializer)
 
     def serialize(row: dict[str, Any]) -> bytes | None:
         value = row if takes_dict else row[first.name]
@@ -224,11 +225,6 @@ def key_serializer_call(serializer: Serializer, key: Schema, topic: str) -> Call
     collect = partial(one_result, result, False)
     runner = RowRunner(label, serialize, Rows(untyped(key), False), collect)
     return Call(label, result, key, (), lambda: runner)
-
-
-def _has_record_schema(serializer: Serializer) -> bool:
-    schema = getattr(serializer, "_schema", None)
-    return isinstance(schema, dict) and schema.get("type") in ("record", "object")
 
 
 def _single_result(signature: Signature, returns: object) -> tuple[RowType, Collect]:
