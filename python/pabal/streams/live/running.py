@@ -102,7 +102,13 @@ class Running(Connected):
     """
 
     def __init__(
-        self, clients: Clients, plan: _core.Plan, failures: FailureHandler, end: End
+        self,
+        clients: Clients,
+        plan: _core.Plan,
+        failures: FailureHandler | None = None,
+        end: End | None = None,
+        *,
+        stops_at_end: bool = False,
     ) -> None:
         self.id = plan.id
         self._failures = failures
@@ -114,7 +120,7 @@ class Running(Connected):
         self._is_stopped = False
         with contextlib.ExitStack() as stack:
             stack.enter_context(clients)
-            self._start(stack, end)
+            self._start(stack, end or End(stops_at_end))
             self._resources = stack.pop_all()
         _instances[self._place] = self
         if (cluster := clients.local_cluster) is not None:
@@ -153,7 +159,8 @@ class Running(Connected):
             "url": self._address,
         }
         self._core, self.state_dir = _open(clients, preparation.layout, options)
-        stack.callback(self._failures.sum_up, is_final=True)
+        if self._failures is not None:
+            stack.callback(self._failures.sum_up, is_final=True)
         stack.callback(self._core.stop, _BRIEF_SECONDS)
         self._tables = tables_of(preparation.layout)
         self._router = Router(
@@ -378,7 +385,8 @@ class Running(Connected):
         watch = Watch(self.id)
         while self._core.wait_until_ended(_WATCH_SECONDS) not in ENDED and not self._is_stopped:
             self._core.outages.warn()
-            self._failures.sum_up()
+            if self._failures is not None:
+                self._failures.sum_up()
             report = self._report()
             watch.look_at(report, self._stall(report), monotonic())
             watch.look_for_silence(report, monotonic())
