@@ -371,3 +371,13 @@ print(sorted(name for name in added if name.startswith("pabal")))
         [sys.executable, "-c", script], capture_output=True, text=True, check=True, timeout=60
     )
     assert done.stdout.strip() == "['pabal', 'pabal.pytest_plugin']"
+
+
+def test_the_report_says_why_it_lacks_records(monkeypatch: pytest.MonkeyPatch) -> None:
+    def stall(*_: object, timeout: float) -> None:
+        raise TimeoutError("no progress")
+
+    monkeypatch.setattr(pabal.Consumer, "read", stall)
+    with pabal.Cluster() as cluster, cluster.producer() as producer:
+        producer.send("orders", b"tea").result()
+        assert "offsets 0 to 0\n  (not all records could be read: no progress)" in autopsy(cluster)

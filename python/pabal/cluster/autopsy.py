@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from pabal.cluster.cluster import Cluster, parts_of
+from pabal.errors import PabalError
 from pabal.faults.requests import Request, Requests, read_requests
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.plurals import counted
-from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
     from pabal.cluster.broker import Broker
@@ -105,12 +104,14 @@ def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
         count = sum(ends[index] - starts[index] for index in ends)
         lines = [f"topic {name}: {counted(len(ends), 'partition')}, {counted(count, 'record')}"]
         partitions = sorted(ends)[:_PARTITIONS_SHOWN]
-        records = _last_records(
+        records, failure = _last_records(
             cluster, name, {index: (starts[index], ends[index]) for index in partitions}
         )
         for index in partitions:
             lines.append(f"  partition {index}: {_extent(starts[index], ends[index])}")
-            lines += [f"    {_shown(record)}" for record in records.get(index, ())]
+            lines += [f"    {_shown(record)}" for record in records if record.partition == index]
+        if failure:
+            lines.append(f"  (not all records could be read: {failure})")
         if len(ends) > _PARTITIONS_SHOWN:
             lines.append(f"  and {counted(len(ends) - _PARTITIONS_SHOWN, 'more partition')}")
         yield "\n".join(lines)
@@ -121,34 +122,21 @@ def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
 
 def _last_records(
     cluster: Cluster, topic: str, extents: Mapping[int, tuple[int, int]]
-) -> dict[int, list[Record]]:
-    """The last records of each partition, as far as they arrive in time."""
-    places = {
-        (topic, index): max(start, end - _RECORDS_SHOWN)
+) -> tuple[list[Record], str]:
+    """The last records of each partition, and the reason if some of them cannot be read."""
+    ranges = {
+        (topic, index): range(max(start, end - _RECORDS_SHOWN), end)
         for index, (start, end) in extents.items()
         if start < end
     }
-    found: dict[int, list[Record]] = {}
-    if not places:
-        return found
-    from pabal.errors import PabalError
-
-    deadline = monotonic() + _LONGEST_REQUEST
-    # The offsets are shown even if the records cannot be read.
-    with (
-        suppress(PabalError, TimeoutError),
-        cluster.consumer(client_id=OWN_CLIENT_ID) as consumer,
-    ):
-        consumer.assign(list(places))
-        for place, offset in places.items():
-            consumer.seek(place, offset)
-        # Compare positions instead of counting: transaction markers have offsets, too.
-        while monotonic() < deadline and any(
-            consumer.position(place, _LONGEST_REQUEST) < extents[place[1]][1] for place in places
-        ):
-            for record in consumer.poll(timeout=0.1):
-                found.setdefault(record.partition, []).append(record)
-    return {index: records[-_RECORDS_SHOWN:] for index, records in found.items()}
+    found: list[Record] = []
+    try:
+        if ranges:
+            with cluster.consumer(client_id=OWN_CLIENT_ID) as consumer:
+                found.extend(consumer.read(ranges, timeout=_LONGEST_REQUEST))
+    except (PabalError, TimeoutError) as error:
+        return found, str(error)
+    return found, ""
 
 
 def _shown(record: Record) -> str:
