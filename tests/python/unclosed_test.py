@@ -36,8 +36,8 @@ from unittest import mock
 import pabal
 
 # Whatever an ordinary exit waits for would take an hour.
-for client in ("producer", "consumer"):
-    mock.patch(f"pabal.{client}._LONGEST_END", 3600).start()
+for limit in ("producer._LONGEST_END", "consumer.LONGEST_END"):
+    mock.patch(f"pabal.{limit}", 3600).start()
 config = {"broker.session.timeout.ms": 3_600_000}
 cluster = pabal.Cluster(brokers=3, isolation=sys.argv[1], config=config, timeout=3600)
 cluster.create_topic("stuck", replication_factor=3)
