@@ -40,17 +40,6 @@ void add_lag(runtime::Partition& partition, WallTime now, PartitionStatus* statu
             std::max<std::int64_t>(now.milliseconds - complete.milliseconds, 0);
 }
 
-void add_fail_over(const runtime::Partition& partition, LeaderEpoch epoch,
-                   PartitionStatus* status) {
-    const auto end = partition.end_of_epoch(epoch - 1);
-    if (!end) return;
-    const auto aborted = partition.log()->aborted_transactions(end->end_offset, end->end_offset);
-    if (!aborted.ok()) return;
-    status->copied_end = status->aborted_from = end->end_offset;
-    for (const auto& transaction : *aborted)
-        status->aborted_from = std::min(status->aborted_from, transaction.first_offset);
-}
-
 void describe(const std::string& prefix, const Findings& findings, StatusEntries* into) {
     constexpr std::string_view kinds[] = {"pending", "problem", "note"};
     for (const auto& [name, finding] : findings) {
@@ -81,8 +70,8 @@ void add_partition_statuses(runtime::Partitions* shard, std::vector<PartitionSta
                                 partition->last_stable_offset(),
                                 link.consents.contains(partition->id().partition)});
             if (link.is_copy()) add_lag(*partition, now, &status);
-            if (link.fail_over_epoch != no_leader_epoch)
-                add_fail_over(*partition, link.fail_over_epoch, &status);
+            if (const auto copied = partition->end_of_epoch(link.fail_over_epoch - 1))
+                status.copied_end = copied->end_offset;
             status.open_transactions = log.active_producers();
             std::erase_if(status.open_transactions,
                           [](const auto& producer) { return !producer.transaction_start; });
@@ -136,10 +125,7 @@ void describe(const PartitionStatus& partition, Instant now, StatusEntries* into
     lines.add("committed", partition.committed);
     lines.add("stable", partition.stable);
     if (partition.has_consent) lines.add("consent", "true");
-    if (partition.copied_end) {
-        lines.add("copied.end", *partition.copied_end);
-        lines.add("aborted.from", partition.aborted_from);
-    }
+    if (partition.copied_end) lines.add("copied.end", *partition.copied_end);
     const auto& open = partition.open_transactions;
     lines.add("open", static_cast<std::int64_t>(open.size()));
     for (std::size_t i = 0; i < std::min(open.size(), most_transactions); ++i)

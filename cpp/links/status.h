@@ -27,7 +27,6 @@ struct PartitionStatus {
     std::int64_t lag_bytes = 0;  // Estimated from the size of the records so far.
     std::int64_t lag_milliseconds = 0;
     std::optional<Offset> copied_end;  // After a fail-over: where this cluster's own records begin.
-    Offset aborted_from{0};  // The first offset of the transactions that the fail-over aborted.
     std::vector<log::ActiveProducer> open_transactions;
 };
 

@@ -49,6 +49,17 @@ def delete_for_good(cluster, topic, key):
     cluster.wait_until(is_gone)
 
 
+def clean(cluster, partition=0):
+    """Wait until compaction has passed the present end of orders. That takes records of rice."""
+    (first,) = send(cluster, "rice", partition=partition, key=b"rice")
+
+    def is_gone():
+        send(cluster, "rice", partition=partition, key=b"rice")
+        return first not in {record.offset for record in records(cluster, partition=partition)}
+
+    cluster.wait_until(is_gone)
+
+
 def stored(broker, partition="orders-0"):
     """The bytes of a replica's log."""
     return b"".join(

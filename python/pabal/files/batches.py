@@ -347,6 +347,20 @@ def batch_in(content: bytes) -> Batch:
     raise TruncatedFileError("batch", 0, "batch is truncated")
 
 
+def batches_in(content: bytes) -> Iterator[Batch]:
+    """The batches in the response to a fetch, without a truncated one at its end.
+
+    Examples
+    --------
+    >>> with open(example_log(), "rb") as file:
+    ...     [batch.count for batch in batches_in(file.read())]
+    [2]
+    """
+    file, end = io.BytesIO(content), len(content)
+    while end - file.tell() > _BEFORE_MAGIC and (batch := _batch("batch", file, file.tell(), end)):
+        yield batch
+
+
 def _batch(name: str, file: IO[bytes], at: int, end: int) -> Batch | None:
     """The batch at `at`, or None if the file ends within it."""
     head = file.read(_HEAD.size)

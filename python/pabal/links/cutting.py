@@ -20,7 +20,7 @@ from pabal.links.survey import Survey, name_of, survey
 from pabal.real_time import monotonic
 from pabal.records import Record, json_of_record
 
-__all__ = ["Cut", "read", "rewinds", "save", "settle"]
+__all__ = ["Cut", "lost_by", "read", "rewinds", "save", "settle"]
 
 _CONSENT = "pabal.link.consent"
 _MOST_CONSENTS = 600  # For one topic at a time, because a setting has at most 32 KiB.
@@ -52,6 +52,22 @@ def read(
                 f"{name_of(partition)} cannot be read beyond offset {position}: a transaction "
                 "may still be open there"
             )
+
+
+def lost_by(session: Session, partition: TopicPartition, cut: Cut, stable: int) -> Iterator[Record]:
+    """The committed records within ``cut``, and the earlier ones whose commit is within it.
+
+    From the last stable offset on, the records of all transactions count.
+    """
+    from pabal.links.transactions import split_by  # Slow to import.
+
+    earlier = split_by(session, partition, *cut)
+    start = min(earlier, default=cut.start)
+    records = chain(
+        read(session, partition, Cut(start, min(stable, cut.end))),
+        read(session, partition, Cut(max(start, stable), cut.end), is_committed=False),
+    )
+    yield from (one for one in records if one.offset >= cut.start or one.offset in earlier)
 
 
 def save(

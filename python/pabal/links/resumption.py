@@ -11,7 +11,7 @@ from typing import NamedTuple
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
 from pabal.group_offsets import write_offsets
-from pabal.links.cutting import Cut, read, rewinds, save, settle
+from pabal.links.cutting import Cut, lost_by, rewinds, save, settle
 from pabal.links.lag import why_stopped
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
@@ -74,9 +74,7 @@ def end_stops(
 
 def _tail(session: Session, partition: TopicPartition, entry: Entry) -> Iterator[Record]:
     """The records that a diverged copy has beyond its source. Its open transactions never end."""
-    start, stable = entry["stop.offset"], entry["stable"]
-    yield from read(session, partition, Cut(start, stable))
-    yield from read(session, partition, Cut(max(start, stable), entry["end"]), is_committed=False)
+    return lost_by(session, partition, Cut(entry["stop.offset"], entry["end"]), entry["stable"])
 
 
 def _give_up(

@@ -15,7 +15,7 @@ from pabal.descriptions import TopicPartition
 from pabal.errors import RetriableError, UnknownTopicOrPartitionError
 from pabal.group_offsets import write_offsets
 from pabal.links.creation import change_link, either, new_link
-from pabal.links.cutting import Cut, read, rewinds, save, settle
+from pabal.links.cutting import Cut, lost_by, read, rewinds, save, settle
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
@@ -119,43 +119,22 @@ class WayBack:
         return tuple(notes)
 
     def _all_lost(self, cuts: dict[TopicPartition, Cut]) -> dict[TopicPartition, Iterator[Record]]:
-        lost = {partition: self._lost(partition, cut) for partition, cut in cuts.items()}
+        lost = {one: lost_by(self.old, one, cut, stable=cut.end) for one, cut in cuts.items()}
         if stranded := list(self._offsets(self._stranded, LOG_END)):
             for partition, end in self.old.consumer.end_offsets(*stranded).items():
                 lost[partition] = read(self.old, partition, Cut(0, end))
         return lost
 
-    def _lost(self, partition: TopicPartition, cut: Cut) -> Iterator[Record]:
-        """Those that the fail-over aborted and the old source committed, then those beyond it."""
-        entry = self._at_home.partitions[partition]
-        start = max(entry.number("aborted.from") or 0, entry["start"])
-        shared = Cut(start, min(cut.start, cut.end, entry.number("copied.end") or 0))
-        kept = (record.offset for record in read(self.home, partition, shared))
-        next_kept = -1
-        for record in read(self.old, partition, shared):
-            while next_kept < record.offset:
-                next_kept = next(kept, cut.end)
-            if next_kept != record.offset:
-                yield record
-        yield from read(self.old, partition, cut)
-
     def lost_records(self) -> dict[TopicPartition, Iterator[Record]]:
         """The lost records of each partition. Nothing is changed."""
         cuts = self._cuts(self._offsets(self._kept, LOG_END))
-        read_ones = [
-            one for one, cut in cuts.items() if cut.start < cut.end or self._has_aborted(one)
-        ]
-        stable = self.old.consumer.end_offsets(*read_ones) if read_ones else {}
+        stable = self.old.consumer.end_offsets(*cuts) if cuts else {}
         if blocked := [name_of(one) for one in stable if stable[one] < cuts[one].end]:
             raise LinkError(
                 f"the old source still has open transactions in {listed(blocked, ', ')}; a reverse "
                 "that saves or discards the lost records aborts them"
             )
         return self._all_lost(cuts)
-
-    def _has_aborted(self, partition: TopicPartition) -> bool:
-        entry = self._at_home.partitions[partition]
-        return entry.number("aborted.from") != entry.number("copied.end")
 
     def take(
         self,
