@@ -52,6 +52,12 @@ io::Task<StatusEntries> Links::status() {
         watch->wake(true);
     }
     for (const PartitionStatus& partition : statuses) describe(partition, now, &entries);
+    StatusEntries* into = &entries;
+    io::Turnstile::Pass no_moves(broker_.partitions->changes(), &broker_.ports->clock);
+    co_await no_moves.admitted();
+    const auto& shards = broker_.partitions->siblings();
+    for (io::ShardId shard = 0; shard < shards.count(); ++shard)
+        co_await shards.call(shard, &describe_compacted, into);
     co_return entries;
 }
 

@@ -114,6 +114,17 @@ void describe_topics(const metadata::ClusterImage& image, StatusEntries* into) {
     }
 }
 
+void describe_compacted(runtime::Partitions* shard, StatusEntries* into) {
+    const auto was_compacted = [](const auto& partition) {
+        return partition && partition->log() && partition->log()->checkpoint().was_compacted;
+    };
+    for (const runtime::Topic* topic : shard->topics()) {
+        if (topic->config->link.state == metadata::LinkState::none) continue;
+        if (std::ranges::any_of(topic->partitions, was_compacted))
+            into->emplace_back("compacted/" + topic->name(), "");
+    }
+}
+
 void describe(const PartitionStatus& partition, Instant now, StatusEntries* into) {
     constexpr std::string_view stops[] = {"diverged", "gap", "compacted"};
     constexpr std::size_t most_transactions = 500;

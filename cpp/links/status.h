@@ -37,6 +37,8 @@ void add_partition_statuses(runtime::Partitions* shard, std::vector<PartitionSta
 using StatusEntries = std::vector<std::pair<std::string, std::string>>;
 void describe(const std::string& link, const Sighting& sighting, Instant now, StatusEntries* into);
 void describe_topics(const metadata::ClusterImage& image, StatusEntries* into);
+// Names the linked topics of which this shard has ever compacted a replica.
+void describe_compacted(runtime::Partitions* shard, StatusEntries* into);
 void describe(const PartitionStatus& partition, Instant now, StatusEntries* into);
 
 void add_lag_metrics(const std::vector<PartitionStatus>& partitions, Metrics* metrics);

@@ -38,6 +38,12 @@ def values(cluster, topic="orders", partition=0):
     return [record.value and record.value.decode() for record in records(cluster, topic, partition)]
 
 
+def table(cluster, partition=0):
+    """The value of each key of orders, without the rice of `clean`."""
+    last = {record.key: record.value for record in records(cluster, partition=partition)}
+    return {key: value.decode() for key, value in last.items() if value and key != b"rice"}
+
+
 def delete_for_good(cluster, topic, key):
     """Delete a key, and wait until compaction has removed its tombstone too."""
     send(cluster, None, topic=topic, key=key)

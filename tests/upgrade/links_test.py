@@ -1,6 +1,7 @@
 """Checks that the data of links, brokers' format 4, can be read and written.
 
-``python tests/upgrade/links_test.py`` wrote the archive, with ``PYTHONPATH=tests``.
+``python tests/upgrade/links_test.py`` writes the archives that are missing, with
+``PYTHONPATH=tests``. The build of ``ca39ea2`` wrote ``failed_over``.
 """
 
 import tarfile
@@ -11,7 +12,7 @@ import pytest
 from pabal.errors import PolicyViolationError
 
 import pabal
-from links.looking import committed, send, values
+from links.looking import COMPACTED, QUICK_CLEANER, clean, committed, saved, send, table, values
 from pabal.data_files import read_batches
 from upgrade.listing import KEPT
 from upgrade.write import pack
@@ -36,10 +37,48 @@ def write(directory):
             link = tokyo.link(seoul, groups=".*", name="seoul")
             link.wait_until_in_sync()
             link.fail_over("orders")
-        with tokyo.admin() as own:  # Nobody listens there.
-            own.alter_configs("broker", "", {"pabal.link.seoul.bootstrap.servers": "127.0.0.1:1"})
+        point(tokyo, "127.0.0.1:1")  # Nobody listens there.
         tokyo.broker(0).kill()
         pack(directory, FOLDER, "format_4")
+
+
+def write_failed_over(directory):
+    """Two clusters that have both compacted a topic after its fail-over during a transaction."""
+    config = {**SMALL, **QUICK_CLEANER, "transaction.state.log.num.partitions": 1}
+    with (
+        pabal.Cluster(data_dir=directory / "seoul", config=config) as seoul,
+        pabal.Cluster(data_dir=directory / "tokyo", config=config) as tokyo,
+    ):
+        seoul.create_topic("orders", config={**COMPACTED, "file.delete.delay.ms": 0})
+        send(seoul, "copied", key=b"tea")
+        with seoul.producer(transactional_id="till") as producer, producer.transaction():
+            producer.send("orders", b"lost", key=b"tea").result()
+            link = tokyo.link(seoul, name="seoul")
+            link.wait_until_in_sync()
+            link.fail_over()
+        for cluster in (seoul, tokyo, tokyo):
+            clean(cluster)
+        point(tokyo, "127.0.0.1:1")  # Nobody listens there.
+    pack(directory, FOLDER, "failed_over")
+
+
+def point(tokyo, servers):
+    with tokyo.admin() as admin:
+        admin.alter_configs("broker", "", {"pabal.link.seoul.bootstrap.servers": servers})
+
+
+def test_a_fail_over_of_an_earlier_release_is_reversed_without_loss(tmp_path):
+    with tarfile.open(FOLDER / "failed_over.tar.xz") as packed:
+        packed.extractall(tmp_path, filter="data")
+    with (
+        pabal.Cluster(data_dir=tmp_path / "failed_over/seoul", config=KEPT) as seoul,
+        pabal.Cluster(data_dir=tmp_path / "failed_over/tokyo", config=KEPT) as tokyo,
+    ):
+        point(tokyo, seoul.bootstrap_servers)
+        back = tokyo.links()["seoul"].reverse(save_to=tmp_path)
+        assert set(saved(back.lost)) == {"lost", "rice"}
+        back.promote()
+        assert table(seoul) == {b"tea": "copied"}
 
 
 def test_copies_and_fail_overs_of_an_earlier_release_go_on(tmp_path):
@@ -62,6 +101,7 @@ def test_copies_and_fail_overs_of_an_earlier_release_go_on(tmp_path):
 
 
 if __name__ == "__main__":
-    FOLDER.mkdir()
-    with tempfile.TemporaryDirectory() as temporary:
-        write(Path(temporary))
+    for name, writer in {"format_4": write, "failed_over": write_failed_over}.items():
+        if not (FOLDER / f"{name}.tar.xz").exists():
+            with tempfile.TemporaryDirectory() as temporary:
+                writer(Path(temporary))

@@ -114,19 +114,19 @@ def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, 
 
 
 def rewinds(
-    session: Session, cuts: Mapping[TopicPartition, Cut]
+    session: Session, cuts: Mapping[TopicPartition, Cut], again: Collection[str]
 ) -> dict[str, list[tuple[str, int, int]]]:
     """The offsets that groups must go back to, since later ones will mean other records.
 
     Raises
     ------
     LinkError
-        If a group that reads these partitions has members.
+        If a group with members reads these partitions, or the topics to be copied ``again``.
     """
     starts = {partition: cut.start for partition, cut in cuts.items() if cut.start < cut.end}
     found: dict[str, list[tuple[str, int, int]]] = {}
     running = []
-    for group, kind, _, state in session.admin.list_groups(session.left) if starts else ():
+    for group, kind, _, state in session.admin.list_groups(session.left) if starts or again else ():
         try:
             committed = read_offsets(session.admin, group, session.left)
             members = (
@@ -136,7 +136,7 @@ def rewinds(
             continue
         offsets = {TopicPartition(topic, index): at for topic, index, at in committed}
         assigned = {TopicPartition(*one) for member in members for one in member[-1]}
-        if members and starts.keys() & (offsets.keys() | assigned):
+        if members and any(one in starts or one.topic in again for one in {*offsets, *assigned}):
             running.append(group)
         # A share group also remembers finished records after its start offset, until it is reset.
         if ahead := [

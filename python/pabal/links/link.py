@@ -190,8 +190,8 @@ class Link(Connected):
         Parameters
         ----------
         truncate : bool
-            Cut off the records that the source no longer has. A compacted topic that may have
-            missed deletions is copied again.
+            Cut off the records that the source no longer has. A compacted topic that has such
+            records, or may have missed deletions, is copied again.
         skip : bool
             Go on although the source has deleted records or tombstones that the copy lacks.
         save_to : path, optional
@@ -351,7 +351,8 @@ class Link(Connected):
         """Make the old source the copy of this cluster, and return its link.
 
         The old source's logs are cut where they differ, and the offsets of its groups are set back
-        to there. The new link logs in here as this object does.
+        to there. A topic that compaction or retention may have changed before that place is copied
+        anew. The new link logs in here as this object does.
 
         Parameters
         ----------

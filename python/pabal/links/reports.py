@@ -240,7 +240,8 @@ class LostRecords:
     rewound : tuple of str
         The groups whose offsets pointed into what was cut off, and were set back.
     notes : tuple of str
-        Where the counts are not exact, and which lost topics stay where they are.
+        Where the counts are not exact, which lost topics stay where they are, and which topics are
+        copied anew.
     """
 
     counts: dict[TopicPartition, int] = field(default_factory=dict)

@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
 from pabal.descriptions import TopicPartition
-from pabal.errors import UnknownTopicOrPartitionError
-from pabal.group_offsets import write_offsets
+from pabal.errors import GroupIdNotFoundError, UnknownTopicOrPartitionError
+from pabal.group_offsets import read_offsets, write_offsets
 from pabal.links.cutting import Cut, lost_by, rewinds, save, settle
 from pabal.links.lag import why_stopped
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import Entry, Survey, name_of
-from pabal.records import Record
+from pabal.links.survey import Entry, Survey, await_state, name_of
 
 __all__ = ["Allowed", "check_all_run", "copy_again", "end_stops"]
+
+_OWN_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")  # No link copies them.
 
 
 class Allowed(NamedTuple):
@@ -37,22 +38,29 @@ def end_stops(
     topics: Collection[str],
     allowed: Allowed,
     save_to: str | os.PathLike[str] | None,
+    *,
+    outdated: Mapping[TopicPartition, int] | None = None,
 ) -> LostRecords:
-    """Give up what keeps the partitions of ``topics`` from copying, as far as that is allowed."""
-    lost = LostRecords()
+    """Give up what keeps the partitions of ``topics`` from copying, as far as that is allowed.
+
+    The ``outdated`` partitions are copied anew in any case. Each comes with the offset from which
+    the caller has accounted for its records.
+    """
+    lost, outdated = LostRecords(), outdated or {}
     # With several elections in between, a log finds its way back one leader epoch at a time.
-    while stopped := {
-        one: entry for one, entry in found.of(topics) if entry and entry.text("stop")
-    }:
+    while (
+        stopped := {one: entry for one, entry in found.of(topics) if entry and entry.text("stop")}
+    ) or outdated:
         cuts: dict[TopicPartition, Cut] = {}
         skips: dict[TopicPartition, Cut] = {}
-        again, refused = set(), []
+        again, refused = {one.topic for one in outdated}, []
         for partition, entry in stopped.items():
             stop, offset, end = entry.text("stop"), entry["stop.offset"], entry["end"]
+            cut = Cut(offset, outdated.get(partition, end))
             if stop == "diverged" and (
-                allowed.cutting or not next(_tail(session, partition, entry), None)
+                allowed.cutting or not next(lost_by(session, partition, cut, entry["stable"]), None)
             ):
-                cuts[partition] = Cut(offset, end)
+                cuts[partition] = cut
             elif stop == "compacted" and allowed.copying_again:
                 again.add(partition.topic)
             elif stop == "compacted" and allowed.keeping_deleted_keys:
@@ -60,39 +68,77 @@ def end_stops(
             elif stop == "gap" and allowed.skipping:
                 skips[partition] = Cut(end, max(offset, entry.number("source.end") or 0))
             else:
-                refused.append(f"{name_of(partition)} has stopped: {why_stopped(entry)}")
+                refused.append(partition)
+        damaged = _damaged(session, found, cuts)
+        refused += [one for one in cuts if one.topic in damaged and not allowed.copying_again]
         if refused:
-            raise LinkError(listed(refused))
-        lost += _give_up(session, {one: stopped[one] for one in cuts}, cuts, save_to)
-        if again:
-            copy_again(session, link, again)
-        topics = [topic for topic in topics if topic not in again]
+            said = [f"{name_of(one)} has stopped: {why_stopped(stopped[one])}" for one in refused]
+            raise LinkError(listed(said))
+        if again := again | damaged:
+            check_all_run(session)
+            if session.link(link).get("paused") == "true":
+                raise LinkError(f"link {link} copies no topic anew while paused: resume all of it")
+        lost += _give_up(session, stopped, cuts, damaged, save_to)
+        lost += _renew(session, link, sorted(again))
+        topics, outdated = [topic for topic in topics if topic not in again], {}
         consents = {one: cut for one, cut in (cuts | skips).items() if one.topic not in again}
         found = settle(session, topics, consents)
     return lost
 
 
-def _tail(session: Session, partition: TopicPartition, entry: Entry) -> Iterator[Record]:
-    """The records that a diverged copy has beyond its source. Its open transactions never end."""
-    return lost_by(session, partition, Cut(entry["stop.offset"], entry["end"]), entry["stable"])
+def _damaged(session: Session, found: Survey, cuts: Mapping[TopicPartition, Cut]) -> set[str]:
+    """The topics in which what is cut off may have displaced earlier records."""
+    emptied = {
+        one.topic for one, cut in cuts.items() if 0 < cut.start <= found.partitions[one]["start"]
+    }
+    return emptied | {
+        topic
+        for topic in {one.topic for one in cuts}
+        if topic in found.compacted or "compact" in session.topic_settings(topic)["cleanup.policy"]
+    }
 
 
 def _give_up(
     session: Session,
     entries: Mapping[TopicPartition, Entry],
     cuts: Mapping[TopicPartition, Cut],
+    again: Collection[str],
     save_to: str | os.PathLike[str] | None,
 ) -> LostRecords:
-    back = rewinds(session, cuts)
-    lost = save({one: _tail(session, one, entry) for one, entry in entries.items()}, save_to)
+    back = rewinds(session, cuts, again)
+    # The open transactions of a copy that has diverged never end.
+    tails = {one: lost_by(session, one, cut, entries[one]["stable"]) for one, cut in cuts.items()}
+    lost = save(tails, save_to)
     for group, offsets in back.items():
         write_offsets(session.admin, group, offsets, session.left)
     notes = [
         f"from offset {entry['stable']} on, {name_of(one)} also counts unfinished transactions"
         for one, entry in entries.items()
-        if entry["open"]
+        if one in cuts and entry["open"]
     ]
     return replace(lost, rewound=tuple(back), notes=tuple(notes))
+
+
+def _renew(session: Session, link: str, topics: Collection[str]) -> LostRecords:
+    """Copy topics anew, and restore what their deletion takes along: offsets and own settings."""
+    if not topics:
+        return LostRecords()
+    settings = {topic: session.topic_settings(topic) for topic in topics}
+    groups = []
+    for group, kind, _, state in session.admin.list_groups(session.left):
+        with suppress(GroupIdNotFoundError):
+            offsets = read_offsets(session.admin, group, session.left) if state == "Empty" else []
+            if offsets := [one for one in offsets if one[0] in topics]:
+                groups.append((group, kind, offsets))
+    copy_again(session, link, topics)
+    await_state(session, topics, "copying", is_idle=False)
+    for topic, before in settings.items():
+        now = session.topic_settings(topic)
+        if own := {key: before[key] for key in _OWN_SETTINGS if now[key] != before[key]}:
+            session.alter_topics({topic: own}, {})
+    for group, kind, offsets in groups:
+        write_offsets(session.admin, group, offsets, session.left, share=kind == "share")
+    return LostRecords(notes=tuple(f"topic {topic} is copied anew" for topic in topics))
 
 
 def copy_again(session: Session, link: str, topics: Collection[str]) -> None:

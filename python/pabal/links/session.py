@@ -165,6 +165,11 @@ class Session:
             raise LinkError(f"the cluster has no link {name}{others}")
         return links[name]
 
+    def topic_settings(self, topic: str) -> dict[str, str]:
+        """The settings of a topic, including the defaults."""
+        described = self.admin.describe_configs(CONFIG_RESOURCES["topic"], topic, self.left)
+        return {name: value for name, value, *_ in described if value is not None}
+
     def alter_link(self, name: str, changes: Changes) -> None:
         """Change settings of a link, all or none."""
         altered = [

@@ -114,6 +114,7 @@ class Survey:
     topics: dict[str, LinkedTopic] = field(default_factory=dict)
     partitions: dict[TopicPartition, Entry] = field(default_factory=dict)
     findings: dict[str, list[Finding]] = field(default_factory=dict)  # By link.
+    compacted: set[str] = field(default_factory=set)  # At any time, in any replica.
 
     def sources(self, link: str) -> list[Entry]:
         """What the brokers say about the source of a link; the coordinating one first."""
@@ -202,6 +203,8 @@ def _add(found: Survey, name: str, entry: Entry) -> None:
             entry.number("epoch"),
             entry.text("successor"),
         )
+    elif kind == "compacted":
+        found.compacted.add(rest)
     elif kind == "partition":
         found.partitions[TopicPartition(first, int(second))] = entry
     elif kind in {"topic", "group"}:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
@@ -159,12 +160,9 @@ class WayBack:
             found = await_transactions(self.old, self._kept)
             ends = {one: entry["end"] for one, entry in found.of(self._kept) if entry}
             cuts = self._cuts(ends)
-            back = rewinds(self.old, cuts)
             cuts_to_make = {one: cut for one, cut in cuts.items() if cut.start < cut.end}
-            # An empty log has no leader epoch by which its replicas could find the divergence.
-            again = {
-                one.topic for one in cuts_to_make if found.partitions[one]["start"] == ends[one]
-            }
+            again = self._outdated(found, cuts_to_make)
+            back = rewinds(self.old, cuts, again)
             if again:
                 check_all_run(self.old)
             lost = replace(
@@ -180,6 +178,45 @@ class WayBack:
         )
         return name, lost + self._turn(name, cuts_to_make, again, allowed, save_to)
 
+    def _outdated(self, found: Survey, cuts: Collection[TopicPartition]) -> set[str]:
+        """The topics that these cuts would not make equal to their new home."""
+        cut_topics = {one.topic for one in cuts}
+        compacted = found.compacted | self._at_home.compacted
+        # An empty log has no leader epoch by which its replicas could find the divergence.
+        outdated = {
+            one.topic
+            for one, entry in found.of(cut_topics)
+            if one in cuts and entry and entry["start"] == entry["end"]
+        }
+        for topic in self._kept:
+            old, home = self.old.topic_settings(topic), self.home.topic_settings(topic)
+            compacts = ["compact" in side["cleanup.policy"] for side in (old, home)]
+            # What is cut off may have displaced earlier records, in any replica and up to the last
+            # moment. And a copy notices missed tombstones only if it compacts as its source does.
+            is_alike = all(compacts) and old["delete.retention.ms"] == home["delete.retention.ms"]
+            if (any(compacts) or topic in compacted) and (topic in cut_topics or not is_alike):
+                outdated.add(topic)
+        return outdated | {
+            topic for topic in (*self._kept, *self._turned) if self._starts_late(found, topic)
+        }
+
+    def _starts_late(self, found: Survey, topic: str) -> bool:
+        """Whether the old source has deleted records that the new home is not about to delete."""
+        starts = {
+            one.partition: entry["start"]
+            for one, entry in found.of([topic])
+            if entry and entry["start"] > self._at_home.partitions[one]["start"]
+        }
+        if not starts:
+            return False
+        settings = self.home.topic_settings(topic)
+        retention = int(settings["retention.ms"])
+        if retention < 0 or "delete" not in settings["cleanup.policy"]:
+            return True
+        oldest = max(int(time.time() * 1000) - retention, 0)
+        needed = self.home.admin.list_offsets(topic, oldest, self.home.left)
+        return any(0 <= offset < starts.get(index, 0) for index, offset in needed)
+
     def _turn(
         self,
         link: str,
@@ -190,15 +227,20 @@ class WayBack:
     ) -> LostRecords:
         """Make the sealed topics copies."""
         self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None})
-        if again:
-            # With the link's name, a deleted topic is not created again before its time.
-            self.old.alter_topics({topic: {"pabal.link": link} for topic in again}, {})
-            copy_again(self.old, link, again)
-        kept = [topic for topic in self._kept if topic not in again]
-        self.old.alter_topics({one: {"pabal.link": link, STATE: "copying"} for one in kept}, {})
-        topics = [*kept, *self._turned]
+        turn = {"pabal.link": link, STATE: "copying"}
+        self.old.alter_topics(dict.fromkeys(self._kept, turn), {})
+        topics, settings = {*self._kept, *self._turned}, self.old.link(link)
+        # An interrupted run may have deleted a topic to copy it anew.
+        if deleted := [one for one in {*self.topics} - topics if f"deleted.{one}" in settings]:
+            copy_again(self.old, link, deleted)
+        # Outdated topics are compared too: after an unclean election, they differ before the cut.
         found = settle(self.old, topics, {one: cuts[one] for one in cuts if one.topic not in again})
-        return end_stops(self.old, link, found, topics, allowed, save_to)
+        outdated = {
+            one: cuts[one].start if one in cuts else entry["end"]
+            for one, entry in found.of(again)
+            if entry
+        }
+        return end_stops(self.old, link, found, sorted(topics), allowed, save_to, outdated=outdated)
 
     def _check_epochs(self) -> None:
         """Replicas tell the two histories apart by their leader epochs."""
