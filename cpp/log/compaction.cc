@@ -350,8 +350,11 @@ IoStatus Compaction::clean_batch(const CompactionSource& source) {
         io_bytes_ += static_cast<std::int64_t>(bytes.size());
         return output_->add(bytes, last, max_timestamp, plan_.config.index_interval_bytes);
     };
+    // A new replica learns the place of a fail-over from the first batch of its leader epoch.
+    const bool begins_epoch = plan_.config.linked && batch.leader_epoch() > cleaned_epoch_;
+    if (begins_epoch) cleaned_epoch_ = batch.leader_epoch();
     if (retained.empty()) {
-        if (!is_last_of_producer(batch) && !ends_cleaning) return {};
+        if (!is_last_of_producer(batch) && !ends_cleaning && !begins_epoch) return {};
         REACHED("compaction-keeps-an-empty-batch");
         return add(empty_batch(batch), batch.is_legacy() ? -1 : batch.max_timestamp().milliseconds);
     }

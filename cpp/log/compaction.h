@@ -147,6 +147,7 @@ private:
     CompactionPlan plan_;
     KeyMap keys_;
     Offset latest_;  // The last offset whose key was mapped.
+    LeaderEpoch cleaned_epoch_{0};  // That of the last batch that was cleaned.
     Phase phase_ = Phase::mapping;
     Transactions mapped_transactions_;
     Transactions cleaned_transactions_;

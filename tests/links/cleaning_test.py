@@ -87,6 +87,26 @@ def test_an_aborted_transaction_stays_listed_when_it_is_removed(seoul, tokyo, li
         link.reverse()
 
 
+def test_a_replica_that_is_added_after_compaction_knows_the_place_of_the_fail_over(seoul):
+    with pabal.Cluster(brokers=2, config={**QUICK_CLEANER, "min.insync.replicas": 1}) as tokyo:
+
+        def move_to(broker):
+            with tokyo.admin() as admin:
+                admin.alter_partition_reassignments({("orders", 0): [broker]})
+            tokyo.wait_until(lambda: [*tokyo.topic("orders").partition(0).replicas] == [broker])
+
+        configure(seoul, COMPACTED)
+        link = tokyo.link(seoul)
+        link.wait_until_in_sync()
+        link.fail_over()
+        send(seoul, "lost", key=b"tea")
+        move_to(0)
+        send(tokyo, "1", "2", key=b"milk")
+        clean(tokyo)
+        move_to(1)
+        assert [record.value for record in link.lost_records()] == [b"lost"]
+
+
 def test_a_transaction_whose_commit_is_truncated_is_saved(seoul, link, tmp_path):
     with seoul.producer(transactional_id="t") as producer:
         producer.begin_transaction()
