@@ -142,6 +142,15 @@ def test_a_topic_that_is_deleted_or_made_anew_at_the_source_keeps_its_copy(seoul
     assert values(tokyo) == ["new", "newer"]
 
 
+def test_an_empty_copy_that_is_made_anew_at_once_gets_in_sync(tokyo, link):
+    for _ in range(10):
+        link.pause("orders")
+        link.resume("orders")
+        tokyo.delete_topic("orders")
+        link.resume("orders")
+        link.wait_until_in_sync()
+
+
 def test_a_copy_is_not_made_anew_while_a_broker_may_have_the_old_one(seoul):
     with pabal.Cluster(brokers=3) as tokyo:
         link = tokyo.link(seoul)

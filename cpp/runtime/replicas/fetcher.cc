@@ -1,6 +1,7 @@
 #include "runtime/replicas/fetcher.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/log.h"
 #include "base/probe.h"
@@ -334,6 +335,15 @@ FollowerFetchRequest Fetcher::build() {
     std::vector<TopicPartition> pending;
     pending.swap(pending_);
     std::sort(pending.begin(), pending.end());
+    std::sort(forgotten_.begin(), forgotten_.end());
+    // A copy that begins again needs an answer, which without news only a partition gets that is
+    // new to the session. So it leaves with this request, and joins with the next.
+    if (!peer_->options.link.empty() && session_id_ != 0) {
+        std::ranges::set_intersection(pending, forgotten_, std::back_inserter(pending_));
+        std::erase_if(pending, [&](const TopicPartition& id) {
+            return std::ranges::binary_search(pending_, id);
+        });
+    }
     for (const auto& id : pending) {
         auto* followed = find(id);
         followed->pending = false;
@@ -342,7 +352,6 @@ FollowerFetchRequest Fetcher::build() {
     std::erase_if(forgotten_, [&](const TopicPartition& id) {
         return std::ranges::binary_search(pending, id);
     });
-    std::sort(forgotten_.begin(), forgotten_.end());
     if (session_id_ != 0) {
         for (const auto& id : forgotten_) {
             auto& topics = request.forgotten_topics_data;
