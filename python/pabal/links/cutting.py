@@ -40,18 +40,8 @@ def read(
     if cut.start >= cut.end:
         return
     consumer = session.consumer if is_committed else session.consumer_of_all
-    consumer.assign([partition])
-    position = max(cut.start, consumer.beginning_offsets(partition)[partition])
-    consumer.seek(partition, position)
-    while position < cut.end:
-        yield from (record for record in consumer.poll(0.02) if record.offset < cut.end)
-        if (reached := consumer.position(partition)) > position:
-            position, session.deadline = reached, monotonic() + session.timeout
-        elif monotonic() > session.deadline:
-            raise TimeoutError(
-                f"{name_of(partition)} cannot be read beyond offset {position}: a transaction "
-                "may still be open there"
-            )
+    yield from consumer.read({partition: range(*cut)}, timeout=session.timeout)
+    session.deadline = monotonic() + session.timeout
 
 
 def lost_by(session: Session, partition: TopicPartition, cut: Cut, stable: int) -> Iterator[Record]:
