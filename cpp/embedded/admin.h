@@ -25,7 +25,7 @@ public:
     Admin(const Admin&) = delete;
     Admin& operator=(const Admin&) = delete;
 
-    // Starts a call of the client, such as ask(&client::Admin::delete_topic, name, timeout).
+    // Starts a call of the client, such as ask(&client::Admin::metadata, topics, timeout).
     template <class T, class... Parameters>
     std::future<T> ask(io::Task<T> (client::Admin::*call)(Parameters...),
                        std::type_identity_t<Parameters>... arguments) {

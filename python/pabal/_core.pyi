@@ -101,16 +101,6 @@ class Broker:
     def metrics(self) -> str: ...
     def log_lines(self) -> list[str]: ...
 
-class TopicDescription:
-    @property
-    def id(self) -> str: ...
-    @property
-    def name(self) -> str: ...
-    @property
-    def internal(self) -> bool: ...
-    @property
-    def partitions(self) -> list[tuple[int, int, int, list[int], list[int]]]: ...
-
 def check_topic_pattern(expression: str) -> None: ...
 def matches_topic_pattern(expression: str, topic: str) -> bool: ...
 def decode_text(content: bytes) -> str: ...
@@ -135,163 +125,34 @@ def issue_certificate(
     issuer: str | None,
 ) -> tuple[str, str]: ...
 
+# Id, host, port and rack.
+_BrokerRow = tuple[int, str, int, str | None]
+# Index, leader, leader epoch, replicas and in-sync replicas.
+_PartitionRow = tuple[int, int, int, tuple[int, ...], tuple[int, ...]]
+# Error code, name, id, whether it is internal, and the partitions in their order.
+_TopicRow = tuple[int, str, str, bool, list[_PartitionRow]]
+
 class Admin:
     def __init__(
         self,
         bootstrap_servers: str,
-        client_id: str = "pabal-admin",
-        request_timeout: float = 30.0,
-        credentials: Credentials | None = None,
+        client_id: str,
+        request_timeout: float,
+        credentials: Credentials | None,
+        /,
     ) -> None: ...
+    def metadata(
+        self, topics: list[str] | None, with_partitions: bool, timeout: float, /
+    ) -> tuple[str, int, list[_BrokerRow], list[_TopicRow]]:
+        """Return the ids of the cluster and of its controller, the brokers and the topics."""
     def exchange(
-        self,
-        api: int,
-        lowest_version: int,
-        bodies: list[bytes],
-        feature_name: str,
-        kafka_release: str,
-        to_controller: bool,
-        timeout: float,
-        broker: int,
-        /,
-    ) -> tuple[int, bytes]: ...
-    def exchange_each(
-        self,
-        requests: list[tuple[int, int, list[bytes | None], str, str, int]],
-        timeout: float,
-        /,
-    ) -> list[tuple[int, int, bytes]]: ...
-    def create_topic(
-        self,
-        name: str,
-        partitions: int,
-        replication_factor: int,
-        configs: list[tuple[str, str]],
-        timeout: float,
-        replicas: Sequence[Sequence[int]] = [],
-        validate_only: bool = False,
-    ) -> str: ...
-    def delete_topic(self, name: str, timeout: float) -> None: ...
-    def describe_topic(self, name: str, timeout: float = 30.0) -> TopicDescription: ...
-    def describe_topics(self, timeout: float = 30.0) -> list[TopicDescription]: ...
-    def eligible_leaders(
-        self, topic: str, timeout: float = 30.0
-    ) -> list[tuple[int, list[int], list[int]]]: ...
-    def list_topics(
-        self, timeout: float = 30.0, internal: bool = False
-    ) -> list[tuple[str, str]]: ...
-    def quorum(
-        self, timeout: float = 30.0
-    ) -> tuple[
-        int,
-        int,
-        int,
-        list[tuple[int, str, int, int, int, list[tuple[str, str, int]]]],
-        list[tuple[int, str, int, int, int, list[tuple[str, str, int]]]],
-    ]: ...
-    def add_raft_voter(
-        self,
-        id: int,
-        directory: str,
-        endpoints: Sequence[tuple[str, str, int]],
-        timeout: float = 30.0,
-    ) -> None: ...
-    def remove_raft_voter(self, id: int, directory: str, timeout: float = 30.0) -> None: ...
-    def describe_cluster(
-        self, fenced: bool = False, timeout: float = 30.0
-    ) -> tuple[str, int, list[tuple[int, str, int, str | None, bool]]]: ...
-    def describe_features(
-        self, timeout: float = 30.0
-    ) -> tuple[list[tuple[str, int, int]], list[tuple[str, int, int]], int]: ...
-    def update_features(
-        self,
-        updates: Sequence[tuple[str, int, int]],
-        validate_only: bool = False,
-        timeout: float = 30.0,
-    ) -> None: ...
-    def elect_leaders(
-        self,
-        unclean: bool = False,
-        partitions: Sequence[tuple[str, int]] | None = None,
-        timeout: float = 30.0,
-    ) -> list[tuple[str, int, int, str]]: ...
-    def alter_reassignments(
-        self,
-        reassignments: Sequence[tuple[str, int, Sequence[int] | None]],
-        timeout: float = 30.0,
-    ) -> list[tuple[str, int, int, str]]: ...
-    def list_reassignments(
-        self, partitions: Sequence[tuple[str, int]] | None = None, timeout: float = 30.0
-    ) -> list[tuple[str, int, list[int], list[int], list[int]]]: ...
-    def describe_log_dirs(
-        self, brokers: Sequence[int] | None = None, timeout: float = 30.0
-    ) -> list[tuple[int, str, int, int, int, list[tuple[str, int, int, int, bool]]]]: ...
-    def create_partitions(
-        self,
-        topic: str,
-        count: int,
-        timeout: float = 30.0,
-        replicas: Sequence[Sequence[int]] = [],
-    ) -> None: ...
-    def describe_configs(
-        self, resource: int, name: str, timeout: float = 30.0, keys: Sequence[str] = ...
-    ) -> list[tuple[str, str | None, int, bool, bool, list[tuple[str, str | None, int]]]]: ...
-    def alter_configs(
-        self,
-        resource: int,
-        name: str,
-        changes: Sequence[tuple[str, int, str | None]],
-        timeout: float = 30.0,
-        validate_only: bool = False,
-    ) -> None: ...
-    def list_config_resources(self, resource: int, timeout: float = 30.0) -> list[str]: ...
-    def list_offsets(
-        self,
-        topic: str,
-        timestamp: int,
-        timeout: float = 30.0,
-        partitions: Sequence[int] | None = None,
-    ) -> list[tuple[int, int]]: ...
-    def delete_records(
-        self, topic: str, before: list[tuple[int, int]], timeout: float = 30.0
-    ) -> list[tuple[int, int]]: ...
-    def list_groups(self, timeout: float = 30.0) -> list[tuple[str, str, str, str]]: ...
-    def describe_group(
-        self, id: str, timeout: float = 30.0
-    ) -> tuple[
-        str,
-        str,
-        str,
-        int,
-        int,
-        list[tuple[str, str | None, str, str, list[tuple[str, int]]]],
-    ]: ...
-    def target_assignment(
-        self, id: str, timeout: float = 30.0
-    ) -> tuple[int, dict[str, tuple[int, list[tuple[str, int]], bool]]]: ...
-    def committed_leader_epochs(
-        self, group: str, timeout: float = 30.0
-    ) -> dict[tuple[str, int], int]: ...
-    def committed_offsets(
-        self, group: str, timeout: float = 30.0
-    ) -> list[tuple[str, int, int]]: ...
-    def commit_offsets(
-        self, group: str, offsets: list[tuple[str, int, int]], timeout: float = 30.0
-    ) -> None: ...
-    def delete_offsets(
-        self, group: str, topic: str, partitions: list[int], timeout: float = 30.0
-    ) -> None: ...
-    def share_offsets(
-        self, group: str, timeout: float = 30.0
-    ) -> list[tuple[str, int, int, int, int]]: ...
-    def alter_share_offsets(
-        self, group: str, offsets: list[tuple[str, int, int]], timeout: float = 30.0
-    ) -> None: ...
-    def delete_share_offsets(self, group: str, topic: str, timeout: float = 30.0) -> None: ...
-    def share_deliveries(
-        self, group: str, partitions: list[tuple[str, int, int, int, int]], timeout: float = 30.0
-    ) -> list[tuple[str | None, bool, list[tuple[int, int, int, int]]]]: ...
-    def delete_group(self, id: str, timeout: float = 30.0) -> None: ...
+        self, requests: list[tuple[int, int, int, bytes]], timeout: float, /
+    ) -> list[tuple[int, str, int, bytes]]:
+        """Send each (broker or -1, API key, version, body), if that is the broker's version.
+
+        A result has an error code, the broker's address, its version or -1, and the body of the
+        response or the message of the error.
+        """
     def close(self) -> None: ...
 
 def murmur2(keys: list[str | bytes]) -> bytes: ...

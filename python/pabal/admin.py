@@ -11,21 +11,23 @@ from __future__ import annotations
 
 import atexit
 import weakref
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
-from pabal import _core, ending
+from pabal import _requests, ending
+from pabal._requests import Client
 from pabal.acls import Acl, AclFilter
-from pabal.admin_cluster import broker_ids
-from pabal.admin_transactions import TransactionAdmin
 from pabal.arguments import (
     INT32,
     LOG_END,
     LOG_START,
     MAX_TIMESTAMP,
+    Connected,
+    broker_ids,
     flag,
+    host_and_port,
     items,
     mapping_of,
     offset,
@@ -36,8 +38,7 @@ from pabal.arguments import (
     topic_partitions,
     whole,
 )
-from pabal.client_config import ADMIN, bootstrap_text, resolve
-from pabal.client_security import ClientSecurity
+from pabal.client_config import bootstrap_text
 from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
@@ -47,7 +48,6 @@ from pabal.descriptions import (
     GroupDescription,
     GroupListing,
     LogDir,
-    PartitionState,
     ProducerState,
     QuorumDescription,
     QuorumReplica,
@@ -59,10 +59,10 @@ from pabal.descriptions import (
     TransactionDescription,
     TransactionListing,
 )
-from pabal.duration import Duration
-from pabal.group import Group, describe_group
-from pabal.group_offsets import delete_offsets, read_offsets, write_offsets
-from pabal.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation, property_texts
+from pabal.duration import Duration, seconds
+from pabal.errors import ElectionNotNeededError
+from pabal.group import Group
+from pabal.properties import CONFIG_RESOURCES, ConfigOperation, property_texts
 from pabal.reset import Place
 
 if TYPE_CHECKING:
@@ -99,17 +99,19 @@ Partition = tuple[str, int]
 Resource = Literal["topic", "broker", "group", "client-metrics"]
 
 _NAMED_OFFSETS = {"earliest": LOG_START, "latest": LOG_END, "max_timestamp": MAX_TIMESTAMP}
-_HIGH_WATERMARK = -1  # DeleteRecords takes it instead of an offset.
 
 
-class Admin(TransactionAdmin):
+class Admin:
     """Administers a cluster of pabal or Apache Kafka.
 
-    Several threads may share an admin client; it carries out one call at a time. Every call takes a
+    Several threads may share an admin client; it sends one request at a time. Every call takes a
     ``timeout``, a `timedelta` or a number of seconds, and without it ``default_api_timeout_ms``.
     Until then it is retried while a controller or coordinator moves, or a quota is used up. A
     refused login is not retried. A call that the brokers are too old for raises
     `pabal.errors.UnsupportedVersionError`, which names the missing feature.
+
+    A change returns once the controller has committed it. Each broker applies it a moment later.
+    The examples on ACLs, users and tokens need ``security=pabal.Security(users=["alice"])``.
 
     Parameters
     ----------
@@ -138,18 +140,10 @@ class Admin(TransactionAdmin):
         bootstrap_servers: str | Sequence[str] = "localhost:9092",
         **config: Unpack[AdminSettings],
     ) -> None:
-        options = resolve("Admin", ADMIN, config)
-        self._call_seconds = options["default_api_timeout_ms"] / 1000
+        self._client = Client.configured(bootstrap_servers, config)
         self._bootstrap = bootstrap_text(bootstrap_servers)
         self._given = {**config, "bootstrap_servers": bootstrap_servers}
         self._closed = False
-        self._security = ClientSecurity(bootstrap_servers, config)
-        self._core = _core.Admin(
-            self._bootstrap,
-            options["client_id"],
-            options["request_timeout_ms"] / 1000,
-            self._security.credentials,
-        )
         _open_admins.add(self)
 
     def create_topic(
@@ -196,14 +190,14 @@ class Admin(TransactionAdmin):
             raise TypeError(
                 "create_topic() takes either replicas, or partitions and replication_factor"
             )
-        self._core.create_topic(
+        _requests.topics.create(
+            self._within(timeout),
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
-            list(property_texts(config, "config").items()),
-            self._limit(timeout),
-            _replicas(replicas),
-            flag(validate_only, "validate_only"),
+            property_texts(config, "config"),
+            replicas=_replicas(replicas),
+            validate_only=flag(validate_only, "validate_only"),
         )
 
     def delete_topic(self, name: str, *, timeout: Duration | None = None) -> None:
@@ -219,7 +213,7 @@ class Admin(TransactionAdmin):
         >>> admin.create_topic("orders")
         >>> admin.delete_topic("orders")
         """
-        self._core.delete_topic(text(name, "name"), self._limit(timeout))
+        _requests.topics.delete(self._within(timeout), text(name, "name"))
 
     def list_topics(self, *, internal: bool = False, timeout: Duration | None = None) -> list[str]:
         """Return the names of all topics; with ``internal``, also of the cluster's own.
@@ -229,8 +223,7 @@ class Admin(TransactionAdmin):
         >>> admin.list_topics()
         []
         """
-        listed = self._core.list_topics(self._limit(timeout), flag(internal, "internal"))
-        return sorted(name for name, _ in listed)
+        return list(self._within(timeout).topic_ids(internal=flag(internal, "internal")))
 
     def describe_topic(self, name: str, *, timeout: Duration | None = None) -> TopicDescription:
         """Return a topic's id, and the leaders and replicas of its partitions.
@@ -246,16 +239,7 @@ class Admin(TransactionAdmin):
         >>> admin.describe_topic("orders").partitions[0].isr
         (0,)
         """
-        described = self._core.describe_topic(text(name, "name"), self._limit(timeout))
-        return TopicDescription(
-            described.name,
-            described.id,
-            described.internal,
-            tuple(
-                PartitionState(index, leader, epoch, tuple(replicas), tuple(isr))
-                for index, leader, epoch, replicas, isr in described.partitions
-            ),
-        )
+        return _requests.topics.describe(self._within(timeout), text(name, "name"))
 
     def create_partitions(
         self,
@@ -286,12 +270,8 @@ class Admin(TransactionAdmin):
         >>> admin.create_topic("orders")
         >>> admin.create_partitions("orders", 3)
         """
-        self._core.create_partitions(
-            text(topic, "topic"),
-            whole(total, "total", -INT32, INT32),
-            self._limit(timeout),
-            _replicas(replicas),
-        )
+        name, count = text(topic, "topic"), whole(total, "total", -INT32, INT32)
+        _requests.topics.add_partitions(self._within(timeout), name, count, _replicas(replicas))
 
     def describe_configs(
         self, resource: Resource, name: str | int, *, timeout: Duration | None = None
@@ -312,19 +292,7 @@ class Admin(TransactionAdmin):
         >>> entry.value, entry.source
         ('1', 'default')
         """
-        described = self._core.describe_configs(
-            _resource(resource), _resource_name(name), self._limit(timeout)
-        )
-        return {
-            key: ConfigEntry(
-                value,
-                _source(source),
-                read_only,
-                sensitive,
-                tuple((synonym, text, _source(at)) for synonym, text, at in synonyms),
-            )
-            for key, value, source, read_only, sensitive, synonyms in described
-        }
+        return _requests.configs.describe(self._within(timeout), *_resource(resource, name))
 
     def alter_configs(
         self,
@@ -378,12 +346,11 @@ class Admin(TransactionAdmin):
             altered += [(key, operation, value) for key, value in texts.items()]
         if not altered:
             raise TypeError("alter_configs() needs changes, append or subtract")
-        self._core.alter_configs(
-            _resource(resource),
-            _resource_name(name),
+        _requests.configs.alter(
+            self._within(timeout),
+            *_resource(resource, name),
             altered,
-            self._limit(timeout),
-            flag(validate_only, "validate_only"),
+            validate_only=flag(validate_only, "validate_only"),
         )
 
     def list_offsets(
@@ -415,18 +382,12 @@ class Admin(TransactionAdmin):
         >>> admin.list_offsets("orders")
         {TopicPartition(topic='orders', partition=0): 2}
         """
-        since = _timestamp(at)
-        limit = self._limit(timeout)
-        topics: Mapping[str, list[int] | None] = (
-            {text(partitions, "partitions"): None}
-            if isinstance(partitions, str)
-            else _by_topic(partitions)
-        )
-        return {
-            TopicPartition(topic, partition): None if first < 0 else first
-            for topic, wanted in topics.items()
-            for partition, first in self._core.list_offsets(topic, since, limit, wanted)
-        }
+        since, client = _timestamp(at), self._within(timeout)
+        if isinstance(partitions, str):
+            topic = _requests.topics.describe(client, text(partitions, "partitions"))
+            partitions = [(topic.name, one.index) for one in topic.partitions]
+        found = _requests.offsets.at(client, _partitions(partitions), since).all()
+        return {one: None if found[one] < 0 else found[one] for one in sorted(found)}
 
     def delete_records(
         self,
@@ -453,18 +414,12 @@ class Admin(TransactionAdmin):
         >>> admin.delete_records({("orders", 0): 1})
         {TopicPartition(topic='orders', partition=0): 1}
         """
-        limit = self._limit(timeout)
-        by_topic: dict[str, list[tuple[int, int]]] = {}
-        for partition, first in mapping_of(before, "offsets by partition").items():
-            topic, index = topic_partition(partition)
-            by_topic.setdefault(topic, []).append(
-                (index, _HIGH_WATERMARK if first == "latest" else offset(first))
-            )
-        return {
-            TopicPartition(topic, index): start
-            for topic, offsets in by_topic.items()
-            for index, start in self._core.delete_records(topic, offsets, limit)
+        offsets = {
+            _partition(partition): LOG_END if first == "latest" else offset(first)
+            for partition, first in mapping_of(before, "offsets by partition").items()
         }
+        starts = _requests.offsets.delete_records(self._within(timeout), offsets).all()
+        return {partition: starts[partition] for partition in offsets}
 
     def list_groups(self, *, timeout: Duration | None = None) -> list[GroupListing]:
         """Return all groups of the cluster.
@@ -479,7 +434,7 @@ class Admin(TransactionAdmin):
         >>> admin.list_groups()
         []
         """
-        return [GroupListing(*one) for one in self._core.list_groups(self._limit(timeout))]
+        return _requests.groups.list_all(self._within(timeout))
 
     def describe_group(self, group_id: str, *, timeout: Duration | None = None) -> GroupDescription:
         """Return a group's state and its members.
@@ -498,7 +453,7 @@ class Admin(TransactionAdmin):
         ...     admin.describe_group("kitchen").type
         'consumer'
         """
-        return describe_group(self._core, text(group_id, "group_id"), self._limit(timeout))
+        return _requests.groups.describe(self._within(timeout), text(group_id, "group_id"))
 
     def group(self, group_id: str) -> Group:
         """Return a `pabal.Group`, with its lag and its partitions. The group need not exist yet.
@@ -508,7 +463,7 @@ class Admin(TransactionAdmin):
         >>> admin.group("kitchen").id
         'kitchen'
         """
-        return Group(lambda: self._core, group_id)
+        return Group(lambda: self._client, group_id)
 
     def delete_group(self, group_id: str, *, timeout: Duration | None = None) -> None:
         """Delete a group and its committed offsets.
@@ -526,7 +481,7 @@ class Admin(TransactionAdmin):
         >>> admin.alter_group_offsets("kitchen", {("orders", 0): 0})
         >>> admin.delete_group("kitchen")
         """
-        self._core.delete_group(text(group_id, "group_id"), self._limit(timeout))
+        _requests.groups.delete(self._within(timeout), text(group_id, "group_id"))
 
     def list_group_offsets(
         self, group_id: str, *, timeout: Duration | None = None
@@ -538,13 +493,7 @@ class Admin(TransactionAdmin):
         >>> admin.list_group_offsets("kitchen")
         {}
         """
-        return {
-            TopicPartition(topic, partition): committed
-            for topic, partition, committed in read_offsets(
-                self._core, text(group_id, "group_id"), self._limit(timeout)
-            )
-            if committed >= 0
-        }
+        return _requests.group_offsets.read(self._within(timeout), text(group_id, "group_id"))
 
     def list_offsets_by_group(
         self, group_ids: Iterable[str], *, timeout: Duration | None = None
@@ -558,14 +507,8 @@ class Admin(TransactionAdmin):
         >>> admin.list_offsets_by_group(["kitchen", "bar"])
         {'kitchen': {TopicPartition(topic='orders', partition=0): 7}, 'bar': {}}
         """
-        from pabal.admin_batches import offsets_of_groups
-
         wanted = [text(one, "a group id") for one in items(group_ids, "group_ids")]
-        found = offsets_of_groups(self._core, set(wanted), self._limit(timeout))
-        return {
-            one: found[one] if one in found else self.list_group_offsets(one, timeout=timeout)
-            for one in wanted
-        }
+        return _requests.group_offsets.read_each(self._within(timeout), wanted)
 
     def alter_group_offsets(
         self,
@@ -592,11 +535,10 @@ class Admin(TransactionAdmin):
         {TopicPartition(topic='orders', partition=0): 7}
         """
         given = mapping_of(offsets, "offsets by partition")
-        write_offsets(
-            self._core,
+        _requests.group_offsets.write(
+            self._within(timeout),
             text(group_id, "group_id"),
-            [(*topic_partition(partition), offset(new)) for partition, new in given.items()],
-            self._limit(timeout),
+            {_partition(partition): offset(new) for partition, new in given.items()},
             share=flag(share, "share"),
         )
 
@@ -654,8 +596,601 @@ class Admin(TransactionAdmin):
         >>> admin.alter_group_offsets("kitchen", {("orders", 0): 7})
         >>> admin.delete_group_offsets("kitchen", [("orders", 0)])
         """
-        limit = self._limit(timeout)
-        delete_offsets(self._core, text(group_id, "group_id"), _by_topic(partitions), limit)
+        name = text(group_id, "group_id")
+        _requests.group_offsets.delete(self._within(timeout), name, _partitions(partitions))
+
+    def elect_leaders(
+        self,
+        partitions: Iterable[tuple[str, int]] | None = None,
+        *,
+        unclean: bool = False,
+        timeout: Duration | None = None,
+    ) -> list[TopicPartition]:
+        """Make the preferred replicas the leaders of their partitions (KIP-460).
+
+        Parameters
+        ----------
+        partitions : iterable of (str, int), optional
+            The partitions; all if it is left out.
+        unclean : bool
+            Elect an out-of-sync replica instead, where a partition has no leader. Records that this
+            replica lacks are lost.
+
+        Returns
+        -------
+        list of TopicPartition
+            The partitions whose leader changed.
+
+        Raises
+        ------
+        pabal.errors.PreferredLeaderNotAvailableError, pabal.errors.KafkaError
+            If an election failed. The message names the first such partition; other elections may
+            have succeeded.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> admin.elect_leaders()
+        []
+        """
+        outcomes = _requests.replicas.elect_leaders(
+            self._within(timeout),
+            None if partitions is None else _partitions(partitions),
+            unclean=flag(unclean, "unclean"),
+        )
+        for (topic, index), error in outcomes.items():
+            if error and not isinstance(error, ElectionNotNeededError):
+                raise type(error)(f"{topic}-{index}: {error}")
+        return [partition for partition, error in outcomes.items() if error is None]
+
+    def alter_partition_reassignments(
+        self,
+        replicas: Mapping[tuple[str, int], Sequence[int] | None],
+        *,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Start to move partitions to other brokers (KIP-455).
+
+        `list_partition_reassignments` shows the progress.
+
+        Parameters
+        ----------
+        replicas : mapping of (str, int) to sequence of int or None
+            For each partition the ids of its new brokers, the preferred leader first. None cancels
+            a reassignment.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            If a partition cannot be moved. The message names the first one.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> admin.alter_partition_reassignments({("orders", 0): [0]})
+        """
+        changes = {
+            _partition(partition): None if brokers is None else broker_ids(brokers)
+            for partition, brokers in mapping_of(replicas, "brokers by partition").items()
+        }
+        failures = _requests.replicas.reassign(self._within(timeout), changes)
+        for (topic, index), error in failures.items():
+            raise type(error)(f"{topic}-{index}: {error}")
+
+    def list_partition_reassignments(
+        self,
+        partitions: Iterable[tuple[str, int]] | None = None,
+        *,
+        timeout: Duration | None = None,
+    ) -> dict[TopicPartition, Reassignment]:
+        """Return the reassignments in progress, of these partitions or of all.
+
+        Examples
+        --------
+        >>> admin.list_partition_reassignments()
+        {}
+        """
+        wanted = None if partitions is None else _partitions(partitions)
+        return _requests.replicas.reassignments(self._within(timeout), wanted)
+
+    def describe_log_dirs(
+        self, brokers: Iterable[int] | None = None, *, timeout: Duration | None = None
+    ) -> dict[int, tuple[LogDir, ...]]:
+        """Return the log directories of these brokers, or of all, with the sizes of their replicas.
+
+        Warns
+        -----
+        RuntimeWarning
+            For each broker that does not answer. If ``brokers`` names it, that is an error.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> (directory,) = admin.describe_log_dirs()[0]
+        >>> directory.replicas["orders", 0].size
+        0
+        """
+        wanted = None if brokers is None else broker_ids(brokers)
+        return _requests.replicas.log_dirs(self._within(timeout), wanted)
+
+    def alter_replica_log_dirs(
+        self, directories: Mapping[tuple[str, int, int], str], *, timeout: Duration | None = None
+    ) -> None:
+        """Start to move replicas to other log directories of their brokers (KIP-113).
+
+        A replica is served while it is copied. Until the move is complete, `describe_log_dirs`
+        also lists it in the new directory, with ``is_future``.
+
+        Parameters
+        ----------
+        directories : mapping
+            The path for each ``(topic, partition, broker)``, as in the broker's ``log.dirs``. The
+            directory in which a replica lies cancels its move.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            For the first replica that cannot be moved; the other moves have started.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> last = admin.describe_log_dirs()[0][-1]
+        >>> admin.alter_replica_log_dirs({("orders", 0, 0): last.path})
+        """
+        targets = {
+            _replica(replica): text(path, "a log directory")
+            for replica, path in mapping_of(directories, "directories by replica").items()
+        }
+        failures = _requests.replicas.move_to_directories(self._within(timeout), targets)
+        for error in failures.values():
+            others = f" ({len(failures)} of {len(targets)} failed)" if len(failures) > 1 else ""
+            raise type(error)(f"{error}{others}")
+
+    def describe_cluster(
+        self, *, fenced: bool = False, timeout: Duration | None = None
+    ) -> ClusterDescription:
+        """Return the cluster's id and its brokers.
+
+        Parameters
+        ----------
+        fenced : bool
+            Whether to include fenced brokers: registered ones that serve no clients (KIP-1073).
+
+        Examples
+        --------
+        >>> [broker.id for broker in admin.describe_cluster().brokers]
+        [0]
+        """
+        return _requests.cluster.describe(self._within(timeout), fenced=flag(fenced, "fenced"))
+
+    def describe_quorum(self, *, timeout: Duration | None = None) -> QuorumDescription:
+        """Return the leader of the metadata quorum, and the progress of its voters and observers.
+
+        Examples
+        --------
+        >>> quorum = admin.describe_quorum()
+        >>> quorum.leader, [voter.id for voter in quorum.voters]
+        (0, [0])
+        """
+        return _requests.quorum.describe(self._within(timeout))
+
+    def add_raft_voter(
+        self,
+        voter_id: int,
+        directory_id: str,
+        endpoints: Mapping[str, str],
+        *,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Make an observer a voter of the metadata quorum, once it has caught up (KIP-853).
+
+        Parameters
+        ----------
+        voter_id : int
+            The controller's ``node.id``.
+        directory_id : str
+            Id of its metadata log directory; `describe_quorum` returns it.
+        endpoints : mapping of str to str
+            ``host:port`` of its controller listeners, by the listeners' names.
+
+        Raises
+        ------
+        pabal.errors.UnsupportedVersionError
+            If the cluster's ``kraft.version`` is 0, where only settings choose the voters.
+        pabal.errors.DuplicateVoterError
+            If a voter has this id already.
+        pabal.errors.RequestTimedOutError
+            If the observer does not catch up in time, or an earlier change is not committed yet.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster(brokers=3) as cluster, cluster.admin() as admin:
+        ...     cluster.remove_controller(2)
+        ...     node = next(one for one in admin.describe_quorum().observers if one.id == 2)
+        ...     endpoints = {"CONTROLLER": cluster.broker(2).controller_address}
+        ...     admin.add_raft_voter(2, node.directory_id, endpoints)
+        ...     [voter.id for voter in admin.describe_quorum().voters]
+        [0, 1, 2]
+        """
+        voter = _voter(voter_id, directory_id)
+        listeners = [
+            (text(name, "a listener's name"), *host_and_port(address))
+            for name, address in mapping_of(endpoints, "endpoints by listener").items()
+        ]
+        _requests.quorum.add_voter(self._within(timeout), *voter, listeners)
+
+    def remove_raft_voter(
+        self, voter_id: int, directory_id: str, *, timeout: Duration | None = None
+    ) -> None:
+        """Remove a voter from the metadata quorum; the leader resigns first (KIP-853).
+
+        Parameters
+        ----------
+        voter_id, directory_id
+            As `describe_quorum` returns them. The controller need not be running.
+
+        Raises
+        ------
+        pabal.errors.UnsupportedVersionError
+            If the cluster's ``kraft.version`` is 0, where only settings choose the voters.
+        pabal.errors.VoterNotFoundError
+            If there is no such voter, or it is the last one.
+
+        Examples
+        --------
+        >>> added = cluster.add_controller()
+        >>> voter = admin.describe_quorum().voters[1]
+        >>> admin.remove_raft_voter(voter.id, voter.directory_id)
+        >>> [voter.id for voter in admin.describe_quorum().voters]
+        [0]
+        """
+        _requests.quorum.remove_voter(self._within(timeout), *_voter(voter_id, directory_id))
+
+    def describe_features(self, *, timeout: Duration | None = None) -> FeatureDescription:
+        """Return the cluster's feature levels, and the levels that a broker supports (KIP-584).
+
+        Examples
+        --------
+        >>> "metadata.version" in admin.describe_features().finalized
+        True
+        """
+        return _requests.cluster.describe_features(self._within(timeout))
+
+    def update_features(
+        self,
+        levels: Mapping[str, int],
+        *,
+        downgrade: Literal["safe", "unsafe"] | None = None,
+        validate_only: bool = False,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Change the levels of features (KIP-584).
+
+        Parameters
+        ----------
+        levels : mapping of str to int
+            The new level of each feature; 0 disables it.
+        downgrade : {"safe", "unsafe"}, optional
+            Allows lower levels. An unsafe downgrade may lose metadata.
+        validate_only : bool
+            Only check whether the change is possible.
+
+        Raises
+        ------
+        pabal.errors.FeatureUpdateFailedError, pabal.errors.InvalidUpdateVersionError
+            If a feature is unknown or cannot have its new level.
+
+        Examples
+        --------
+        >>> level = admin.describe_features().finalized["metadata.version"]
+        >>> admin.update_features({"metadata.version": level}, validate_only=True)
+        """
+        if downgrade not in _requests.cluster.UPGRADE_TYPES:
+            raise ValueError(f'downgrade must be "safe", "unsafe" or None, not {downgrade!r}')
+        _requests.cluster.update_features(
+            self._within(timeout),
+            {
+                text(name, "a feature's name"): whole(level, f"the level of {name}", 0, 2**15 - 1)
+                for name, level in mapping_of(levels, "levels by feature").items()
+            },
+            downgrade=downgrade,
+            validate_only=flag(validate_only, "validate_only"),
+        )
+
+    def list_transactions(
+        self, *, states: Iterable[str] = (), timeout: Duration | None = None
+    ) -> list[TransactionListing]:
+        """Return the transactional ids that this user may describe, in alphabetical order.
+
+        Parameters
+        ----------
+        states : iterable of str, optional
+            Only those in these states, e.g. ``["Ongoing"]``.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            If a coordinator does not answer, so that the list would be incomplete.
+
+        Examples
+        --------
+        >>> admin.list_transactions(states=["Ongoing"])
+        []
+        """
+        wanted = [text(state, "a state") for state in items(states, "states")]
+        known = _requests.transactions.STATES
+        if unknown := [state for state in wanted if state not in known]:
+            raise ValueError(f"a state must be one of {', '.join(known)}, not {unknown[0]!r}")
+        return _requests.transactions.list_all(self._within(timeout), wanted)
+
+    def describe_transactions(
+        self, transactional_ids: Iterable[str], *, timeout: Duration | None = None
+    ) -> dict[str, TransactionDescription]:
+        """Return the current or last transaction of each id.
+
+        Raises
+        ------
+        pabal.errors.TransactionalIdNotFoundError
+            If an id does not exist, or this user may not describe it.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> with cluster.producer(transactional_id="till") as till, till.transaction():
+        ...     _ = till.send("orders", b"tea").result()
+        ...     admin.describe_transactions(["till"])["till"].state
+        'Ongoing'
+        """
+        given = items(transactional_ids, "transactional_ids")
+        wanted = [text(one, "a transactional id") for one in given]
+        return _requests.transactions.describe(self._within(timeout), wanted)
+
+    def describe_producers(
+        self, partitions: Iterable[tuple[str, int]], *, timeout: Duration | None = None
+    ) -> dict[TopicPartition, tuple[ProducerState, ...]]:
+        """Return the producers that the leader of each partition remembers. Needs READ on it.
+
+        Raises
+        ------
+        pabal.errors.UnknownTopicOrPartitionError
+            If there is no such partition.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> admin.describe_producers([("orders", 0)])
+        {TopicPartition(topic='orders', partition=0): ()}
+        """
+        results = _requests.transactions.producers(self._within(timeout), _partitions(partitions))
+        return dict(sorted(results.all().items()))
+
+    def create_acls(self, acls: Acl | Iterable[Acl], *, timeout: Duration | None = None) -> None:
+        """Add rules to the access control lists. A rule that exists already is no error.
+
+        Raises
+        ------
+        pabal.errors.SecurityDisabledError
+            If the brokers have no ``authorizer.class.name``.
+        pabal.errors.InvalidRequestError
+            If a rule is invalid. The other rules may have been added.
+
+        Examples
+        --------
+        >>> admin.create_acls(Acl("alice", "read", "topic", "orders"))
+        """
+        _requests.security.create_acls(self._within(timeout), acls)
+
+    def describe_acls(
+        self, matching: Acl | AclFilter | None = None, *, timeout: Duration | None = None
+    ) -> list[Acl]:
+        """Return the rules that match a filter, or all, sorted by principal.
+
+        Examples
+        --------
+        >>> admin.describe_acls(AclFilter("bob", resource_type="topic"))
+        []
+        """
+        return _requests.security.describe_acls(self._within(timeout), matching)
+
+    def delete_acls(
+        self,
+        matching: Acl | AclFilter | Iterable[Acl | AclFilter],
+        *,
+        timeout: Duration | None = None,
+    ) -> list[Acl]:
+        """Delete these rules, or those that match these filters, and return the deleted ones.
+
+        Examples
+        --------
+        >>> admin.create_acls(Acl("bob", "read", "topic", "orders"))
+        >>> [str(rule) for rule in admin.delete_acls(AclFilter("bob"))]
+        ['allow User:bob read on topic orders']
+        """
+        return _requests.security.delete_acls(self._within(timeout), matching)
+
+    def set_user(
+        self,
+        name: str,
+        password: str,
+        *,
+        mechanisms: Iterable[str] | None = None,
+        iterations: int = 4096,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Create a SCRAM user, or change the user's password (KIP-554).
+
+        Parameters
+        ----------
+        name : str
+            The user's name, without ``User:``. Apache Kafka refuses logins unless it is ASCII.
+        password : str
+            Only a salted hash of it is sent. That hash suffices for a login, so use TLS.
+        mechanisms : iterable of {"SCRAM-SHA-256", "SCRAM-SHA-512"}, optional
+            By default both. A mechanism that is left out keeps its old password.
+        iterations : int
+            The rounds of hashing, from 4096 to 16384.
+
+        Examples
+        --------
+        >>> admin.set_user("bob", "correct horse")
+        """
+        _requests.security.set_user(self._within(timeout), name, password, mechanisms, iterations)
+
+    def delete_user(
+        self,
+        name: str,
+        *,
+        mechanisms: Iterable[str] | None = None,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Delete a user's SCRAM passwords, for these mechanisms or for all.
+
+        The user's ACLs, quotas, delegation tokens and open connections remain.
+
+        Raises
+        ------
+        pabal.errors.ResourceNotFoundError
+            If the user has none of these passwords.
+
+        Examples
+        --------
+        >>> admin.set_user("bob", "correct horse")
+        >>> admin.delete_user("bob")
+        """
+        _requests.security.delete_user(self._within(timeout), name, mechanisms)
+
+    def describe_users(
+        self, names: Iterable[str] | None = None, *, timeout: Duration | None = None
+    ) -> dict[str, dict[str, int]]:
+        """Return the SCRAM users among ``names``, or all, with the iterations of each mechanism.
+
+        Examples
+        --------
+        >>> admin.describe_users(["alice", "nobody"])
+        {'alice': {'SCRAM-SHA-256': 4096, 'SCRAM-SHA-512': 4096}}
+        """
+        return _requests.security.describe_users(self._within(timeout), names)
+
+    def alter_quotas(
+        self,
+        entity: Mapping[str, str | None],
+        limits: Mapping[str, float | None],
+        *,
+        validate_only: bool = False,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Change some limits of an entity, and leave the others as they are (KIP-546).
+
+        Parameters
+        ----------
+        entity : mapping
+            A name for ``"user"``, for ``"client-id"``, for both, or for ``"ip"``. None stands for
+            the default, which applies to each name without a limit of its own.
+        limits : mapping
+            ``producer_byte_rate``, ``consumer_byte_rate``, ``request_percentage`` and
+            ``controller_mutation_rate``, or for an address ``connection_creation_rate``. Rates are
+            per second and broker. None removes a limit.
+        validate_only : bool
+            Only check whether the limits can be changed.
+
+        Raises
+        ------
+        pabal.errors.InvalidRequestError
+            If the entity cannot have such a limit.
+
+        Examples
+        --------
+        >>> admin.alter_quotas({"user": "alice"}, {"producer_byte_rate": 1_000_000})
+        """
+        _requests.security.alter_quotas(self._within(timeout), entity, limits, validate_only)
+
+    def describe_quotas(
+        self, entity: Mapping[str, str | None] | None = None, *, timeout: Duration | None = None
+    ) -> list[Quota]:
+        """Return the quotas whose entities include ``entity``, or all.
+
+        Examples
+        --------
+        >>> admin.describe_quotas({"user": "bob"})
+        []
+        """
+        return _requests.security.describe_quotas(self._within(timeout), entity)
+
+    def create_delegation_token(
+        self,
+        *,
+        owner: str | None = None,
+        renewers: Iterable[str] = (),
+        max_lifetime: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> DelegationToken:
+        """Create a token with which clients can log in as its owner (KIP-48).
+
+        Parameters
+        ----------
+        owner : str, optional
+            By default the principal of this client.
+        renewers : iterable of str
+            Further principals that may renew the token.
+        max_lifetime : timedelta or float, optional
+            At most, and by default, the brokers' ``delegation.token.max.lifetime.ms``.
+
+        Raises
+        ------
+        pabal.errors.DelegationTokenAuthDisabledError
+            If the brokers have no ``delegation.token.secret.key``.
+        pabal.errors.DelegationTokenRequestNotAllowedError
+            If this client is anonymous, or has logged in with a token itself.
+
+        Examples
+        --------
+        >>> admin.create_delegation_token(owner="alice").owner
+        'User:alice'
+        """
+        return _requests.security.create_token(self._within(timeout), owner, renewers, max_lifetime)
+
+    def renew_delegation_token(
+        self, hmac: bytes, period: Duration | None = None, *, timeout: Duration | None = None
+    ) -> datetime:
+        """Keep a token valid for ``period`` from now, and return when it expires.
+
+        The default period is the brokers' ``delegation.token.expiry.time.ms``.
+
+        Examples
+        --------
+        >>> from datetime import timedelta
+        >>> token = admin.create_delegation_token(max_lifetime=timedelta(hours=1))
+        >>> admin.renew_delegation_token(token.hmac) == token.renewable_until
+        True
+        """
+        return _requests.security.renew_token(self._within(timeout), hmac, period)
+
+    def expire_delegation_token(
+        self, hmac: bytes, period: Duration | None = None, *, timeout: Duration | None = None
+    ) -> datetime:
+        """Let a token expire after ``period``, or at once, and return that time.
+
+        Examples
+        --------
+        >>> token = admin.create_delegation_token()
+        >>> admin.expire_delegation_token(token.hmac) < token.expires
+        True
+        """
+        return _requests.security.expire_token(self._within(timeout), hmac, period)
+
+    def describe_delegation_tokens(
+        self, owners: Iterable[str] | None = None, *, timeout: Duration | None = None
+    ) -> list[DelegationToken]:
+        """Return the tokens that this client may see, of these owners or renewers, or of all.
+
+        Examples
+        --------
+        >>> admin.describe_delegation_tokens(["bob"])
+        []
+        """
+        return _requests.security.describe_tokens(self._within(timeout), owners)
 
     def create_link(
         self,
@@ -715,6 +1250,12 @@ class Admin(TransactionAdmin):
 
         return list_links(self._site(), self._limit(timeout))
 
+    def _limit(self, timeout: Duration | None) -> float:
+        return self._client.timeout if timeout is None else seconds(timeout, "timeout")
+
+    def _within(self, timeout: Duration | None) -> Client:
+        return self._client.within(self._limit(timeout))
+
     def _site(self) -> Site:
         from pabal.links.session import Site
 
@@ -724,8 +1265,7 @@ class Admin(TransactionAdmin):
         """Close the client. Closing it again has no effect."""
         self._closed = True
         _open_admins.discard(self)
-        self._security.close()
-        self._core.close()
+        self._client.close()
 
     def __enter__(self) -> Self:
         return self
@@ -741,29 +1281,39 @@ class Admin(TransactionAdmin):
     def __repr__(self) -> str:
         return f"<pabal.Admin {self._bootstrap}{' closed' if self._closed else ''}>"
 
+    __reduce__: Callable[..., Any] = Connected.__reduce__
 
-def _resource(resource: str) -> int:
+
+def client_of(admin: Admin) -> Client:
+    """Return the client behind ``admin``, for those parts of pabal that need further requests."""
+    return admin._client
+
+
+def _resource(resource: str, name: str | int) -> tuple[str, str]:
     if text(resource, "resource") not in CONFIG_RESOURCES:
         choices = ", ".join(map(repr, CONFIG_RESOURCES))
         raise ValueError(f"resource must be one of {choices}, not {resource!r}")
-    return CONFIG_RESOURCES[resource]
-
-
-def _resource_name(name: str | int) -> str:
     if isinstance(name, str):
-        return text(name, "name")
-    return str(whole(name, "name, as a broker's id,", 0, INT32))
+        return resource, text(name, "name")
+    return resource, str(whole(name, "name, as a broker's id,", 0, INT32))
 
 
-def _source(number: int) -> str:
-    return CONFIG_SOURCES.get(number, "unknown")
+def _partition(partition: Partition) -> TopicPartition:
+    return TopicPartition(*topic_partition(partition))
 
 
-def _by_topic(partitions: Iterable[Partition]) -> dict[str, list[int]]:
-    topics: dict[str, list[int]] = {}
-    for topic, index in topic_partitions(partitions):
-        topics.setdefault(topic, []).append(index)
-    return topics
+def _partitions(partitions: Iterable[Partition]) -> list[TopicPartition]:
+    return [TopicPartition(*one) for one in topic_partitions(partitions)]
+
+
+def _replica(replica: object) -> tuple[str, int, int]:
+    if not isinstance(replica, tuple) or len(replica) != 3:
+        raise TypeError(f"a replica must be (topic, partition, broker), not {replica!r}")
+    return *topic_partition(replica[:2]), whole(replica[2], "a broker's id", 0, INT32)
+
+
+def _voter(node: int, directory_id: str) -> tuple[int, str]:
+    return whole(node, "a node's id", 0, INT32), text(directory_id, "directory_id")
 
 
 def _timestamp(at: object) -> int:

@@ -19,7 +19,10 @@ __all__ = [
     "MAX_TIMESTAMP",
     "SETTINGS_BY_NAME",
     "Connected",
+    "address_text",
+    "broker_ids",
     "flag",
+    "host_and_port",
     "items",
     "mapping_of",
     "offset",
@@ -348,3 +351,40 @@ def _shown(value: object) -> str:
     except Exception:  # noqa: BLE001 - a broken repr() must not hide the error
         return "..."
     return shown if len(shown) <= _MOST_SHOWN else f"{shown[:_MOST_SHOWN]}..."
+
+
+def broker_ids(brokers: Iterable[int]) -> list[int]:
+    """Return the ids of brokers, checked.
+
+    Examples
+    --------
+    >>> broker_ids((0, 1))
+    [0, 1]
+    """
+    return [whole(broker, "a broker's id", -1, INT32) for broker in items(brokers, "brokers")]
+
+
+def address_text(host: str, port: int) -> str:
+    """Return ``HOST:PORT``, with brackets around an IPv6 address.
+
+    Examples
+    --------
+    >>> address_text("::1", 9092)
+    '[::1]:9092'
+    """
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def host_and_port(address: object) -> tuple[str, int]:
+    """Return the parts of ``HOST:PORT``, checked.
+
+    Examples
+    --------
+    >>> host_and_port("[::1]:9092")
+    ('::1', 9092)
+    """
+    host, _, port = str(address).rpartition(":")
+    is_port = port.isdecimal() and 0 < int(port) < 2**16
+    if not isinstance(address, str) or not host or not is_port:
+        raise ValueError(f'an endpoint must be host:port, like "127.0.0.1:9093", not {address!r}')
+    return host.removeprefix("[").removesuffix("]"), int(port)

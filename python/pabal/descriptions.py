@@ -204,6 +204,10 @@ class GroupPartition:
         The log end offset.
     member : GroupMember or None
         The member that reads the partition now.
+    unread : int or None
+        The records that the group has not committed, which is the ``lag``.
+    is_exact : bool
+        False if the lag is an upper bound, because not all records could be counted.
     """
 
     topic: str
@@ -211,11 +215,15 @@ class GroupPartition:
     committed: int | None
     end: int
     member: GroupMember | None
+    unread: int | None = field(default=None, kw_only=True, compare=False)
+    is_exact: bool = field(default=True, kw_only=True, compare=False)
 
     @property
     def lag(self) -> int | None:
-        """Offsets between the committed offset and the log end; None without a committed offset."""
-        return None if self.committed is None else max(0, self.end - self.committed)
+        """The records after the committed offset, or all records without one. See `Group.lag`."""
+        if self.unread is None and self.committed is not None:
+            return max(0, self.end - self.committed)
+        return self.unread
 
 
 @dataclass(frozen=True)
@@ -250,7 +258,7 @@ class SharePartition(GroupPartition):
 
     @property
     def lag(self) -> int | None:
-        """The records that are not finished; None without a start offset, or before Kafka 4.2."""
+        """The records that are not finished; None without a start offset."""
         return self.unfinished
 
 

@@ -4,22 +4,30 @@ from __future__ import annotations
 
 import html
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
 
-from pabal.arguments import INT32, LOG_END, Connected, flag, items, text, whole
-from pabal.descriptions import GroupDescription, GroupMember, GroupPartition, SharePartition
+from pabal import _requests
+from pabal._requests import Client
+from pabal.arguments import INT32, Connected, flag, items, text, whole
+from pabal.descriptions import (
+    GroupDescription,
+    GroupMember,
+    GroupPartition,
+    SharePartition,
+    TopicPartition,
+)
 from pabal.display import html_table
 from pabal.duration import Duration, seconds
-from pabal.errors import PabalError, UnknownTopicOrPartitionError
-from pabal.group_offsets import read_offsets, write_offsets
+from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.reset import Place, new_offsets
-from pabal.share_progress import SHARE_COLUMNS, share_partitions, share_row, share_text
-
-if TYPE_CHECKING:
-    from pabal import _core
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
+
+SHARE_COLUMNS = (
+    *("topic", "partition", "start", "log end", "lag"),
+    *("in flight", "retrying", "tries", "members"),
+)
+_UNKNOWN = "\N{EN DASH}"
 
 
 class Group(Connected):
@@ -37,7 +45,7 @@ class Group(Connected):
     ('Empty', 0)
     """
 
-    def __init__(self, admin: Callable[[], _core.Admin], group_id: str) -> None:
+    def __init__(self, admin: Callable[[], Client], group_id: str) -> None:
         self._admin = admin
         self._id = text(group_id, "group_id")
 
@@ -92,51 +100,36 @@ class Group(Connected):
         return self._description().members
 
     def partitions(self, *, timeout: Duration = 30.0) -> tuple[GroupPartition, ...]:
-        """Return every partition that a member reads or that has a committed offset.
+        """Return the partitions of the group's topics that have a member, an offset or records.
 
         For a share group each is a `SharePartition`, with the records in flight and their tries.
         """
-        limit = seconds(timeout, "timeout")
-        group = self._description(limit)
-        if group.type == "share":
-            return share_partitions(self._admin(), group, limit)
-        return self._committed_partitions(group, limit)
-
-    def _committed_partitions(
-        self, group: GroupDescription, limit: float
-    ) -> tuple[GroupPartition, ...]:
-        readers = {partition: member for member in group.members for partition in member.assignment}
-        admin = self._admin()
-        committed = {
-            (topic, partition): offset
-            for topic, partition, offset in admin.committed_offsets(self._id, limit)
-        }
-        places = sorted(readers.keys() | committed.keys())
-        ends: dict[str, dict[int, int]] = {}
-        for topic in sorted({topic for topic, _ in places}):
-            try:
-                ends[topic] = dict(admin.list_offsets(topic, LOG_END, limit))
-            except UnknownTopicOrPartitionError:
-                continue  # The topic is deleted. Its committed offsets stay for a while.
-        return tuple(
-            GroupPartition(
-                topic,
-                partition,
-                None if (offset := committed.get((topic, partition), -1)) < 0 else offset,
-                ends[topic].get(partition, 0),
-                readers.get((topic, partition)),
-            )
-            for topic, partition in places
-            if topic in ends
-        )
+        client = self._admin().within(seconds(timeout, "timeout"))
+        return _requests.lag.of_group(client, _requests.groups.describe(client, self._id))
 
     @property
     def lag(self) -> int:
-        """The sum of the lags of all partitions with a committed offset."""
-        group = self._description()
-        if group.type == "share":
-            return sum(max(lag, 0) for *_, lag in self._admin().share_offsets(self._id))
-        return sum(partition.lag or 0 for partition in self._committed_partitions(group, 30.0))
+        """The number of records in the group's topics that it has not committed.
+
+        In a partition without a committed offset, all records count. Transaction markers, aborted
+        records and deleted ones do not. It is an upper bound while a transaction is open, for a
+        very large lag, and for a user who may not read the topic; `partitions` then says so.
+
+        Raises
+        ------
+        pabal.errors.PabalError
+            If the group has neither an assignment nor an offset, so that its topics are unknown.
+        """
+        client = self._admin().within(30.0)
+        group = _requests.groups.describe(client, self._id)
+        partitions = _requests.lag.of_group(client, group, with_work=False)
+        is_known = partitions or group.state == "Stable" or group.type == "share"
+        if not is_known and _requests.lag.has_any_records(client):
+            raise PabalError(
+                f"the lag of group {self._id} is unknown: it has no committed offset, and no "
+                "member has a partition; check that its consumers commit before they close"
+            )
+        return sum(one.lag or 0 for one in partitions)
 
     def reset(
         self,
@@ -184,7 +177,8 @@ class Group(Connected):
         limit = seconds(timeout, "timeout")
         admin = self._admin()
         committed: dict[str, dict[int, int]] = {}
-        for topic, partition, offset in read_offsets(admin, self._id, limit):
+        stored = _requests.group_offsets.read(admin.within(limit), self._id)
+        for (topic, partition), offset in stored.items():
             committed.setdefault(topic, {})[partition] = offset
         chosen = (
             None
@@ -201,8 +195,9 @@ class Group(Connected):
             )
             places.update({(topic, partition): at for partition, at in offsets.items()})
         if not flag(dry_run, "dry_run"):
-            new = [(topic, partition, at) for (topic, partition), at in places.items()]
-            write_offsets(admin, self._id, new, limit, share=flag(share, "share"))
+            new = {TopicPartition(*place): at for place, at in places.items()}
+            share = flag(share, "share")
+            _requests.group_offsets.write(admin.within(limit), self._id, new, share=share)
         return places
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
@@ -215,7 +210,7 @@ class Group(Connected):
         pabal.errors.GroupIdNotFoundError
             If there is no such group.
         """
-        self._admin().delete_group(self._id, seconds(timeout, "timeout"))
+        _requests.groups.delete(self._admin().within(seconds(timeout, "timeout")), self._id)
 
     def summary(self, *, timeout: Duration = 30.0) -> str:
         """Return the group's state, and the lag of each partition, as lines of text."""
@@ -234,12 +229,13 @@ class Group(Connected):
             if partition.committed is None:
                 where = f"no committed offset, log end {partition.end}"
             else:
-                where = f"committed {partition.committed} of {partition.end}, lag {partition.lag}"
+                where = f"committed {partition.committed} of {partition.end}"
+            where += f", lag {lag_text(partition)}"
             lines.append(f"  {partition.topic}-{partition.partition}: {where}{who}")
         return "\n".join(lines)
 
     def _description(self, timeout: float = 30.0) -> GroupDescription:
-        return describe_group(self._admin(), self._id, timeout)
+        return _requests.groups.describe(self._admin().within(timeout), self._id)
 
     def __repr__(self) -> str:
         return f"<pabal.Group {self._id!r}>"
@@ -262,7 +258,7 @@ class Group(Connected):
                     one.partition,
                     "–" if one.committed is None else one.committed,
                     one.end,
-                    "–" if one.lag is None else one.lag,
+                    lag_text(one),
                     one.member.client_id if one.member else "–",
                 )
                 for one in partitions
@@ -270,21 +266,21 @@ class Group(Connected):
         )
 
 
-def describe_group(admin: _core.Admin, group_id: str, timeout: float) -> GroupDescription:
-    """Return a group's state and members as its coordinator reports them.
+def lag_text(partition: GroupPartition) -> str:
+    """Return the lag of a partition, with a sign if it is an upper bound."""
+    if partition.lag is None:
+        return _UNKNOWN
+    return f"{'' if partition.is_exact else '≤'}{partition.lag}"
 
-    Raises
-    ------
-    pabal.errors.GroupIdNotFoundError
-        If there is no such group.
-    """
-    kind, state, assignor, coordinator, epoch, members = admin.describe_group(group_id, timeout)
-    return GroupDescription(
-        group_id,
-        kind,
-        state,
-        assignor,
-        coordinator,
-        epoch,
-        tuple(GroupMember.told(*member) for member in members),
-    )
+
+def share_row(one: SharePartition) -> list[str]:
+    """Return the cells of a partition under `SHARE_COLUMNS`."""
+    position = (one.topic, one.partition, one.committed, one.end, lag_text(one))
+    work = (one.in_flight, one.retrying, one.tries, len(one.members))
+    return [_UNKNOWN if cell is None else str(cell) for cell in (*position, *work)]
+
+
+def share_text(partition: SharePartition) -> str:
+    """Return the figures of a partition that are known, each with its name."""
+    figures = list(zip(SHARE_COLUMNS, share_row(partition), strict=True))[2:]
+    return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from pabal.plurals import counted
 from pabal.record_layouts import Field, Layout
 
-__all__ = ["Cursor", "Malformed", "decode", "encode"]
+__all__ = ["MAX_STRING_BYTES", "Cursor", "Malformed", "decode", "encode"]
 
 _NUMBERS = {
     "int8": struct.Struct(">b"),
@@ -23,7 +23,7 @@ _NUMBERS = {
     "float64": struct.Struct(">d"),
 }
 _FIXED = {"bool": "?", **{kind: form.format[1:] for kind, form in _NUMBERS.items()}}
-_MAX_STRING_BYTES = 2**15 - 1
+MAX_STRING_BYTES = 2**15 - 1
 
 
 class Malformed(ValueError):
@@ -305,9 +305,10 @@ def _encode(
             value = message.get(field.name, field.default)
             if field.array:
                 parts.append(_length(-1 if value is None else len(value), ">i", flexible))
-            elif field.type == "struct" and value is None:
-                parts.append(b"\xff")
-                continue
+            elif field.type == "struct" and _nullable(field, version):
+                parts.append(b"\xff" if value is None else b"\1")
+                if value is None:
+                    continue
             items: Any = (value or ()) if field.array else (value,)
             inner = _runs(field.fields, version) if field.array else ()
             if len(inner) == 1 and (row := inner[0]).form:
@@ -332,8 +333,8 @@ def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
     if value is None:
         return _length(-1, form, flexible)
     content: bytes = value.encode() if kind == "string" else value
-    if kind == "string" and len(content) > _MAX_STRING_BYTES:
-        raise ValueError(f"{value[:20]!r}... is longer than {_MAX_STRING_BYTES} bytes")
+    if kind == "string" and len(content) > MAX_STRING_BYTES:
+        raise ValueError(f"{value[:20]!r}... is longer than {MAX_STRING_BYTES} bytes")
     return _length(len(content), form, flexible) + content
 
 

@@ -6,13 +6,12 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone, tzinfo
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import INT64, LOG_END, LOG_START, timestamp, whole
 from pabal.duration import parse_duration
-
-if TYPE_CHECKING:
-    from pabal import _core
 
 __all__ = ["Shift", "new_offsets", "parse_place", "parse_time"]
 
@@ -106,7 +105,7 @@ def parse_time(text: str, zone: tzinfo | None = None) -> datetime:
 
 
 def new_offsets(
-    admin: _core.Admin,
+    admin: Client,
     topic: str,
     place: Place,
     *,
@@ -128,14 +127,15 @@ def new_offsets(
     TypeError, ValueError
         If ``place`` has another type, or a partition does not exist.
     """
-    count = len(admin.describe_topic(topic, timeout).partitions)
+    admin = admin.within(timeout)
+    count = len(_requests.topics.describe(admin, topic).partitions)
     chosen = sorted(range(count) if partitions is None else set(partitions))
     missing = [partition for partition in chosen if not 0 <= partition < count]
     if missing:
         raise ValueError(f"{topic} has no partition {missing[0]}; it has {count}")
-    starts = dict(admin.list_offsets(topic, LOG_START, timeout, chosen))
-    ends = dict(admin.list_offsets(topic, LOG_END, timeout, chosen))
-    wanted = _places(admin, topic, place, chosen, starts, ends, committed, timeout)
+    starts = _requests.offsets.of_topic(admin, topic, LOG_START, chosen)
+    ends = _requests.offsets.of_topic(admin, topic, LOG_END, chosen)
+    wanted = _places(admin, topic, place, chosen, starts, ends, committed)
     return {
         partition: min(max(offset, starts[partition]), ends[partition])
         for partition, offset in wanted.items()
@@ -143,14 +143,13 @@ def new_offsets(
 
 
 def _places(
-    admin: _core.Admin,
+    admin: Client,
     topic: str,
     place: Place,
     chosen: Sequence[int],
     starts: dict[int, int],
     ends: dict[int, int],
     committed: dict[int, int],
-    timeout: float,
 ) -> dict[int, int]:
     if place == "earliest":
         return {partition: starts[partition] for partition in chosen}
@@ -168,7 +167,7 @@ def _places(
         except OverflowError:
             raise ValueError(f"the time must not be before 1970: {place} ago") from None
     if isinstance(place, datetime):
-        at = dict(admin.list_offsets(topic, timestamp(place, "the time"), timeout, chosen))
+        at = _requests.offsets.of_topic(admin, topic, timestamp(place, "the time"), chosen)
         return {
             partition: ends[partition] if at[partition] < 0 else at[partition]
             for partition in chosen

@@ -11,7 +11,7 @@ import pabal
 from clients_world import eventually
 from health.looking import WAIT, findings, groups_of, layout_of
 from pabal import errors
-from pabal.admin_transactions import descriptions
+from pabal._requests.transactions import describe_each
 from pabal.command.cli import main
 from pabal.descriptions import LogDir, Reassignment
 from pabal.health.disks import Disks, read_disks
@@ -260,7 +260,7 @@ def test_an_offset_beyond_the_end_is_reported(admin):
 
 
 def test_ages_that_were_not_read_yet_are_unchecked(cluster, admin, monkeypatch):
-    monkeypatch.setattr("pabal.health.counting._MARKS_AT_FIRST", 1)
+    monkeypatch.setattr("pabal._requests.counting._MARKS_AT_FIRST", 1)
     send_old(cluster, 160)
     with cluster.producer() as producer:
         producer.send_many("orders", [b"tea"] * 2, partition=1)
@@ -278,11 +278,11 @@ def test_the_group_of_a_sink_is_not_told_to_start_consumers(cluster, admin):
 def test_a_hanging_transaction_is_not_taken_for_the_next_one_of_its_producer(
     cluster, admin, monkeypatch
 ):
-    def forgetting(brokers, listed):
-        found, failures = descriptions(brokers, listed)
-        return {"till": replace(found["till"], partitions=(("orders", 0),))}, failures
+    def forgetting(client, listed):
+        results = describe_each(client, listed)
+        return results.map(lambda one: replace(one, partitions=(("orders", 0),)))
 
-    monkeypatch.setattr("pabal.health.transactions.descriptions", forgetting)
+    monkeypatch.setattr("pabal.health.transactions.describe_each", forgetting)
     with cluster.producer(transactional_id="till") as producer, producer.transaction():
         producer.send("orders", b"tea", partition=0).result()
         producer.send("orders", b"tea", partition=1, timestamp=1000).result()

@@ -165,11 +165,11 @@ def test_the_history_keeps_an_hour_in_few_samples():
     assert [one.time for one in points] == sorted(one.time for one in points)
 
 
-def test_records_without_a_committed_offset_are_not_left_out_without_a_word(cluster, admin):
+def test_records_without_a_committed_offset_are_lag(cluster, admin):
     fill(cluster, 5)
     admin.alter_group_offsets("kitchen", {("orders", 1): 0})
     group = groups_of(admin).groups["kitchen"]
-    assert str(group.lag) == "0 records in the partitions with a committed offset"
+    assert str(group.lag) == "5 records"
     assert [one.committed for one in group.positions] == [None, 0]
 
 

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
 import pabal
 from clients_world import eventually, fresh
-from conformance.old_kafka import OldKafka
+from conformance.kafka import free_ports, wait_until_served
+from conformance.old_kafka import VERSION, OldKafka, _running, started
 from pabal import errors
+from pabal.balancing.throttles import LISTS, RATES
 from pabal.command.cli import main
 
 pytestmark = pytest.mark.reference
@@ -125,3 +128,55 @@ def test_kafka_topics_leaves_out_what_the_broker_lacks(
     head, row = capsys.readouterr().out.splitlines()
     assert head.startswith(f"Topic: {topic}\tPartitionCount: 1\t")
     assert row.endswith("\tElr: N/A\tLastKnownElr: N/A")
+
+
+@pytest.fixture
+def two_brokers(old_kafka: OldKafka, tmp_path: Path) -> Iterator[str]:
+    """The address of a separate cluster, because balancing moves all topics."""
+    libs = Path.home() / ".cache" / "pabal" / f"kafka-{VERSION}" / "libs"
+    with started(tmp_path) as first, pabal.Admin(first.bootstrap_servers) as admin:
+        (port,) = free_ports(1)
+        settings = {
+            "broker.id": 2,
+            "log.dirs": tmp_path / "second",
+            "listeners": f"PLAINTEXT://127.0.0.1:{port}",
+            "zookeeper.connect": admin.describe_configs("broker", 1)["zookeeper.connect"].value,
+        }
+        with _running(libs, "kafka.Kafka", settings, tmp_path) as process:
+            wait_until_served(port, process, 90)
+            eventually(lambda: len(admin.describe_cluster().brokers) == 2)
+            yield first.bootstrap_servers
+
+
+def test_balance_fills_and_empties_a_broker(
+    two_brokers: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def leaders() -> list[int]:
+        return sorted(one.leader for one in admin.describe_topic("orders").partitions)
+
+    def throttles() -> list[str]:
+        return [
+            key
+            for kind, name in (("topic", "orders"), ("broker", 1), ("broker", 2))
+            for key, entry in admin.describe_configs(kind, name).items()
+            if key in LISTS + RATES and entry.source == kind
+        ]
+
+    def balance(*options: str) -> str:
+        assert main(["balance", *options, "-b", two_brokers]) == 0
+        eventually(lambda: not throttles())
+        return capsys.readouterr().out
+
+    with pabal.Admin(two_brokers) as admin:
+        admin.create_topic("orders", replicas=[[1]] * 4)
+        with pabal.Producer(two_brokers) as producer:
+            for index in range(4):
+                producer.send("orders", b"tea", partition=index).result()
+        assert "2 partitions to change" in balance("--dry-run")
+        assert leaders() == [1, 1, 1, 1]
+        assert "the cluster is balanced" in balance("--throttle", "1MB")
+        eventually(lambda: leaders() == [1, 1, 2, 2])
+        assert "broker 1 is empty" in balance("--remove", "1")
+        eventually(lambda: leaders() == [2, 2, 2, 2])
+        assert balance("--cancel") == "0 moves cancelled\n"
+        assert list(admin.list_offsets("orders").values()) == [1, 1, 1, 1]

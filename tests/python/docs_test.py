@@ -36,7 +36,8 @@ def test_docstring_examples_run(name: str) -> None:
         if not at_hand.search(example.docstring or ""):
             runner.run(example)
             continue
-        security = pabal.Security(users=["alice"]) if name == "pabal.admin_security" else None
+        is_secured = re.search(r"\.Admin\.\w+_(acl|user|quota|token)s?$", example.name)
+        security = pabal.Security(users=["alice"]) if is_secured else None
         with (
             pabal.Cluster(security=security) as cluster,
             cluster.admin() as admin,
@@ -110,10 +111,10 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
     # Callers never see pybind11's metaclass, nor constructors that only raise errors.
     allowed = tmp_path / "allowed"
     allowed.write_text(
-        "pabal._core.(Admin|Broker|Credentials|JsonForm|JsonWriter|TopicDescription|World)\n"
+        "pabal._core.(Admin|Broker|Credentials|JsonForm|JsonWriter|World)\n"
         "pabal._core.(FilteringSieve|KeyPartitioner|RecordSieve)\n"
         "pabal._core.(ArrowBatch|BulkDelivery|Consumer|DeliveryLog|Producer|RecordMetadata)\n"
-        "pabal._core.(ArrowBatch|BulkDelivery|TopicDescription).__init__\n"
+        "pabal._core.(ArrowBatch|BulkDelivery).__init__\n"
         "pabal._core.(Application|Driver|Failure|Frame|Layout|Plan[A-Za-z]*|RowCodec|Shape)\n"
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.(LogMark|Outages|PolicyTime)(.__init__)?\n"

@@ -12,7 +12,8 @@ from pabal.record_layouts import APIS
 
 import pabal
 from clients_world import eventually
-from pabal import admin_requests, aio, errors
+from pabal import _requests, aio, errors
+from pabal.admin import client_of
 from pabal.acls import Acl, AclFilter, rules
 from pabal.admin import Quota
 from pabal.client_security import with_defaults
@@ -203,13 +204,13 @@ def test_wrong_arguments_are_refused(admin: pabal.Admin, call: Call, message: st
 
 def test_a_request_is_repeated_at_the_controller(admin: pabal.Admin) -> None:
     moved = encode(APIS["DescribeAcls"][2], 3, {"errorCode": errors.NotControllerError.code})
-    core = mock.Mock(wraps=admin._core)
-    core.exchange.side_effect = [(3, moved), mock.DEFAULT, (3, moved[:5])]
-    anything = {"resourceTypeFilter": 1, "operation": 1, "permissionType": 1}
-    assert admin_requests.send(core, "DescribeAcls", anything, 60)["resources"]
-    assert [call.args[5] for call in core.exchange.mock_calls] == [False, True]
+    client = client_of(admin).within(60)
+    core = client.connections = mock.Mock(wraps=client.connections)
+    core.exchange.side_effect = [[(0, "", 3, moved)], mock.DEFAULT, [(0, "", 3, moved[:5])]]
+    assert _requests.security.describe_acls(client, None)
+    assert [call.args[0][0][0] >= 0 for call in core.exchange.mock_calls] == [False, True]
     with pytest.raises(errors.InvalidRequestError, match="malformed DescribeAcls response"):
-        admin_requests.send(core, "DescribeAcls", anything, 60)
+        _requests.security.describe_acls(client, None)
 
 
 def test_the_asyncio_client_has_the_same_calls(cluster: pabal.Cluster) -> None:

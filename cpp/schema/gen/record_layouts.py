@@ -1,4 +1,4 @@
-"""Generates pabal/record_layouts.py: tables with which Python decodes records and sends some admin
+"""Generates pabal/record_layouts.py: tables with which Python decodes records and sends admin
 requests. One codec with tables is smaller, and quicker to build, than code for each message."""
 
 from text import generated_from
@@ -9,11 +9,6 @@ TOPICS = {
     "TRANSACTIONS": ("transaction_state",),
     "SHARE_STATE": ("share_group_state",),
 }
-# The APIs whose messages pabal/admin_requests.py encodes and decodes.
-ADMIN_APIS = (
-    *(1, 2, 9, 13, 15, 16, 22, 29, 30, 31, 32, 34, 35, 38, 39, 40, 41, 44, 48, 49, 50, 51),
-    *(60, 61, 64, 65, 66, 69, 76, 77, 88, 89, 90),
-)
 
 
 def camel(name):
@@ -72,8 +67,8 @@ def layout(message):
 
 
 def table(name, what, kind, rows):
-    text = "".join(f"    {key!r}: {value},\n" for key, value in rows)
-    return f"#: {what}\n{name}: {kind} = {{\n{text}}}\n"
+    text = "".join(f"    {key!r}: lambda: {value},\n" for key, value in rows)
+    return f"#: {what}\n{name}: {kind} = _Table({{\n{text}}})\n"
 
 
 def python(apis, records):
@@ -84,7 +79,7 @@ def python(apis, records):
         table(
             "METADATA",
             "The records of ``__cluster_metadata``, by key.",
-            '"dict[int, Layout]"',
+            '"Mapping[int, Layout]"',
             [
                 (one.key, layout(one))
                 for one in records
@@ -101,7 +96,7 @@ def python(apis, records):
             table(
                 name,
                 f"Keys and values of the records in {', '.join(sources)}, by type.",
-                '"dict[int, tuple[Layout, Layout]]"',
+                '"Mapping[int, tuple[Layout, Layout]]"',
                 rows,
             )
         )
@@ -109,26 +104,27 @@ def python(apis, records):
         table(
             "DATA",
             "Small files, control records and messages of group members, by name.",
-            '"dict[str, Layout]"',
+            '"Mapping[str, Layout]"',
             [(one.name, layout(one)) for one in records if one.kind == "data"],
         )
     )
     tables.append(
         table(
             "APIS",
-            "Key, request and response of some admin APIs, by name.",
-            '"dict[str, tuple[int, Layout, Layout]]"',
+            "Key, request and response of each API, by name.",
+            '"Mapping[str, tuple[int, Layout, Layout]]"',
             [
                 (api.name, f"({api.key}, {layout(api.request)},\n    {layout(api.response)})")
                 for api in apis
-                if api.key in ADMIN_APIS
+                if api.request
             ],
         )
     )
     body = "\n".join(tables)
     return f'''# {generated_from("records/*.rec")}
-"""The layouts of the records in Kafka's internal topics and small files, and of some APIs."""
+"""The layouts of the records in Kafka's internal topics and small files, and of its APIs."""
 
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 __all__ = ["APIS", "DATA", "METADATA", "OFFSETS", "SHARE_STATE", "TRANSACTIONS", "Field", "Layout"]
@@ -156,6 +152,23 @@ class Layout(NamedTuple):
     high: int
     flexible: "int | None"
     fields: "tuple[Field, ...]"
+
+
+class _Table(Mapping[Any, Any]):
+    """Builds each entry when it is first used, because a program needs few of them."""
+
+    def __init__(self, builders: "dict[Any, Callable[[], Any]]") -> None:
+        self._builders = builders
+        self._built: "dict[Any, Any]" = {{}}
+
+    def __getitem__(self, key: Any) -> Any:
+        return self._built.get(key) or self._built.setdefault(key, self._builders[key]())
+
+    def __iter__(self) -> "Iterator[Any]":
+        return iter(self._builders)
+
+    def __len__(self) -> int:
+        return len(self._builders)
 
 
 {body}'''

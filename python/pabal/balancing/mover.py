@@ -7,18 +7,16 @@ import warnings
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from pabal import errors
+from pabal import _requests, errors
+from pabal._requests import Client
 from pabal.balancing.state import replica_sizes
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import Reassignment, TopicPartition
 from pabal.display import size_text
 from pabal.plurals import counted
 from pabal.real_time import attempts, backoff, is_true_by, monotonic
-
-if TYPE_CHECKING:
-    from pabal.admin import Admin
 
 __all__ = ["Move", "Mover", "Progress", "cancel_running", "elect_preferred"]
 
@@ -58,22 +56,22 @@ class Progress(NamedTuple):
     total_bytes: int
 
 
-def cancel_running(admin: Admin, names: Collection[TopicPartition] | None = None) -> int:
+def cancel_running(admin: Client, names: Collection[TopicPartition] | None = None) -> int:
     """Cancel the moves that are under way, or those of them that are named; return how many."""
-    running = [one for one in admin.list_partition_reassignments() if names is None or one in names]
-    changes = [(topic, index, None) for topic, index in running]
-    ended = (errors.NoReassignmentInProgressError.code, errors.UnknownTopicOrPartitionError.code)
-    outcomes = admin._core.alter_reassignments(changes, admin._limit(None)) if changes else []
-    for topic, index, code, message in outcomes:
-        if code not in (0, *ended):
-            raise errors.error_class(code)(f"cannot cancel the move of {topic}-{index}: {message}")
-    return sum(code == 0 for _, _, code, _ in outcomes)
+    moves = _requests.replicas.reassignments(admin)
+    running = [one for one in moves if names is None or one in names]
+    failures = _requests.replicas.reassign(admin, dict.fromkeys(running))
+    ended = (errors.NoReassignmentInProgressError, errors.UnknownTopicOrPartitionError)
+    for (topic, index), error in failures.items():
+        if not isinstance(error, ended):
+            raise type(error)(f"cannot cancel the move of {topic}-{index}: {error}")
+    return len(running) - len(failures)
 
 
 class Mover:
     """One run of a plan. It throttles the moves that are under way already, and waits for them."""
 
-    def __init__(self, admin: Admin, moves: Collection[Move], throttle: int | None) -> None:
+    def __init__(self, admin: Client, moves: Collection[Move], throttle: int | None) -> None:
         self._admin = admin
         self._throttle = throttle
         self._throttles = Throttles(admin)
@@ -96,7 +94,7 @@ class Mover:
         if self._throttle is None:
             self._throttles.restore()
         try:
-            self._running = self._admin.list_partition_reassignments()
+            self._running = _requests.replicas.reassignments(self._admin)
             self._limit(self._running)
             self._move_all(deadline, show)
         except BaseException:
@@ -116,7 +114,7 @@ class Mover:
                 left = counted(len(self._running) + sum(map(len, self._waiting.values())), "move")
                 raise TimeoutError(f"{left} did not end in time; those under way are cancelled")
             has_started = self._start_more()
-            now = self._admin.list_partition_reassignments()
+            now = _requests.replicas.reassignments(self._admin)
             ended = self._running.keys() - now.keys()
             self._running = {name: move for name, move in now.items() if name in self._running}
             own = {name: self._moves[name] for name in ended & self._started}
@@ -169,13 +167,11 @@ class Mover:
         self._started.update(chosen)
         topics = {name.topic for name in chosen if self._running[name].adding}
         self._limit({name: one for name, one in self._running.items() if name.topic in topics})
-        changes = [(move.topic, move.partition, list(move.after)) for move in chosen.values()]
-        outcomes = self._admin._core.alter_reassignments(changes, self._admin._limit(None))
-        for topic, index, code, message in outcomes:
-            if code == errors.UnknownTopicOrPartitionError.code:
-                self._warn(topic, f"topic {topic} was deleted, so it does not move")
-            elif code:
-                raise errors.error_class(code)(f"cannot move {topic}-{index}: {message}")
+        changes = {name: move.after for name, move in chosen.items()}
+        for (topic, index), error in _requests.replicas.reassign(self._admin, changes).items():
+            if not isinstance(error, errors.UnknownTopicOrPartitionError):
+                raise type(error)(f"cannot move {topic}-{index}: {error}")
+            self._warn(topic, f"topic {topic} was deleted, so it does not move")
         return True
 
     def _expect(self, replicas: Mapping[TopicPartition, tuple[int, ...]]) -> None:
@@ -185,8 +181,8 @@ class Mover:
             found = {}
             for topic in {name.topic for name in other}:
                 with suppress(errors.UnknownTopicOrPartitionError):
-                    for index, one in enumerate(self._admin.describe_topic(topic).partitions):
-                        found[topic, index] = tuple(one.replicas)
+                    for one in _requests.topics.describe(self._admin, topic).partitions:
+                        found[topic, one.index] = one.replicas
             other = [name for name in other if found.get(name, replicas[name]) != replicas[name]]
             if not other:
                 return
@@ -203,13 +199,13 @@ class Mover:
 
     def _measure(self, seconds: float) -> dict[TopicPartition, int]:
         """Return the bytes that each running move has copied, and warn of those that cannot end."""
-        up = {node.id for node in self._admin.describe_cluster().brokers}
+        up = set(_requests.cluster.running_brokers(self._admin))
         for name, move in self._running.items():
             for broker in set(move.adding) - up:
                 self._warn(broker, f"broker {broker} is down; {name.topic} waits for it")
         replicas = {}
         with suppress(errors.RetriableError, errors.BrokerNotAvailableError):  # It has just died.
-            replicas = replica_sizes(self._admin.describe_log_dirs(up))
+            replicas = replica_sizes(_requests.replicas.log_dirs(self._admin, up))
         sizes = {name: max(replicas[name].values()) for name in self._running if name in replicas}
         written: Counter[int] = Counter()  # By the broker that has to copy it.
         for name in sizes.keys() & self._sizes.keys():
@@ -237,15 +233,15 @@ class Mover:
             warnings.warn(message, RuntimeWarning, stacklevel=2)
 
 
-def elect_preferred(admin: Admin) -> None:
+def elect_preferred(admin: Client) -> None:
     """Let the preferred replicas lead, where they are in sync, and wait until brokers know it."""
-    admin._core.elect_leaders(False, None, admin._limit(None))
+    _requests.replicas.elect_leaders(admin)
 
     def is_known() -> bool:
         return all(
-            leader == replicas[0] or replicas[0] not in isr
-            for topic in admin._core.describe_topics(admin._limit(None))
-            for _, leader, _, replicas, isr in topic.partitions
+            one.leader == one.replicas[0] or one.replicas[0] not in one.isr
+            for topic in _requests.topics.describe_all(admin)
+            for one in topic.partitions
         )
 
     if not is_true_by(monotonic() + _ELECTION_SECONDS, is_known):

@@ -9,7 +9,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import TYPE_CHECKING, NamedTuple
 
-from pabal.arguments import mapping_of, topic_name, whole
+from pabal import _requests
+from pabal._requests import Client
+from pabal.arguments import broker_ids, mapping_of, topic_name, whole
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
 from pabal.balancing.state import CORDON, ClusterState, read_state
@@ -72,8 +74,6 @@ class Plan:
     def __init__(
         self, connect: Connect, remove: Iterable[int], factors: Mapping[str, int] | None
     ) -> None:
-        from pabal.admin_cluster import broker_ids  # Slow to import.
-
         self._connect = connect
         self._leaving = broker_ids(remove)
         given = {} if factors is None else mapping_of(factors, "replication factors by topic")
@@ -81,7 +81,8 @@ class Plan:
             topic_name(topic): whole(factor, "a replication factor", 1, _MOST_REPLICAS)
             for topic, factor in given.items()
         }
-        with connect() as admin:
+        with connect() as connected:
+            admin = _client_of(connected)
             self._state = read_state(admin)
             target = plan_replicas(self._state, self._leaving, self._factors)
             self.moves = _moves(self._state, target.replicas)
@@ -126,16 +127,17 @@ class Plan:
         rate = None if throttle is None else whole(throttle, "throttle", 1)
         deadline = math.inf if timeout is None else monotonic() + seconds(timeout, "timeout")
         with (
-            self._connect() as admin,
+            self._connect() as connected,
             _bar() if progress is None else nullcontext(progress) as show,
         ):
+            admin = _client_of(connected)
             moves = self._still_due(read_state(admin))
             for warning in self.warnings:
                 warnings.warn(warning, RuntimeWarning, stacklevel=2)
             with ExitStack() as undo:
                 for broker in self._leaving:
                     if self._state.brokers[broker].is_up:
-                        _cordon(admin, broker, undo)
+                        _cordon(admin, str(broker), undo)
                 while True:
                     Mover(admin, moves, rate).run(deadline, show)
                     state = _settled(admin, moves)
@@ -252,18 +254,25 @@ def cancel_moves(admin: Admin) -> int:
     ...     cancel_moves(admin)
     0
     """
-    throttles = Throttles(admin)
+    client = _client_of(admin)
+    throttles = Throttles(client)
     throttles.take_over()
-    cancelled = cancel_running(admin)
+    cancelled = cancel_running(client)
     throttles.restore()
     for broker, rate in throttles.rates().items():
         message = f"broker {broker} keeps a replication throttle of {rate} bytes a second"
         warnings.warn(message, RuntimeWarning, stacklevel=2)
-    for one in read_state(admin).brokers.values():
+    for one in read_state(client).brokers.values():
         if one.is_cordoned:
             message = f"broker {one.id} gets no partitions until you delete its {CORDON}"
             warnings.warn(message, RuntimeWarning, stacklevel=2)
     return cancelled
+
+
+def _client_of(admin: Admin) -> Client:
+    from pabal.admin import client_of  # Slow to import.
+
+    return client_of(admin)
 
 
 def _replicas_of(state: ClusterState) -> dict[TopicPartition, tuple[int, ...]]:
@@ -280,14 +289,15 @@ def _moves(
     )
 
 
-def _interruptions(admin: Admin, moves: Sequence[Move]) -> Iterator[str]:
+def _interruptions(admin: Client, moves: Sequence[Move]) -> Iterator[str]:
     """Warn where a new replica counts for ``min.insync.replicas`` before it is in sync."""
     fewest: dict[str, int] = {}
     for move in moves:
         if move.adding and move.size_bytes >= _NOTICEABLE_BYTES:
             fewest[move.topic] = min(len(move.before), fewest.get(move.topic, _MOST_REPLICAS))
     for topic, replicas in fewest.items():
-        least = int(admin.describe_configs("topic", topic)["min.insync.replicas"].value or 1)
+        settings = _requests.configs.describe(admin, "topic", topic)
+        least = int(settings["min.insync.replicas"].value or 1)
         if replicas < least:
             yield (
                 f"a partition of {topic} takes no writes with acks=all while it is copied, unless "
@@ -307,7 +317,7 @@ def _loads(
     return {one: Load(counts[one], leaders[one], sizes[one]) for one in state.brokers}
 
 
-def _settled(admin: Admin, moves: Sequence[Move]) -> ClusterState:
+def _settled(admin: Client, moves: Sequence[Move]) -> ClusterState:
     """The state, from a broker that knows where the moves have ended."""
     for _ in attempts(monotonic() + _SETTLING_SECONDS, 0.005, 0.25):
         state = read_state(admin)
@@ -317,12 +327,12 @@ def _settled(admin: Admin, moves: Sequence[Move]) -> ClusterState:
     raise PabalError("somebody else has moved partitions in the meantime: plan again")
 
 
-def _cordon(admin: Admin, broker: int, undo: ExitStack) -> None:
+def _cordon(admin: Client, broker: str, undo: ExitStack) -> None:
     """Keep new partitions off a broker, if it has the setting: Kafka does from 4.3 on."""
-    if entry := admin.describe_configs("broker", broker).get(CORDON):
+    if entry := _requests.configs.describe(admin, "broker", broker).get(CORDON):
         earlier = entry.value if entry.source == "broker" else None
-        admin.alter_configs("broker", broker, {CORDON: "*"})
-        undo.callback(admin.alter_configs, "broker", broker, {CORDON: earlier})
+        _requests.configs.alter(admin, "broker", broker, {CORDON: "*"})
+        undo.callback(_requests.configs.alter, admin, "broker", broker, {CORDON: earlier})
 
 
 @contextmanager

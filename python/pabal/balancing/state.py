@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from pabal import _requests
+from pabal._requests import Client
 from pabal.descriptions import LogDir, TopicPartition
-
-if TYPE_CHECKING:
-    from pabal.admin import Admin
 
 __all__ = ["BrokerState", "ClusterState", "PartitionPlace", "read_state", "replica_sizes"]
 
@@ -41,23 +40,23 @@ class ClusterState(NamedTuple):
     partitions: dict[TopicPartition, PartitionPlace]
 
 
-def read_state(admin: Admin) -> ClusterState:
+def read_state(admin: Client) -> ClusterState:
     """Ask the brokers."""
     # In this order, a move that ends in between is seen as running.
-    moving = admin.list_partition_reassignments()
-    topics = admin._core.describe_topics(admin._limit(None))
-    nodes = {node.id: node for node in admin.describe_cluster(fenced=True).brokers}
+    moving = _requests.replicas.reassignments(admin)
+    topics = _requests.topics.describe_all(admin)
+    nodes = {node.id: node for node in _requests.cluster.describe_registered(admin).brokers}
     up = [node.id for node in nodes.values() if not node.is_fenced]
-    directories = admin.describe_log_dirs(up)
+    directories = _requests.replicas.log_dirs(admin, up)
     sizes = replica_sizes(directories)
     partitions = {}
     for topic in topics:
-        for index, leader, _, replicas, _ in topic.partitions:
-            name = TopicPartition(topic.name, index)
+        for state in topic.partitions:
+            name = TopicPartition(topic.name, state.index)
             removed = moving[name].removing if name in moving else ()
-            kept = tuple(one for one in replicas if one not in removed)
+            kept = tuple(one for one in state.replicas if one not in removed)
             partitions[name] = PartitionPlace(
-                kept, leader, max(sizes.get(name, {}).values(), default=0)
+                kept, state.leader, max(sizes.get(name, {}).values(), default=0)
             )
     disks = {broker: _disk(found) for broker, found in directories.items()}
     # Brokers on one machine with equal disks share one, where a move frees what it takes.
@@ -93,7 +92,7 @@ def _disk(directories: tuple[LogDir, ...]) -> tuple[int, int]:
     return sum(total for total, _ in volumes), sum(total - free for total, free in volumes)
 
 
-def _is_cordoned(admin: Admin, broker: int, directories: tuple[LogDir, ...]) -> bool:
-    entry = admin.describe_configs("broker", broker).get(CORDON)
+def _is_cordoned(admin: Client, broker: int, directories: tuple[LogDir, ...]) -> bool:
+    entry = _requests.configs.describe(admin, "broker", str(broker)).get(CORDON)
     paths = {path.strip() for path in ((entry and entry.value) or "").split(",")}
     return "*" in paths or paths >= {directory.path for directory in directories}

@@ -9,14 +9,11 @@ from __future__ import annotations
 import warnings
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
-from pabal import errors
+from pabal import _requests, errors
+from pabal._requests import Client
 from pabal.arguments import INT32
 from pabal.descriptions import Reassignment, TopicPartition
-
-if TYPE_CHECKING:
-    from pabal.admin import Admin
 
 __all__ = ["LISTS", "RATES", "Throttles"]
 
@@ -30,21 +27,24 @@ _Settings = dict[str, str | None]
 class Throttles:
     """The throttles of one run, and the settings that it has to restore."""
 
-    def __init__(self, admin: Admin) -> None:
+    def __init__(self, admin: Client) -> None:
         self._admin = admin
         self._topics: dict[str, _Settings] = {}  # The earlier values.
-        self._brokers: dict[int, _Settings] = {}
+        self._brokers: dict[str, _Settings] = {}
         self._rate: int | None = None
 
     def take_over(self) -> bool:
         """Treat the throttles of a killed run as this one's. Returns whether there are any."""
-        for topic in self._admin.list_topics(internal=True):
-            with suppress(errors.UnknownTopicOrPartitionError):
-                if any(_MARK in (value or "") for value in self._lists(topic).values()):
+        topics = _requests.topics.describe_all(self._admin)
+        lists = _requests.configs.values(self._admin, "topic", [one.name for one in topics], LISTS)
+        for topic, values in lists.all(errors.UnknownTopicOrPartitionError).items():
+            if any(_MARK in value for value in values.values()):
+                with suppress(errors.UnknownTopicOrPartitionError):
                     self._remember(topic)
         if self._topics:
-            nodes = self._admin.describe_cluster(fenced=True).brokers
-            self._brokers = {node.id: dict.fromkeys(RATES) for node in nodes}
+            brokers = {one.id for one in _requests.cluster.describe_registered(self._admin).brokers}
+            brokers.update(*(one.replicas for topic in topics for one in topic.partitions))
+            self._brokers = {str(broker): dict.fromkeys(RATES) for broker in sorted(brokers)}
         return bool(self._topics)
 
     def limit(self, moves: Mapping[TopicPartition, Reassignment], rate: int) -> None:
@@ -52,8 +52,8 @@ class Throttles:
         entries: dict[str, tuple[list[str], list[str]]] = {}
         for (topic, index), move in moves.items():
             leaders, followers = entries.setdefault(topic, ([], []))
-            for broker in move.replicas:
-                (followers if broker in move.adding else leaders).append(f"{index}:{broker}")
+            for replica in move.replicas:
+                (followers if replica in move.adding else leaders).append(f"{index}:{replica}")
         for topic, lists in entries.items():
             with suppress(errors.UnknownTopicOrPartitionError):
                 earlier = self._remember(topic)
@@ -63,22 +63,24 @@ class Throttles:
                     if earlier[name] != "*"
                 }
                 if changes:
-                    self._admin.alter_configs("topic", topic, changes)
+                    _requests.configs.alter(self._admin, "topic", topic, changes)
         if entries and rate != self._rate:  # After the marks, so that no rate is without one.
             self._rate = rate
             for broker in self._running_brokers():
                 if broker not in self._brokers:
                     self._brokers[broker] = self._own("broker", broker, RATES)
-                self._admin.alter_configs("broker", broker, dict.fromkeys(RATES, rate))
+                _requests.configs.alter(
+                    self._admin, "broker", broker, dict.fromkeys(RATES, str(rate))
+                )
 
     def restore(self) -> None:
         """Put the earlier values back. If a broker is down, one mark stays for the next run."""
         running = self._running_brokers() if self._brokers else []
         for broker in running:
             if broker in self._brokers:
-                self._admin.alter_configs("broker", broker, self._brokers.pop(broker))
+                _requests.configs.alter(self._admin, "broker", broker, self._brokers.pop(broker))
         if self._brokers:
-            down = ", ".join(map(str, self._brokers))
+            down = ", ".join(self._brokers)
             message = f"broker {down} is down and keeps its throttle: balance again when it is back"
             warnings.warn(message, RuntimeWarning, stacklevel=2)
         for number, (topic, earlier) in enumerate(self._topics.items()):
@@ -86,32 +88,31 @@ class Throttles:
             if self._brokers and number == 0 and earlier[LISTS[0]] != "*":
                 changes[LISTS[0]] = ",".join(filter(None, (earlier[LISTS[0]], _MARK)))
             with suppress(errors.UnknownTopicOrPartitionError):
-                self._admin.alter_configs("topic", topic, changes)
+                _requests.configs.alter(self._admin, "topic", topic, changes)
         self._topics, self._brokers, self._rate = {}, {}, None
 
-    def rates(self) -> dict[int, str]:
+    def rates(self) -> dict[str, str]:
         """A rate of each running broker that has one."""
         own = {one: self._own("broker", one, RATES) for one in self._running_brokers()}
         return {broker: rate for broker, rates in own.items() for rate in rates.values() if rate}
 
-    def _running_brokers(self) -> list[int]:
-        return [node.id for node in self._admin.describe_cluster().brokers]
+    def _running_brokers(self) -> list[str]:
+        return list(map(str, _requests.cluster.running_brokers(self._admin)))
 
-    def _lists(self, topic: str) -> _Settings:
-        return self._own("topic", topic, LISTS)
-
-    def _own(self, kind: str, name: str | int, settings: tuple[str, ...]) -> _Settings:
+    def _own(self, kind: str, name: str, settings: tuple[str, ...]) -> _Settings:
         """The values that are set for this very topic or broker."""
-        entries = self._admin.describe_configs("topic" if kind == "topic" else "broker", name)
-        return {
-            one: entries[one].value if one in entries and entries[one].source == kind else None
-            for one in settings
-        }
+        entries = _requests.configs.describe(self._admin, kind, name)
+        own = {key: one.value for key, one in entries.items() if one.source == kind}
+        for key in settings:
+            if key in own and own[key] is None:  # Old brokers treat the rates as secrets.
+                message = f"{kind} {name} hides its {key}, so balancing cannot restore it"
+                warnings.warn(message, RuntimeWarning, stacklevel=2)
+        return {key: own.get(key) for key in settings}
 
     def _remember(self, topic: str) -> _Settings:
         if topic not in self._topics:
             self._topics[topic] = {
                 name: (value or "").partition(_MARK)[0].strip(", ") or None
-                for name, value in self._lists(topic).items()
+                for name, value in self._own("topic", topic, LISTS).items()
             }
         return self._topics[topic]

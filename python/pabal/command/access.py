@@ -11,9 +11,9 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from pabal import _core
+from pabal._requests.security import acl_fields
 from pabal.acls import CLUSTER_NAME, Acl, AclFilter
 from pabal.admin import Admin
-from pabal.admin_security import acl_fields
 from pabal.command.terminal import confirm, printable
 from pabal.errors import ClusterAuthorizationFailedError, KafkaError, SecurityDisabledError
 

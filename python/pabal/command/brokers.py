@@ -7,8 +7,9 @@ from argparse import Namespace
 from collections import Counter
 from typing import Any
 
-from pabal import _core
-from pabal.admin_cluster import ELECTION_NOT_NEEDED, address_text
+from pabal import _requests
+from pabal._requests import Client
+from pabal.arguments import address_text
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import CommandParser, topic_partitions
 from pabal.command.terminal import (
@@ -21,6 +22,7 @@ from pabal.command.terminal import (
 )
 from pabal.errors import (
     ClusterAuthorizationFailedError,
+    ElectionNotNeededError,
     KafkaError,
     PabalError,
     UnsupportedVersionError,
@@ -50,8 +52,8 @@ def add_broker_commands(parser: CommandParser) -> None:
 
 def _describe(options: Namespace) -> int:
     with connected(options) as admin:
-        cluster = _description(admin, options.timeout)
-        _warn_without_controller(admin, min(options.timeout, _CONTROLLER_SECONDS))
+        cluster = _description(admin)
+        _warn_without_controller(admin.within(min(options.timeout, _CONTROLLER_SECONDS)))
     if options.json:
         return print_json(cluster)
     print(coloured(printable(f"cluster {cluster['cluster_id']}"), "bold"))
@@ -70,10 +72,10 @@ def _describe(options: Namespace) -> int:
     return 0
 
 
-def _warn_without_controller(admin: _core.Admin, timeout: float) -> None:
+def _warn_without_controller(admin: Client) -> None:
     """Only the active controller fences brokers, so without one, dead brokers look active."""
     try:
-        admin.quorum(timeout)
+        _requests.quorum.describe(admin)
     except (ClusterAuthorizationFailedError, UnsupportedVersionError):
         return
     except KafkaError:
@@ -81,20 +83,21 @@ def _warn_without_controller(admin: _core.Admin, timeout: float) -> None:
         warnings.warn(message, RuntimeWarning, stacklevel=1)
 
 
-def _description(admin: _core.Admin, timeout: float) -> dict[str, Any]:
+def _description(admin: Client) -> dict[str, Any]:
     """A cluster as ``--json`` prints it."""
-    try:
-        cluster_id, _, nodes = admin.describe_cluster(True, timeout)
-    except UnsupportedVersionError:  # Before Kafka 4.0, only replicas reveal a broker that is down.
-        cluster_id, _, nodes = admin.describe_cluster(False, timeout)
+    cluster = _requests.cluster.describe_registered(admin)
     listed = {
-        broker: (address_text(host, port), rack, "fenced" if is_fenced else "active")
-        for broker, host, port, rack, is_fenced in nodes
+        one.id: (
+            address_text(one.host, one.port),
+            one.rack,
+            "fenced" if one.is_fenced else "active",
+        )
+        for one in cluster.brokers
     }
-    states = [one[1:] for topic in admin.describe_topics(timeout) for one in topic.partitions]
-    leaders = Counter(leader for leader, *_ in states)
-    held = Counter(broker for *_, replicas, _ in states for broker in replicas)
-    behind = [set(replicas) - set(isr) for *_, replicas, isr in states]
+    states = [one for topic in _requests.topics.describe_all(admin) for one in topic.partitions]
+    leaders = Counter(one.leader for one in states)
+    held = Counter(broker for one in states for broker in one.replicas)
+    behind = [set(one.replicas) - set(one.isr) for one in states]
     out_of_sync = Counter(broker for brokers in behind for broker in brokers)
     brokers = []
     for broker in sorted(listed.keys() | held.keys()):
@@ -111,7 +114,7 @@ def _description(admin: _core.Admin, timeout: float) -> dict[str, Any]:
             }
         )
     return {
-        "cluster_id": cluster_id,
+        "cluster_id": cluster.cluster_id,
         "brokers": brokers,
         "partitions": len(states),
         "under_replicated": sum(map(bool, behind)),
@@ -126,12 +129,12 @@ def _elect(options: Namespace) -> int:
             message = "an unclean election loses the records that the new leader lacks"
             warnings.warn(message, RuntimeWarning, stacklevel=1)
             confirm()
-        outcomes = sorted(admin.elect_leaders(options.unclean, wanted, options.timeout))
-    elected = [(topic, index) for topic, index, code, _ in outcomes if code == 0]
+        outcomes = _requests.replicas.elect_leaders(admin, wanted, unclean=options.unclean)
+    elected = sorted(one for one, error in outcomes.items() if error is None)
     failed = [
-        {"topic": topic, "partition": index, "error": message}
-        for topic, index, code, message in outcomes
-        if code not in (0, ELECTION_NOT_NEEDED)
+        {"topic": topic, "partition": index, "error": str(error)}
+        for (topic, index), error in sorted(outcomes.items())
+        if error and not isinstance(error, ElectionNotNeededError)
     ]
     if options.json:
         partitions = [{"topic": topic, "partition": index} for topic, index in elected]
@@ -146,11 +149,11 @@ def _elect(options: Namespace) -> int:
     return 1 if failed else 0
 
 
-def _partitions(admin: _core.Admin, options: Namespace) -> list[tuple[str, int]]:
+def _partitions(admin: Client, options: Namespace) -> list[tuple[str, int]]:
     found: set[tuple[str, int]] = set()
     for topic, indexes in map(topic_partitions, options.topics):
-        with nearest_topic(admin, topic, options.timeout):
-            existing = range(len(admin.describe_topic(topic, options.timeout).partitions))
+        with nearest_topic(admin, topic):
+            existing = range(len(_requests.topics.describe(admin, topic).partitions))
         for index in indexes or existing:
             if index not in existing:
                 size = counted(len(existing), "partition")

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
+from pabal import _requests
 from pabal.arguments import INT32
 from pabal.client_config import CONSUMER, PRODUCER, SECURITY
 from pabal.command.client_properties import client_settings
@@ -135,9 +136,9 @@ def open_producer(options: Namespace, client_id: str) -> Iterator[Producer]:
 
 
 def _require_topic(options: Namespace) -> None:
-    with connected(options) as admin, nearest_topic(admin, options.topic, options.timeout):
+    with connected(options) as admin, nearest_topic(admin, options.topic):
         try:
-            admin.describe_topic(options.topic, options.timeout)
+            _requests.topics.describe(admin, options.topic)
         except UnknownTopicOrPartitionError:
             limit = min(_CREATION_MS, _timeout_ms(options))
             security = security_settings(options)
@@ -181,8 +182,8 @@ def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
     settings = consumer_timeouts(_timeout_ms(options)) | settings
     with connected(options) as admin:
         for name in options.topics:
-            with nearest_topic(admin, name, options.timeout):
-                admin.describe_topic(name, options.timeout)
+            with nearest_topic(admin, name):
+                _requests.topics.describe(admin, name)
     with user_errors():
         consumer = Consumer(bootstrap_servers=servers_of(options), **settings)
     with closed_in_time(consumer, options.timeout):

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from argparse import Namespace
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import CommandParser, did_you_mean, name_value_pairs
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import InvalidConfigError, PabalError
-from pabal.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation
+from pabal.properties import ConfigOperation
 
 __all__ = ["add_options", "with_nearest_setting"]
 
@@ -33,13 +33,11 @@ def add_options(parser: CommandParser) -> None:
 
 def _get(options: Namespace) -> int:
     with _resource(options) as admin:
-        configs = admin.describe_configs(
-            CONFIG_RESOURCES[options.resource], options.name, options.timeout
-        )
+        configs = _requests.configs.describe(admin, options.resource, options.name)
     _check_names(options, configs)
     settings = [
-        (name, None if secret else value, CONFIG_SOURCES.get(source, "unknown"))
-        for name, value, source, _read_only, secret, _synonyms in sorted(configs)
+        (name, None if one.sensitive else one.value, one.source)
+        for name, one in sorted(configs.items())
     ]
     if options.keys:
         shown = [setting for setting in settings if setting[0] in options.keys]
@@ -71,18 +69,13 @@ def _unset(options: Namespace) -> int:
 
 
 def _alter(options: Namespace, changes: Sequence[tuple[str, str | None]]) -> int:
-    kind = CONFIG_RESOURCES[options.resource]
     with _resource(options) as admin:
         if any(value is None for _, value in changes):
             # Brokers accept the removal of a setting that does not exist.
-            _check_names(options, admin.describe_configs(kind, options.name, options.timeout))
+            _check_names(options, _requests.configs.describe(admin, options.resource, options.name))
+        operations = [ConfigOperation.change(name, value) for name, value in changes]
         try:
-            admin.alter_configs(
-                kind,
-                options.name,
-                [ConfigOperation.change(name, value) for name, value in changes],
-                options.timeout,
-            )
+            _requests.configs.alter(admin, options.resource, options.name, operations)
         except InvalidConfigError as error:
             names = (name for name, _ in changes)
             raise with_nearest_setting(error, options.resource, names) from error
@@ -94,18 +87,17 @@ def _alter(options: Namespace, changes: Sequence[tuple[str, str | None]]) -> int
 
 
 @contextmanager
-def _resource(options: Namespace) -> Iterator[_core.Admin]:
+def _resource(options: Namespace) -> Iterator[Client]:
     """A connection; the error for an unknown topic suggests the nearest name."""
     with connected(options) as admin:
         if options.resource == "topic":
-            with nearest_topic(admin, options.name, options.timeout):
+            with nearest_topic(admin, options.name):
                 yield admin
         else:
             yield admin
 
 
-def _check_names(options: Namespace, configs: Iterable[tuple[Any, ...]]) -> None:
-    known = {name for name, *_ in configs}
+def _check_names(options: Namespace, known: Collection[str]) -> None:
     for key in options.keys:
         if key not in known:
             hint = did_you_mean(key, known)

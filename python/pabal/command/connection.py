@@ -8,11 +8,12 @@ from __future__ import annotations
 import os
 from argparse import Namespace
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Any
 
-from pabal import _core
-from pabal.arguments import INT32
+from pabal import _requests
+from pabal._requests import Client
+from pabal.arguments import INT32, address_text
 from pabal.command.parser import did_you_mean, name_value_pairs
 from pabal.errors import (
     GroupIdNotFoundError,
@@ -32,16 +33,13 @@ __all__ = [
     "command_properties",
     "connected",
     "connection_settings",
-    "core_admin",
-    "describe_controllers",
     "nearest_group",
     "nearest_topic",
+    "open_client",
     "security_settings",
     "servers_of",
     "user_errors",
 ]
-
-_CONTROLLER_ENDPOINTS = 2
 
 
 @contextmanager
@@ -125,9 +123,9 @@ def active_controller(options: Namespace, settings: dict[str, Any]) -> str | Non
     if options.bootstrap_server:
         raise PabalError("give either --bootstrap-server or --bootstrap-controller")
     deadline = monotonic() + settings["default_api_timeout_ms"] / 1000
-    with core_admin(controllers, settings) as admin:
+    with open_client(controllers, settings) as admin:
         for left in attempts(deadline, 0.05, 1.0):
-            quorum = describe_controllers(admin, left)
+            quorum = _requests.cluster.describe_controllers(admin.within(left))
             if any(node.id == quorum.controller for node in quorum.brokers):
                 return address_of(quorum.controller, quorum, controllers)
     raise NotControllerError(
@@ -135,23 +133,8 @@ def active_controller(options: Namespace, settings: dict[str, Any]) -> str | Non
     )
 
 
-def describe_controllers(admin: _core.Admin, timeout: float) -> ClusterDescription:
-    """The cluster as the controller that ``admin`` is connected to sees it, without brokers."""
-    from pabal.admin_requests import send
-    from pabal.descriptions import BrokerNode, ClusterDescription
-
-    found = send(admin, "DescribeCluster", {"endpointType": _CONTROLLER_ENDPOINTS}, timeout)
-    nodes = [
-        BrokerNode(node["brokerId"], node["host"], node["port"], node["rack"], False)
-        for node in sorted(found["brokers"], key=lambda node: node["brokerId"])
-    ]
-    return ClusterDescription(found["clusterId"], found["controllerId"], tuple(nodes))
-
-
 def address_of(node: int, cluster: ClusterDescription, servers: str) -> str:
     """The address of a node, with the security protocol that ``servers`` may start with."""
-    from pabal.admin_cluster import address_text
-
     protocol = "".join(servers.partition(",")[0].rpartition("://")[:2])
     for one in cluster.brokers:
         if one.id == node:
@@ -160,51 +143,37 @@ def address_of(node: int, cluster: ClusterDescription, servers: str) -> str:
     raise PabalError(f"there is no node {node}: the nodes are {known}")
 
 
-def connected(options: Namespace) -> AbstractContextManager[_core.Admin]:
-    """The core's admin client instead, which is quicker to import."""
-    return core_admin(servers_of(options), connection_settings(options))
-
-
 @contextmanager
-def core_admin(servers: str, given: dict[str, Any]) -> Iterator[_core.Admin]:
-    """The core's admin client with these settings."""
+def connected(options: Namespace) -> Iterator[Client]:
+    """A bare client with the command's time limit, which is quicker to import than `Admin`."""
+    with open_client(servers_of(options), connection_settings(options)) as admin:
+        admin.timeout = options.timeout
+        yield admin
+
+
+def open_client(servers: str, given: dict[str, Any]) -> closing[Client]:
+    """A client with these settings, for a ``with`` block."""
     variables = {name for name in os.environ if name.startswith("PABAL_")}
     is_plain = not given and "://" not in servers and variables <= {"PABAL_BOOTSTRAP_SERVER"}
-    with ExitStack() as stack:
-        with user_errors():
-            admin = _core.Admin(servers) if is_plain else _configured_admin(servers, given, stack)
-        yield stack.enter_context(closing(admin))
-
-
-def _configured_admin(servers: str, given: dict[str, Any], stack: ExitStack) -> _core.Admin:
-    from pabal.client_config import ADMIN, bootstrap_text, resolve
-    from pabal.client_security import ClientSecurity
-
-    settings = resolve("Admin", ADMIN, given)
-    security = stack.enter_context(closing(ClientSecurity(servers, given)))
-    return _core.Admin(
-        bootstrap_text(servers),
-        settings["client_id"],
-        settings["request_timeout_ms"] / 1000,
-        security.credentials,
-    )
+    with user_errors():
+        return closing(Client(servers) if is_plain else Client.configured(servers, given))
 
 
 @contextmanager
-def nearest_topic(admin: _core.Admin, name: str, timeout: float) -> Iterator[None]:
+def nearest_topic(admin: Client, name: str) -> Iterator[None]:
     """Within this, the error for an unknown topic suggests the nearest name."""
     try:
         yield
     except UnknownTopicOrPartitionError as error:
-        hint = did_you_mean(name, (topic for topic, _ in admin.list_topics(timeout)))
+        hint = did_you_mean(name, admin.topic_ids())
         raise UnknownTopicOrPartitionError(f"there is no topic {name}{hint}") from error
 
 
 @contextmanager
-def nearest_group(admin: _core.Admin, name: str, timeout: float) -> Iterator[None]:
+def nearest_group(admin: Client, name: str) -> Iterator[None]:
     """Within this, the error for an unknown group suggests the nearest name."""
     try:
         yield
     except GroupIdNotFoundError as error:
-        hint = did_you_mean(name, (group for group, *_ in admin.list_groups(timeout)))
+        hint = did_you_mean(name, (group.id for group in _requests.groups.list_all(admin)))
         raise GroupIdNotFoundError(f"there is no group {name}{hint}") from error

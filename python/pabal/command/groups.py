@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 from argparse import Namespace
+from collections.abc import Sequence
+from dataclasses import asdict
 from typing import Any
 
-from pabal import _core
+from pabal import _requests
 from pabal.command.connection import connected, nearest_group, nearest_topic
 from pabal.command.parser import CommandParser, topic_partitions
 from pabal.command.terminal import (
     coloured,
-    print_descriptions,
     print_json,
     print_table,
     printable,
 )
-from pabal.descriptions import GroupPartition, SharePartition
+from pabal.descriptions import GroupDescription, GroupPartition, SharePartition
 from pabal.errors import PabalError
-from pabal.group import Group, describe_group
+from pabal.group import SHARE_COLUMNS, Group, lag_text, share_row
 from pabal.reset import parse_place
-from pabal.share_progress import SHARE_COLUMNS
 
 __all__ = ["add_options", "topic_partitions"]
 
@@ -62,48 +62,47 @@ def add_options(parser: CommandParser) -> None:
 
 def _list(options: Namespace) -> int:
     with connected(options) as admin:
-        groups = admin.list_groups(options.timeout)
+        groups = _requests.groups.list_all(admin)
     if options.json:
-        return print_json(
-            [
-                {"id": name, "type": kind, "protocol_type": protocol, "state": state}
-                for name, kind, protocol, state in groups
-            ]
-        )
+        return print_json([asdict(group) for group in groups])
     if options.names:
-        for name, *_ in groups:
-            print(printable(name))
+        for group in groups:
+            print(printable(group.id))
     elif groups:
-        print_table(
-            ("GROUP", "TYPE", "STATE"),
-            [(name, kind or "–", state) for name, kind, _, state in groups],
-        )
+        rows = [(group.id, group.type or "–", group.state) for group in groups]
+        print_table(("GROUP", "TYPE", "STATE"), rows)
     return 0
 
 
 def _describe(options: Namespace) -> int:
+    described = []
     with connected(options) as admin:
-        described = [_description(admin, name, options.timeout) for name in options.names]
-    return print_descriptions(described, _print_description, as_json=options.json)
+        for name in options.names:
+            with nearest_group(admin, name):
+                group = _requests.groups.describe(admin, name)
+            described.append((group, _requests.lag.of_group(admin, group)))
+    if options.json:
+        return print_json([_document(*one) for one in described])
+    for number, one in enumerate(described):
+        if number:
+            print()
+        _print_description(*one)
+    return 0
 
 
-def _description(admin: _core.Admin, name: str, timeout: float) -> dict[str, Any]:
+def _document(group: GroupDescription, partitions: Sequence[GroupPartition]) -> dict[str, Any]:
     """A group as ``--json`` prints it."""
-    group = Group(lambda: admin, name)
-    with nearest_group(admin, name, timeout):
-        described = describe_group(admin, name, timeout)
     return {
-        "id": name,
-        "type": described.type,
-        "state": described.state,
-        "epoch": described.epoch,
-        "assignor": described.assignor,
-        "coordinator": described.coordinator,
+        "id": group.id,
+        "type": group.type,
+        "state": group.state,
+        "epoch": group.epoch,
+        "assignor": group.assignor,
+        "coordinator": group.coordinator,
         "members": [
-            {"id": member.id, "client_id": member.client_id, "host": member.host}
-            for member in described.members
+            {"id": one.id, "client_id": one.client_id, "host": one.host} for one in group.members
         ],
-        "partitions": [_partition(one) for one in group.partitions(timeout=timeout)],
+        "partitions": [_partition(one) for one in partitions],
     }
 
 
@@ -115,6 +114,8 @@ def _partition(one: GroupPartition) -> dict[str, Any]:
         "log_end_offset": one.end,
         "lag": one.lag,
     }
+    if not one.is_exact:
+        position["lag_is_upper_bound"] = True
     if not isinstance(one, SharePartition):
         return position | {"member": one.member.id if one.member else None}
     return position | {
@@ -126,35 +127,34 @@ def _partition(one: GroupPartition) -> dict[str, Any]:
     }
 
 
-def _print_description(group: dict[str, Any]) -> None:
-    assignor = f", {group['assignor']}" if group["assignor"] else ""
-    title = f"{group['id']}  {group['state']}{assignor}, coordinator {group['coordinator']}"
+def _print_description(group: GroupDescription, partitions: Sequence[GroupPartition]) -> None:
+    assignor = f", {group.assignor}" if group.assignor else ""
+    title = f"{group.id}  {group.state}{assignor}, coordinator {group.coordinator}"
     print(coloured(printable(title), "bold"))
-    partitions = group["partitions"]
-    if partitions and group["type"] == "share":
-        _print_share_partitions(partitions)
+    if shared := [one for one in partitions if isinstance(one, SharePartition)]:
+        _print_share_partitions(shared)
     elif partitions:
         print_table(
             ("TOPIC", "PARTITION", "COMMITTED", "LOG END", "LAG", "MEMBER"),
-            [
-                tuple("–" if cell is None else str(cell) for cell in row.values())
-                for row in partitions
-            ],
-            [("", "", "", "", "yellow" if row["lag"] else "", "") for row in partitions],
+            [_row(one) for one in partitions],
+            [("", "", "", "", "yellow" if one.lag else "", "") for one in partitions],
         )
 
 
-def _print_share_partitions(partitions: list[dict[str, Any]]) -> None:
-    rows = [(*figures, len(members)) for *figures, members, _ in map(dict.values, partitions)]
+def _row(one: GroupPartition) -> list[str]:
+    member = one.member and one.member.id
+    cells = (one.topic, one.partition, one.committed, one.end, lag_text(one), member)
+    return ["–" if cell is None else str(cell) for cell in cells]
+
+
+def _print_share_partitions(partitions: Sequence[SharePartition]) -> None:
+    backlogs = [{"lag": one.lag, "retrying": one.retrying} for one in partitions]
     print_table(
         [name.upper() for name in SHARE_COLUMNS],
-        [["–" if cell is None else str(cell) for cell in row] for row in rows],
-        [
-            ["yellow" if cell and name in {"lag", "retrying"} else "" for name, cell in named]
-            for named in (zip(SHARE_COLUMNS, row, strict=True) for row in rows)
-        ],
+        [share_row(one) for one in partitions],
+        [["yellow" if one.get(name) else "" for name in SHARE_COLUMNS] for one in backlogs],
     )
-    for note in dict.fromkeys(row["note"] for row in partitions if row["note"]):
+    for note in dict.fromkeys(one.note for one in partitions if one.note):
         print(printable(f"note: {note}"))
 
 
@@ -166,7 +166,7 @@ def _reset(options: Namespace) -> int:
         with connected(options) as admin:
             group = Group(lambda: admin, options.name)
             for topic, partitions in topics:
-                with nearest_topic(admin, topic, options.timeout):
+                with nearest_topic(admin, topic):
                     new = group.reset(
                         topic,
                         to=to,
@@ -181,8 +181,8 @@ def _reset(options: Namespace) -> int:
                     to=to, dry_run=options.dry_run, share=options.share, timeout=options.timeout
                 )
                 if not offsets:
-                    with nearest_group(admin, options.name, options.timeout):
-                        admin.describe_group(options.name, options.timeout)
+                    with nearest_group(admin, options.name):
+                        _requests.groups.describe(admin, options.name)
                     raise PabalError(
                         f"group {options.name} has no committed offsets: name the topics to reset"
                     )
@@ -205,8 +205,8 @@ def _reset(options: Namespace) -> int:
 def _delete(options: Namespace) -> int:
     with connected(options) as admin:
         for name in options.names:
-            with nearest_group(admin, name, options.timeout):
-                admin.delete_group(name, options.timeout)
+            with nearest_group(admin, name):
+                _requests.groups.delete(admin, name)
             if not options.json:
                 print(f"deleted {printable(name)}")
     return print_json({"deleted": options.names}) if options.json else 0

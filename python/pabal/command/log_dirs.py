@@ -5,16 +5,17 @@ from __future__ import annotations
 import warnings
 from argparse import Namespace
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from pabal.command.connection import administrator
+from pabal import _requests
+from pabal._requests import Client
+from pabal.command.connection import connected
 from pabal.command.parser import CommandParser, did_you_mean, node_id
 from pabal.command.terminal import print_json, print_table, size_text
-from pabal.errors import PabalError, UnsupportedVersionError
+from pabal.errors import PabalError
 
 if TYPE_CHECKING:
-    from pabal.admin import Admin, LogDir
+    from pabal.descriptions import LogDir
 
 __all__ = ["add_log_dirs_command"]
 
@@ -34,9 +35,9 @@ def add_log_dirs_command(parser: CommandParser) -> None:
 
 
 def _show(options: Namespace) -> int:
-    with administrator(options) as admin:
+    with connected(options) as admin:
         _check_topics(admin, options.topics)
-        found = admin.describe_log_dirs(options.broker and sorted(set(options.broker)))
+        found = _requests.replicas.log_dirs(admin, options.broker and sorted(set(options.broker)))
         if not options.broker:
             _warn_of_fenced(admin)
     directories = [
@@ -50,18 +51,17 @@ def _show(options: Namespace) -> int:
     return 0
 
 
-def _check_topics(admin: Admin, topics: Sequence[str]) -> None:
-    known = admin.list_topics(internal=True) if topics else ()
+def _check_topics(admin: Client, topics: Sequence[str]) -> None:
+    known = admin.topic_ids(internal=True) if topics else ()
     for topic in topics:
         if topic not in known:
             raise PabalError(f"there is no topic {topic}{did_you_mean(topic, known)}")
 
 
-def _warn_of_fenced(admin: Admin) -> None:
-    with suppress(UnsupportedVersionError):  # Kafka lists fenced brokers from 4.0 on.
-        for broker in admin.describe_cluster(fenced=True).brokers:
-            if broker.is_fenced:
-                _warn(f"broker {broker.id} is fenced, so its log directories are not listed")
+def _warn_of_fenced(admin: Client) -> None:
+    for broker in _requests.cluster.describe_registered(admin).brokers:
+        if broker.is_fenced:
+            _warn(f"broker {broker.id} is fenced, so its log directories are not listed")
 
 
 def _document(broker: int, directory: LogDir, topics: Collection[str]) -> dict[str, Any]:

@@ -8,6 +8,7 @@ import sys
 from argparse import Namespace
 from contextlib import closing
 
+from pabal import _requests
 from pabal.client_config import QUEUE
 from pabal.command.clients import add_client_config, consumer_timeouts, given_settings
 from pabal.command.connection import (
@@ -102,8 +103,8 @@ def _work(options: Namespace) -> int:
 def _open_queue(options: Namespace) -> Queue:
     settings = consumer_timeouts(options.timeout * 1000)
     settings["client_id"] = "pabal-queue"
-    with connected(options) as admin, nearest_topic(admin, options.topic, options.timeout):
-        admin.describe_topic(options.topic, options.timeout)
+    with connected(options) as admin, nearest_topic(admin, options.topic):
+        _requests.topics.describe(admin, options.topic)
     with user_errors():
         return Queue(
             servers_of(options),
@@ -139,8 +140,8 @@ def _redrive(options: Namespace) -> int:
         try:
             count = redrive(clients, options.group)
         except InvalidConfigError:
-            with connected(options) as admin, nearest_group(admin, options.group, options.timeout):
-                admin.describe_group(options.group, options.timeout)
+            with connected(options) as admin, nearest_group(admin, options.group):
+                _requests.groups.describe(admin, options.group)
             raise
     if options.json:
         return print_json({"sent": count})

@@ -7,8 +7,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict
 from typing import Any
 
+from pabal._requests.security import ENTITY_TYPES
 from pabal.admin import Admin
-from pabal.admin_security import ENTITY_TYPES
 from pabal.command.connection import administrator
 from pabal.command.parser import CommandParser, did_you_mean, name_value_pairs
 from pabal.command.terminal import print_json, print_table

@@ -5,7 +5,8 @@ from __future__ import annotations
 from argparse import Namespace
 from typing import Any
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import LOG_END, LOG_START
 from pabal.command.configs import with_nearest_setting
 from pabal.command.connection import connected, nearest_topic
@@ -23,7 +24,6 @@ from pabal.command.terminal import (
 )
 from pabal.errors import InvalidConfigError, TopicAlreadyExistsError
 from pabal.plurals import counted
-from pabal.properties import CONFIG_RESOURCES, CONFIG_SOURCES
 
 __all__ = ["add_options"]
 
@@ -83,32 +83,28 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _create(options: Namespace) -> int:
-    configs = list(name_value_pairs(options.config))
+    configs = dict(name_value_pairs(options.config))
     with connected(options) as admin:
         try:
-            topic_id = admin.create_topic(
-                options.name,
-                options.partitions,
-                options.replication_factor,
-                configs,
-                options.timeout,
+            _requests.topics.create(
+                admin, options.name, options.partitions, options.replication_factor, configs
             )
         except TopicAlreadyExistsError:
             if not options.if_not_exists:
                 raise
-            topic_id = admin.describe_topic(options.name, options.timeout).id
         except InvalidConfigError as error:
-            raise with_nearest_setting(error, "topic", (name for name, _ in configs)) from error
-        partitions = len(admin.describe_topic(options.name, options.timeout).partitions)
+            raise with_nearest_setting(error, "topic", configs) from error
+        topic = _requests.topics.describe(admin, options.name)
+    partitions = len(topic.partitions)
     if options.json:
-        return print_json({"name": options.name, "id": topic_id, "partitions": partitions})
+        return print_json({"name": options.name, "id": topic.id, "partitions": partitions})
     print(f"{options.name} has {counted(partitions, 'partition')}")
     return 0
 
 
 def _list(options: Namespace) -> int:
     with connected(options) as admin:
-        topics = sorted(admin.list_topics(options.timeout))
+        topics = admin.topic_ids().items()
     if options.json:
         return print_json([{"name": name, "id": topic_id} for name, topic_id in topics])
     for name, _ in topics:
@@ -118,34 +114,32 @@ def _list(options: Namespace) -> int:
 
 def _describe(options: Namespace) -> int:
     with connected(options) as admin:
-        described = [_description(admin, name, options.timeout) for name in options.names]
+        described = [_description(admin, name) for name in options.names]
     return print_descriptions(described, _print_description, as_json=options.json)
 
 
-def _description(admin: _core.Admin, name: str, timeout: float) -> dict[str, Any]:
+def _description(admin: Client, name: str) -> dict[str, Any]:
     """A topic as ``--json`` prints it."""
-    with nearest_topic(admin, name, timeout):
-        topic = admin.describe_topic(name, timeout)
-    starts = dict(admin.list_offsets(name, LOG_START, timeout))
-    ends = dict(admin.list_offsets(name, LOG_END, timeout))
-    configs = admin.describe_configs(CONFIG_RESOURCES["topic"], name, timeout)
+    with nearest_topic(admin, name):
+        topic = _requests.topics.describe(admin, name)
+    starts = _requests.offsets.of_topic(admin, name, LOG_START)
+    ends = _requests.offsets.of_topic(admin, name, LOG_END)
+    configs = _requests.configs.describe(admin, "topic", name)
     return {
         "name": name,
         "id": topic.id,
-        "config": {
-            key: text for key, text, source, *_ in configs if CONFIG_SOURCES.get(source) == "topic"
-        },
+        "config": {key: one.value for key, one in configs.items() if one.source == "topic"},
         "partitions": [
             {
-                "partition": index,
-                "leader": leader,
-                "leader_epoch": epoch,
-                "replicas": replicas,
-                "isr": isr,
-                "log_start_offset": starts[index],
-                "log_end_offset": ends[index],
+                "partition": one.index,
+                "leader": one.leader,
+                "leader_epoch": one.leader_epoch,
+                "replicas": one.replicas,
+                "isr": one.isr,
+                "log_start_offset": starts[one.index],
+                "log_end_offset": ends[one.index],
             }
-            for index, leader, epoch, replicas, isr in topic.partitions
+            for one in topic.partitions
         ],
     }
 
@@ -176,8 +170,8 @@ def _print_description(topic: dict[str, Any]) -> None:
 
 
 def _alter(options: Namespace) -> int:
-    with connected(options) as admin, nearest_topic(admin, options.name, options.timeout):
-        admin.create_partitions(options.name, options.partitions, options.timeout)
+    with connected(options) as admin, nearest_topic(admin, options.name):
+        _requests.topics.add_partitions(admin, options.name, options.partitions)
     if options.json:
         return print_json({"name": options.name, "partitions": options.partitions})
     print(f"{options.name} has {counted(options.partitions, 'partition')}")
@@ -187,8 +181,8 @@ def _alter(options: Namespace) -> int:
 def _delete(options: Namespace) -> int:
     with connected(options) as admin:
         for name in options.names:
-            with nearest_topic(admin, name, options.timeout):
-                admin.delete_topic(name, options.timeout)
+            with nearest_topic(admin, name):
+                _requests.topics.delete(admin, name)
             if not options.json:
                 print(f"deleted {name}")
     return print_json({"deleted": options.names}) if options.json else 0

@@ -7,8 +7,8 @@ import sys
 from argparse import Namespace
 from getpass import getpass
 
+from pabal._requests.security import MAX_ITERATIONS, MECHANISMS, MIN_ITERATIONS
 from pabal.admin import Admin
-from pabal.admin_security import MAX_ITERATIONS, MECHANISMS, MIN_ITERATIONS
 from pabal.command.access import confirm, warn_of_lockout
 from pabal.command.connection import administrator
 from pabal.command.parser import CommandParser, did_you_mean, whole

@@ -2,117 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple
 
-from pabal.descriptions import GroupDescription, GroupMember, SharePartition, TopicPartition
-from pabal.health.counting import Mark, Tally
+from pabal._requests.counting import Mark, Tally
+from pabal._requests.lag import Lag, Position, total_lag
+from pabal.descriptions import GroupDescription, TopicPartition
 from pabal.health.history import LagHistory, LagPoint
-from pabal.health.offsets import Span
-from pabal.plurals import counted
 
-__all__ = ["GroupState", "Groups", "Lag", "Position", "Rest"]
-
-
-class Lag(NamedTuple):
-    """The records that a group has not read yet.
-
-    Attributes
-    ----------
-    records : int
-        Never negative. Markers and aborted records are left out as far as they were counted.
-    is_exact : bool
-        Whether all were counted. Otherwise there are at most so many.
-    seconds : float or None
-        The age of the oldest one, by its timestamp; 0 without lag, None if it is unknown.
-    is_age_exact : bool
-        False if the oldest one may be older: not all partitions were looked at.
-    is_complete : bool
-        False if the lag of some partitions is unknown, and so is missing from these figures.
-    has_uncommitted : bool
-        Whether partitions with records are missing because the group has no offset in them.
-
-    Examples
-    --------
-    >>> print(Lag(12, True, 3.0), "/", Lag(50_000, False, 60.0))
-    12 records / at most 50,000 records
-    """
-
-    records: int
-    is_exact: bool = True
-    seconds: float | None = 0.0
-    is_age_exact: bool = True
-    is_complete: bool = True
-    has_uncommitted: bool = False
-
-    def __str__(self) -> str:
-        records = counted(self.records, "record", commas=True)
-        where = "" if self.is_complete else " in the partitions that answer"
-        if self.has_uncommitted:
-            where = f"{where} and have" if where else " in the partitions with"
-            where += " a committed offset"
-        return f"{'' if self.is_exact else 'at most '}{records}{where}"
-
-
-class Position(NamedTuple):
-    """Where a group stands in one partition.
-
-    Attributes
-    ----------
-    place : TopicPartition
-        The partition.
-    committed : int or None
-        The committed offset, or a share group's start offset; None if there is none yet.
-    span : Span or None
-        The log's start and end, read after ``committed``; None if the leader did not answer.
-    lag : Lag or None
-        None if one of the two is None.
-    members : tuple of GroupMember
-        Those that read the partition now.
-    note : str
-        Why a figure is missing or uncertain.
-    queue : SharePartition or None
-        For a share group, with the records in flight and their tries.
-    """
-
-    place: TopicPartition
-    committed: int | None
-    span: Span | None
-    lag: Lag | None
-    members: tuple[GroupMember, ...] = ()
-    note: str = ""
-    queue: SharePartition | None = None
-
-    @property
-    def deleted(self) -> int:
-        """The offsets that were deleted before the group had read them."""
-        if self.committed is None or self.span is None:
-            return 0
-        return max(self.span.start - self.committed, 0)
-
-
-def total_lag(positions: Sequence[Position]) -> Lag | None:
-    """The sum over the partitions with a committed offset; None if none of them is known."""
-    started = [one.lag for one in positions if one.committed is not None]
-    if not (lags := [lag for lag in started if lag]):
-        return None
-    ages = [lag.seconds for lag in lags if lag.records]
-    known = [age for age in ages if age is not None]
-    return Lag(
-        sum(lag.records for lag in lags),
-        all(lag.is_exact for lag in lags),
-        max(known, default=None if ages else 0.0),
-        len(known) == len(ages) and len(lags) == len(started),
-        len(lags) == len(started),
-        len(started) < len(positions)
-        and any(
-            one.committed is None and (one.span is None or one.span.start < one.span.end)
-            for one in positions
-        ),
-    )
+__all__ = ["GroupState", "Groups", "Lag", "Position", "Rest", "total_lag"]
 
 
 @dataclass(frozen=True)
@@ -143,7 +44,7 @@ class GroupState:
 
     @cached_property
     def lag(self) -> Lag | None:
-        """Of all partitions; None without a committed offset, or if it is unknown."""
+        """Of all partitions; None if it is unknown."""
         return total_lag(self.positions)
 
     @cached_property

@@ -4,36 +4,29 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING
+from functools import cached_property
 from weakref import WeakKeyDictionary
 
-from pabal import errors, real_time
-from pabal.admin_batches import Brokers, Refused
+from pabal import _requests, errors, real_time
+from pabal._requests.client import Client, Refusals
+from pabal.admin import Admin, client_of
 from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
-    PartitionState,
     QuorumDescription,
     Reassignment,
     TopicDescription,
     TopicPartition,
 )
 
-if TYPE_CHECKING:
-    from pabal.admin import Admin
-
-__all__ = ["Layout", "brokers_of", "read_layout"]
+__all__ = ["Layout", "monitor", "read_layout"]
 
 _FIRST_WAIT_SECONDS = 0.4
 _REFUSED_SECONDS = 300.0
 _SILENCE = (errors.RequestTimedOutError, errors.NotControllerError)
 
 # What each client was refused, and when that is forgotten.
-_refusals: WeakKeyDictionary[Admin, tuple[Refused, float]] = WeakKeyDictionary()
-
-# Most partitions of a large cluster look alike, and few change between two readings.
-_state = lru_cache(maxsize=2**14)(PartitionState)
+_refusals: WeakKeyDictionary[Admin, tuple[Refusals, float]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
@@ -66,7 +59,8 @@ class Layout:
     brokers: tuple[BrokerNode, ...]
     topics: dict[str, TopicDescription]
     moves: dict[TopicPartition, Reassignment]
-    quorum: QuorumDescription | None = field(default=None, compare=False)  # It never rests.
+    # It changes with every reading.
+    quorum: QuorumDescription | None = field(default=None, compare=False)
     unknown: dict[str, str] = field(default_factory=dict)
     is_controller_silent: bool = False
 
@@ -113,39 +107,35 @@ def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -
     def left() -> float:
         return max(deadline - real_time.monotonic(), _FIRST_WAIT_SECONDS)
 
+    def briefly() -> Client:
+        return client.within(min(left() / 2, controller_wait))
+
+    client = client_of(admin).remembering(_refused(admin))
     cluster = _reach(admin, deadline)
     unknown: dict[str, str] = {}
     controller, quorum, moves, is_silent = None, None, {}, False
     # Brokers forward both requests to the controller, which may be away. Topics are read last, so
     # that they are fresh even then.
-    refused = _refused(admin)
     try:
-        if refusal := Brokers(admin._core, timeout, refused).refusal("the cluster"):
-            raise refusal
         # A broker may be cut off. After a time-out, the client turns to its next address.
         with suppress(*_SILENCE if len(cluster.brokers) > 1 else ()):
-            quorum = admin.describe_quorum(timeout=min(left() / 2, controller_wait))
-        quorum = quorum or admin.describe_quorum(timeout=min(left() / 2, controller_wait))
+            quorum = _requests.quorum.describe(briefly())
+        quorum = quorum or _requests.quorum.describe(briefly())
         controller = quorum.leader
     except errors.UnsupportedVersionError:
         controller = cluster.controller  # With ZooKeeper, metadata names the real one.
     except errors.KafkaError as error:
         unknown["quorum"] = unknown["moves"] = str(error)
         is_silent = isinstance(error, _SILENCE)
-        if isinstance(error, errors.ClusterAuthorizationFailedError):
-            refused["DESCRIBE", "the cluster"] = type(error)
     if not unknown:
         try:
-            limit = min(left() / 2, controller_wait)
-            moves = admin.list_partition_reassignments(timeout=limit)
+            moves = _requests.replicas.reassignments(briefly())
         except errors.KafkaError as error:
             unknown["moves"] = str(error)
     if unknown:
-        cluster = _reach(admin, real_time.monotonic() + left())
-    # Where this fails, the replica lists name the fenced brokers that matter.
-    with suppress(errors.UnsupportedVersionError, errors.ClusterAuthorizationFailedError):
-        cluster = admin.describe_cluster(fenced=True, timeout=left())
-    topics = _topics(admin, left())
+        _reach(admin, real_time.monotonic() + left())
+    cluster = _requests.cluster.describe_registered(client.within(left()))
+    topics = _requests.topics.describe_each(client.within(left()), None).found
     brokers = {broker.id: broker for broker in cluster.brokers}
     lists = {one.replicas for topic in topics.values() for one in topic.partitions}
     for absent in {broker for replicas in lists for broker in replicas} - brokers.keys():
@@ -162,16 +152,16 @@ def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -
     )
 
 
-def brokers_of(admin: Admin, timeout: float) -> Brokers:
-    """Learn the brokers' current addresses, for requests that each wait ``timeout`` seconds.
+def monitor(admin: Admin, timeout: float) -> Client:
+    """Return a client without retries that knows the brokers' current addresses.
 
     What ``admin`` was refused is asked again only every five minutes.
     """
     _reach(admin, real_time.monotonic() + timeout)
-    return Brokers(admin._core, timeout, _refused(admin))
+    return client_of(admin).remembering(_refused(admin)).without_retries(timeout)
 
 
-def _refused(admin: Admin) -> Refused:
+def _refused(admin: Admin) -> Refusals:
     now = real_time.monotonic()
     if admin not in _refusals or _refusals[admin][1] < now:
         _refusals[admin] = {}, now + _REFUSED_SECONDS
@@ -195,19 +185,3 @@ def _reach(admin: Admin, deadline: float) -> ClusterDescription:
             if is_last or was_refused:
                 raise
         wait *= 2
-
-
-def _topics(admin: Admin, timeout: float) -> dict[str, TopicDescription]:
-    described = {topic.name: topic for topic in admin._core.describe_topics(timeout)}
-    return {
-        name: TopicDescription(
-            name,
-            topic.id,
-            topic.internal,
-            tuple(
-                _state(index, leader, epoch, tuple(replicas), tuple(isr))
-                for index, leader, epoch, replicas, isr in topic.partitions
-            ),
-        )
-        for name, topic in sorted(described.items())
-    }

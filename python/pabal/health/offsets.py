@@ -2,27 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from pabal import real_time
-from pabal.arguments import LOG_END, LOG_START
+from pabal._requests.offsets import Span, spans
 from pabal.descriptions import TopicPartition
-from pabal.health.layout import Layout, brokers_of
+from pabal.health.layout import Layout, monitor
 
 if TYPE_CHECKING:
     from pabal.admin import Admin
-    from pabal.admin_batches import Brokers
 
-__all__ = ["Offsets", "Span", "offsets_at", "read_offsets"]
-
-
-class Span(NamedTuple):
-    """The log start offset and the high watermark. There are at most ``end - start`` records."""
-
-    start: int
-    end: int
+__all__ = ["Offsets", "Span", "read_offsets"]
 
 
 @dataclass(frozen=True)
@@ -55,15 +46,6 @@ def read_offsets(admin: Admin, layout: Layout, timeout: float) -> Offsets:
     >>> read_offsets(admin, read_layout(admin, 5), 5).spans["orders", 0]
     Span(start=0, end=2)
     """
-    return offsets_at(brokers_of(admin, timeout), layout.leaders)
-
-
-def offsets_at(brokers: Brokers, leaders: Mapping[TopicPartition, int]) -> Offsets:
-    """Ask these leaders. Starts are read first, so that none lies beyond its end."""
-    starts, failures = brokers.offsets(leaders, LOG_START)
-    ends, later = brokers.offsets({place: leaders[place] for place in starts}, LOG_END)
-    return Offsets(
-        {place: Span(min(starts[place], end), end) for place, end in ends.items()},
-        {place: str(error) for place, error in (failures | later).items()},
-        real_time.since_1970(),
-    )
+    results = spans(monitor(admin, timeout), layout.leaders, layout.leaders)
+    unknown = {place: str(error) for place, error in results.errors.items()}
+    return Offsets(results.found, unknown, real_time.since_1970())

@@ -7,14 +7,12 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from pabal import real_time
-from pabal.admin_batches import Brokers
-from pabal.admin_requests import Message
+from pabal._requests import Client, configs
 from pabal.balancing.throttles import LISTS, RATES
-from pabal.errors import KafkaError, UnknownTopicOrPartitionError
-from pabal.health.layout import Layout, brokers_of
+from pabal.errors import UnknownTopicOrPartitionError
+from pabal.health.layout import Layout, monitor
 from pabal.links.lag import partition_lags, problems_of
 from pabal.links.survey import COPY_STATES, Survey, survey_of
-from pabal.properties import CONFIG_RESOURCES
 
 if TYPE_CHECKING:
     from pabal.admin import Admin
@@ -22,8 +20,6 @@ if TYPE_CHECKING:
 __all__ = ["TOPIC_SETTINGS", "Settings", "read_settings"]
 
 TOPIC_SETTINGS = ("cleanup.policy", "retention.ms", "retention.bytes", "min.insync.replicas")
-_LINK_STATUS = "pabal.link.status"
-_RIGHT = "DESCRIBE_CONFIGS"
 _NO_LIMIT = str(2**63 - 1)
 
 
@@ -72,70 +68,34 @@ def read_settings(admin: Admin, layout: Layout, timeout: float) -> Settings:
     >>> read_settings(admin, read_layout(admin, 5), 5).topics["orders"]["cleanup.policy"]
     'delete'
     """
-    brokers = brokers_of(admin, timeout)
+    client = monitor(admin, timeout)
     began = real_time.monotonic()
-    requests = {
-        one: {
-            "resources": [
-                _resource("broker", str(one), RATES),
-                _resource("broker", str(one), (_LINK_STATUS,)),
-            ]
-        }
-        for one in layout.running
+    rates = configs.values(client, "broker", list(map(str, layout.running)), RATES)
+    statuses = configs.values(client, "broker", rates.found, [configs.LINK_STATUS])
+    unknown = {int(name): str(error) for name, error in (rates.errors | statuses.errors).items()}
+    throttles = {
+        int(name): min(limits)
+        for name, own in rates.found.items()
+        if (limits := [int(one) for one in own.values() if one.isdecimal() and one != _NO_LIMIT])
     }
-    throttles, statuses, unknown = {}, [], {}
-    if refusal := brokers.refusal("the cluster", _RIGHT):
-        requests, unknown = {}, dict.fromkeys(requests, str(refusal))
-    for broker, answer in brokers.ask_each("DescribeConfigs", requests):
-        if isinstance(answer, KafkaError):
-            unknown[broker] = str(answer)
-        elif error := brokers.error_of(answer["results"][0], "the cluster", _RIGHT):
-            unknown[broker] = str(error)
-        else:
-            values = {
-                key: value for one in answer["results"] for key, value in _values(one).items()
-            }
-            rates = [values.pop(name, _NO_LIMIT) for name in RATES]
-            if limits := [int(rate) for rate in rates if rate.isdecimal() and rate != _NO_LIMIT]:
-                throttles[broker] = min(limits)
-            statuses.append((values, began))
     keys = (*TOPIC_SETTINGS, *LISTS) if throttles else TOPIC_SETTINGS
-    topics, unknown_topics = _of_topics(brokers, layout, keys)
-    return Settings(topics, throttles, _links(survey_of(statuses), began), unknown_topics, unknown)
+    topics, unknown_topics = _of_topics(client, layout, keys)
+    survey = survey_of([(one, began) for one in statuses.found.values()])
+    return Settings(topics, throttles, _links(survey, began), unknown_topics, unknown)
 
 
 def _of_topics(
-    brokers: Brokers, layout: Layout, keys: tuple[str, ...]
+    client: Client, layout: Layout, keys: tuple[str, ...]
 ) -> tuple[dict[str, dict[str, str]], dict[str, str]]:
-    answering = [one for one in layout.running if one not in brokers.silent]
-    unknown = {
-        name: str(refusal)
-        for name in layout.topics
-        if (refusal := brokers.refusal(f"topic {name}", _RIGHT))
+    answering = [one for one in layout.running if one not in (client.silent or ())]
+    if not answering:
+        return {}, dict.fromkeys(layout.topics, "no broker answers")
+    results = configs.values(client, "topic", layout.topics, keys, broker=answering[0])
+    return results.found, {
+        name: str(error)
+        for name, error in results.errors.items()
+        if not isinstance(error, UnknownTopicOrPartitionError)  # It was just created or deleted.
     }
-    wanted = [name for name in layout.topics if name not in unknown]
-    if not wanted or not answering:
-        return {}, unknown | dict.fromkeys(wanted, "no broker answers")
-    request = {"resources": [_resource("topic", name, keys) for name in wanted]}
-    ((_, answer),) = brokers.ask_each("DescribeConfigs", {answering[0]: request})
-    if isinstance(answer, KafkaError):
-        return {}, unknown | dict.fromkeys(wanted, str(answer))
-    topics = {}
-    for result in answer["results"]:
-        name = result["resourceName"]
-        if not (error := brokers.error_of(result, f"topic {name}", _RIGHT)):
-            topics[name] = _values(result)
-        elif not isinstance(error, UnknownTopicOrPartitionError):  # It was just created or deleted.
-            unknown[name] = str(error)
-    return topics, unknown
-
-
-def _resource(kind: str, name: str, keys: tuple[str, ...]) -> Message:
-    return {"resourceType": CONFIG_RESOURCES[kind], "resourceName": name, "configurationKeys": keys}
-
-
-def _values(result: Message) -> dict[str, str]:
-    return {one["name"]: one["value"] for one in result["configs"] if one["value"] is not None}
 
 
 def _links(found: Survey, began: float) -> dict[str, tuple[str, ...]]:

@@ -7,10 +7,17 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import real_time
-from pabal.admin_transactions import OPEN_STATES, STATE_TOPIC, descriptions, listings, producers
+from pabal._requests import offsets
+from pabal._requests.transactions import (
+    OPEN_STATES,
+    STATE_TOPIC,
+    describe_each,
+    list_by_broker,
+    producers,
+)
 from pabal.arguments import LOG_END
 from pabal.descriptions import TopicPartition, TransactionDescription
-from pabal.health.layout import Layout, brokers_of
+from pabal.health.layout import Layout, monitor
 
 if TYPE_CHECKING:
     from pabal.admin import Admin
@@ -80,29 +87,30 @@ def read_transactions(
     >>> read_transactions(admin, read_layout(admin, 5), 5)
     Transactions(open=(), unknown=())
     """
-    brokers = brokers_of(admin, timeout)
+    client, leaders = monitor(admin, timeout), layout.leaders
     # The stable offset is read last: if it is below the end, a transaction is really open.
-    ends, unread = brokers.offsets(layout.leaders, LOG_END)
-    filled = {place: layout.leaders[place] for place, end in ends.items() if end > 0}
-    stable, later = brokers.offsets(filled, LOG_END, committed=True)
-    held = {place: filled[place] for place, offset in stable.items() if offset < ends[place]}
-    states, refused = producers(brokers, held)
+    ends = offsets.at(client, leaders, LOG_END, leaders=leaders)
+    filled = [place for place, end in ends.found.items() if end > 0]
+    stable = offsets.at(client, filled, LOG_END, committed=True, leaders=leaders)
+    held = [place for place, offset in stable.found.items() if offset < ends.found[place]]
+    states = producers(client, held, leaders)
     holds: dict[int, list[Hold]] = {}
     written: dict[tuple[TopicPartition, int], int] = {}
-    for place, known in sorted(states.items()):
+    for place, known in sorted(states.found.items()):
         for one in known:
             if (first := one.transaction_start) is not None:
-                hold = Hold(place, first, max(ends[place], first + 1))
+                hold = Hold(place, first, max(ends.found[place], first + 1))
                 holds.setdefault(one.producer_id, []).append(hold)
                 written[place, one.producer_id] = one.last_timestamp
 
     # All states are listed, so that a transaction that has just ended is not taken for hanging.
-    listed, failures = listings(brokers, layout.running, () if holds else OPEN_STATES)
+    lists = list_by_broker(client, layout.running, () if holds else OPEN_STATES)
+    listed = [one for own in lists.found.values() for one in own]
     wanted = [one for one in listed if one.state in OPEN_STATES or one.producer_id in holds]
-    described, missing = descriptions(brokers, wanted)
+    described = describe_each(client, wanted)
     now = clock()
     found = []
-    for own in described.values():
+    for own in described.found.values():
         if own.state in OPEN_STATES:
             # A producer goes on with new transactions while an old one hangs in a partition.
             places, mine = set(own.partitions), holds.pop(own.producer_id, [])
@@ -112,7 +120,7 @@ def read_transactions(
             age = max(now - own.started.timestamp(), 0.0) if own.started else None
             found.append(OpenTransaction(own.producer_id, own, age, tuple(mine)))
     # What is left has ended meanwhile, or it hangs. Only the partitions can tell, by asking again.
-    again, _ = producers(brokers, {h.place: held[h.place] for left in holds.values() for h in left})
+    again = producers(client, [h.place for left in holds.values() for h in left], leaders).found
     lasting = {(at, p.producer_id, p.transaction_start) for at in again for p in again[at]}
     for producer, left in holds.items():
         if kept := tuple(h for h in left if (h.place, producer, h.first_offset) in lasting):
@@ -120,7 +128,8 @@ def read_transactions(
             age = None if newest < 0 else max(now - newest / 1000, 0.0)
             found.append(OpenTransaction(producer, None, age, kept))
 
-    reasons = [str(error) for error in (*failures, *missing, *(unread | later | refused).values())]
+    failures = (lists.errors, described.errors, ends.errors, stable.errors, states.errors)
+    reasons = [str(error) for own in failures for error in own.values()]
     if any(layout.leaders[place] < 0 for place in layout.places.get(STATE_TOPIC, ())):
         reasons.insert(0, f"a partition of {STATE_TOPIC} has no leader")
     found.sort(key=lambda one: (-(one.seconds or 0), one.name))

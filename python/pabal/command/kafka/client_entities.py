@@ -9,8 +9,8 @@ import re
 import struct
 from collections.abc import Mapping, Sequence
 
+from pabal._requests.security import MAX_ITERATIONS, MECHANISMS, MIN_ITERATIONS
 from pabal.admin import Admin
-from pabal.admin_security import MAX_ITERATIONS, MECHANISMS, MIN_ITERATIONS
 from pabal.arguments import whole
 from pabal.command.kafka import java
 from pabal.command.quotas import limit_of, require_limits

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pabal import admin_requests
+from pabal import _requests
 from pabal.command.kafka.tool import admin_settings, cluster_of, connected, tool_parser
 from pabal.command.parser import node_id
 from pabal.command.terminal import printable
@@ -26,8 +26,8 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_action(arguments, _ACTIONS)
     parser.forbid("include-fenced-brokers", "bootstrap-controller")
     if options.action == "unregister":
-        with connected(options) as (admin, limit):
-            admin_requests.send(admin, "UnregisterBroker", {"brokerId": options.id}, limit)
+        with connected(options) as admin:
+            _requests.cluster.unregister_broker(admin, options.id)
         print(f"Broker {options.id} is no longer registered.")
         return 0
     cluster = cluster_of(options, *admin_settings(options), fenced=options.include_fenced_brokers)

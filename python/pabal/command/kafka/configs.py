@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from itertools import zip_longest
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.command.client_properties import properties_of
 from pabal.command.kafka import client_entities, java
 from pabal.command.kafka.tool import (
-    CONFIG_SOURCES,
     ToolParser,
     administrator,
     connected,
@@ -23,18 +23,30 @@ from pabal.command.kafka.tool import (
 )
 from pabal.command.terminal import printable
 from pabal.errors import PabalError, UnsupportedVersionError
-from pabal.properties import CONFIG_RESOURCES, ConfigOperation
+from pabal.properties import ConfigOperation
 
 __all__ = ["main"]
 
-# The sources of settings that were made on the entity itself, not inherited.
-_SET_HERE = {"topics": {1}, "brokers": {2}, "client-metrics": {7}, "groups": {8}}
-_SET_FOR_ALL_BROKERS = {3}
+_RESOURCES = {
+    "topics": "topic",
+    "brokers": "broker",
+    "client-metrics": "client-metrics",
+    "groups": "group",
+}
+_SOURCES = {
+    "topic": "DYNAMIC_TOPIC_CONFIG",
+    "broker": "DYNAMIC_BROKER_CONFIG",
+    "brokers": "DYNAMIC_DEFAULT_BROKER_CONFIG",
+    "file": "STATIC_BROKER_CONFIG",
+    "default": "DEFAULT_CONFIG",
+    "client-metrics": "DYNAMIC_CLIENT_METRICS_CONFIG",
+    "group": "DYNAMIC_GROUP_CONFIG",
+}
 _ENTITY_OPTIONS = (
     *("topic", "client", "user", "broker", "ip", "group", "client-metrics"),
     *("client-defaults", "user-defaults", "broker-defaults", "ip-defaults"),
 )
-_TYPES = (*_SET_HERE, *client_entities.TYPES)
+_TYPES = (*_RESOURCES, *client_entities.TYPES)
 _CHANGES = ("add-config", "add-config-file", "delete-config")
 # The entity types that pabal does not have: what they are for, and their options.
 _UNSUPPORTED = {"broker-loggers": ("Log4j's loggers", "broker-logger")}
@@ -61,23 +73,19 @@ def main(arguments: Sequence[str]) -> int:
         return 0
     _check_name(kind, name, parser)
     one = kind.removesuffix("s")
-    with connected(options) as (admin, limit):
+    with connected(options) as admin:
         if name is None:
-            for each in _all_names(admin, kind, limit):
-                _describe(admin, kind, each, options, limit)
+            for each in _all_names(admin, kind):
+                _describe(admin, kind, each, options)
         elif options.alter:
             changes = [ConfigOperation.change(*change) for change in _changes(options)]
-            admin.alter_configs(_resource(kind), name, changes, limit)
+            _requests.configs.alter(admin, _RESOURCES[kind], name, changes)
             _print_completed(kind, name)
-        elif options.all or name in _all_names(admin, kind, limit):
-            _describe(admin, kind, name, options, limit)
+        elif options.all or name in _all_names(admin, kind):
+            _describe(admin, kind, name, options)
         else:
             print(f"The {one} '{name}' doesn't exist and doesn't have dynamic config.")
     return 0
-
-
-def _resource(kind: str) -> int:
-    return CONFIG_RESOURCES.get(kind) or CONFIG_RESOURCES[kind.removesuffix("s")]
 
 
 def _print_completed(kind: str, name: str | None) -> None:
@@ -159,39 +167,35 @@ def _changes(options: argparse.Namespace) -> list[tuple[str, str | None]]:
     ]
 
 
-def _all_names(admin: _core.Admin, kind: str, limit: float) -> list[str]:
+def _all_names(admin: Client, kind: str) -> list[str]:
     if kind == "topics":
-        return java.hash_order(name for name, _ in admin.list_topics(limit, True))
+        return java.hash_order(admin.topic_ids(internal=True))
     if kind == "groups":
-        names = java.hash_order(name for name, *_ in admin.list_groups(limit))
+        names = java.hash_order(one.id for one in _requests.groups.list_all(admin))
         with suppress(UnsupportedVersionError):  # Older brokers list only the groups in use.
-            names += admin.list_config_resources(CONFIG_RESOURCES["group"], limit)
+            names += _requests.configs.names(admin, "group")
         return list(dict.fromkeys(names))
     if kind == "client-metrics":
-        return admin.list_config_resources(_resource(kind), limit)
-    _, _, brokers = admin.describe_cluster(timeout=limit)
-    return [*(str(broker) for broker, *_ in brokers), ""]
+        return _requests.configs.names(admin, kind)
+    return [*map(str, _requests.cluster.running_brokers(admin)), ""]
 
 
-def _describe(
-    admin: _core.Admin, kind: str, name: str, options: argparse.Namespace, limit: float
-) -> None:
+def _describe(admin: Client, kind: str, name: str, options: argparse.Namespace) -> None:
     one = kind.removesuffix("s")
     if name:
         print(f"{'All' if options.all else 'Dynamic'} configs for {one} {name} are:")
     else:
         print(f"Default configs for {kind} in the cluster are:")
-    here = _SET_HERE[kind] if name else _SET_FOR_ALL_BROKERS
-    for key, value, source, _, sensitive, synonyms in sorted(
-        admin.describe_configs(_resource(kind), name, limit)
-    ):
-        if not options.all and source not in here:
+    here = _RESOURCES[kind] if name else "brokers"  # The source of what is not inherited.
+    for key, entry in sorted(_requests.configs.describe(admin, _RESOURCES[kind], name).items()):
+        if not options.all and entry.source != here:
             continue
         others = ", ".join(
-            f"{CONFIG_SOURCES.get(at, 'UNKNOWN')}:{other}={_shown(text)}"
-            for other, text, at in synonyms
+            f"{_SOURCES.get(source, 'UNKNOWN')}:{other}={_shown(text)}"
+            for other, text, source in entry.synonyms
         )
-        print(f"  {key}={_shown(value)} sensitive={str(sensitive).lower()} synonyms={{{others}}}")
+        sensitive = str(entry.sensitive).lower()
+        print(f"  {key}={_shown(entry.value)} sensitive={sensitive} synonyms={{{others}}}")
 
 
 def _shown(value: str | None) -> str:

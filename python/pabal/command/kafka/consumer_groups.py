@@ -5,7 +5,8 @@ from __future__ import annotations
 import argparse
 from collections.abc import Mapping, Sequence
 
-from pabal import _core
+from pabal import _core, _requests
+from pabal._requests import Client
 from pabal.command.groups import topic_partitions
 from pabal.command.kafka import java
 from pabal.command.kafka.group_reset import POSITIONS, add_positions, reset_groups
@@ -59,23 +60,23 @@ def main(arguments: Sequence[str]) -> int:
     if options.validate_regex is not None:
         _validate(options.validate_regex)
         return 0
-    with connected(options) as (admin, limit):
+    with connected(options) as admin:
         if options.list:
-            _list_groups(admin, options, parser, limit)
+            _list_groups(admin, options, parser)
             return 0
         groups = list(
-            _consumer_groups(admin, limit) if options.all_groups else dict.fromkeys(options.group)
+            _consumer_groups(admin) if options.all_groups else dict.fromkeys(options.group)
         )
         try:
             if options.describe:
-                describe_groups(admin, groups, options, limit)
+                describe_groups(admin, groups, options)
             elif options.reset_offsets:
-                reset_groups(admin, groups, options, limit)
+                reset_groups(admin, groups, options)
             elif options.delete:
-                _delete_groups(admin, groups, limit)
+                _delete_groups(admin, groups)
             else:
                 for group in groups:
-                    delete_offsets(admin, group, options.topic, limit)
+                    delete_offsets(admin, group, options.topic)
         except CommandFailed as error:
             print_failure(f"Executing consumer group command failed due to {error}")
     return 0
@@ -130,22 +131,20 @@ def _validate(pattern: str) -> None:
     print(f"The regular expression `{pattern}` is {verdict}.")
 
 
-def _consumer_groups(admin: _core.Admin, limit: float) -> dict[str, tuple[str, str]]:
+def _consumer_groups(admin: Client) -> dict[str, tuple[str, str]]:
     """The type and state of each group of consumers, without those of Connect or Streams."""
     groups = {
-        name: (kind.capitalize(), state)
-        for name, kind, protocol, state in admin.list_groups(limit)
-        if protocol in ("", "consumer")
+        one.id: (one.type.capitalize(), one.state)
+        for one in _requests.groups.list_all(admin)
+        if one.protocol_type in ("", "consumer")
     }
     return {name: groups[name] for name in java.hash_order(groups)}
 
 
-def _list_groups(
-    admin: _core.Admin, options: argparse.Namespace, parser: ToolParser, limit: float
-) -> None:
+def _list_groups(admin: Client, options: argparse.Namespace, parser: ToolParser) -> None:
     states = chosen_names(options.state, _STATES, "state", parser)
     types = chosen_names(options.type, _TYPES, "types", parser)
-    groups = _consumer_groups(admin, limit)
+    groups = _consumer_groups(admin)
     if states and not all(state for _, state in groups.values()):
         raise UnsupportedVersionError("listing groups by state needs at least Kafka 2.6")
     rows = [
@@ -177,11 +176,11 @@ def chosen_names(
     return {names[word.lower()] for word in words}
 
 
-def _delete_groups(admin: _core.Admin, groups: Sequence[str], limit: float) -> None:
+def _delete_groups(admin: Client, groups: Sequence[str]) -> None:
     failures: dict[str, str | None] = dict.fromkeys(groups)
     for name in groups:
         try:
-            admin.delete_group(name, limit)
+            _requests.groups.delete(admin, name)
         except UNREACHABLE:
             raise
         except KafkaError as error:
@@ -206,9 +205,9 @@ def print_deletions(kind: str, failures: Mapping[str, str | None]) -> None:
         print(f"\nThese {kind} groups were deleted successfully: {', '.join(deleted)}")
 
 
-def delete_offsets(admin: _core.Admin, group: str, topics: Sequence[str], limit: float) -> None:
+def delete_offsets(admin: Client, group: str, topics: Sequence[str]) -> None:
     """Delete the offsets of ``TOPIC`` and ``TOPIC:0,1``, and print the outcome of each."""
-    existing = leaders_of(admin, limit)
+    existing = leaders_of(admin)
     outcomes: dict[tuple[str, int | None], KafkaError | None] = {}
     failure = None
     for topic, named in [topic_partitions(word) for word in topics]:
@@ -217,7 +216,7 @@ def delete_offsets(admin: _core.Admin, group: str, topics: Sequence[str], limit:
             outcomes[topic, None] = UnknownTopicOrPartitionError()
         for index in indexes:
             try:
-                admin.delete_offsets(group, topic, [index], limit)
+                _requests.group_offsets.delete_committed(admin, group, topic, [index])
                 outcomes[topic, index] = None
             except UNREACHABLE:
                 raise

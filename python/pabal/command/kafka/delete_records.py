@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pabal import _requests
 from pabal.arguments import INT64, whole
 from pabal.command.kafka import java
 from pabal.command.kafka.partition_files import read_partitions
@@ -24,16 +25,16 @@ def main(arguments: Sequence[str]) -> int:
     offsets = read_partitions(
         options.offset_json_file, _EXAMPLE, lambda entry: whole(entry["offset"], "offset", -INT64)
     )
-    with connected(options) as (admin, limit):
+    with connected(options) as admin:
         print("Executing records delete operation")
         print("Records delete operation completed:")
-        for (topic, index), offset in offsets.items():
+        for one, offset in offsets.items():
             try:
-                [(_, start)] = admin.delete_records(topic, [(index, offset)], limit)
+                start = _requests.offsets.delete_records(admin, {one: offset}).one()
                 result = f"low_watermark: {start}"
             except UNREACHABLE:
                 raise
             except KafkaError as error:
                 result = f"error: {java.exception_text(error)}"
-            print(f"partition: {topic}-{index}\t{result}")
+            print(f"partition: {one.topic}-{one.partition}\t{result}")
     return 0

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from typing import NamedTuple
 
-from pabal import _core, real_time
-from pabal.command.kafka.tool import UNREACHABLE
+from pabal import _requests, real_time
+from pabal._requests import Client
+from pabal._requests.replicas import Replica
+from pabal._requests.sending import UNREACHABLE
 from pabal.command.terminal import printable
+from pabal.descriptions import LogDir
 from pabal.errors import PabalError, ReplicaNotAvailableError, UnknownTopicOrPartitionError
-from pabal.replica_directories import Replica, request_moves
 
 __all__ = [
     "announce_directories",
@@ -21,8 +22,7 @@ __all__ = [
     "verify_moves",
 ]
 
-# Broker, path, error, total and usable bytes, replicas.
-_Directory = tuple[int, str, int, int, int, list[tuple[str, int, int, int, bool]]]
+_Directories = Mapping[int, tuple[LogDir, ...]]  # By broker.
 _PAUSE_SECONDS = 0.05
 # The errors of a broker that has not yet learned of its new replica.
 _TOO_EARLY = (ReplicaNotAvailableError, UnknownTopicOrPartitionError)
@@ -33,38 +33,32 @@ class _Places(NamedTuple):
     future: dict[Replica, str]
 
 
-def current_directories(
-    admin: _core.Admin, brokers: Iterable[int], limit: float
-) -> dict[Replica, str]:
+def current_directories(admin: Client, brokers: Iterable[int]) -> dict[Replica, str]:
     """Where the replicas lie on those of the brokers that answer and have several directories."""
-    found: dict[Replica, str] = {}
-    for broker in sorted(brokers):
-        with suppress(*UNREACHABLE):
-            if len(directories := admin.describe_log_dirs([broker], limit)) > 1:
-                found |= _places(directories).current
-    return found
+    found = _requests.replicas.log_dirs_of_each(admin, brokers).all(*UNREACHABLE)
+    return _places({broker: own for broker, own in found.items() if len(own) > 1}).current
 
 
-def check_directories(admin: _core.Admin, targets: Mapping[Replica, str], limit: float) -> None:
+def check_directories(admin: Client, targets: Mapping[Replica, str]) -> None:
     """Raise `PabalError` if a broker lacks a directory, before anything is changed."""
-    known = [(broker, path) for broker, path, *_ in _described(admin, targets, limit)]
+    known = _described(admin, targets)
     for (_, _, broker), path in targets.items():
-        if (broker, path) not in known:
-            paths = ", ".join(other for owner, other in known if owner == broker)
+        if all(one.path != path for one in known[broker]):
+            paths = ", ".join(one.path for one in known[broker])
             raise PabalError(f"broker {broker} has no log directory {path}; it has {paths}")
 
 
-def announce_directories(admin: _core.Admin, targets: Mapping[Replica, str], limit: float) -> None:
+def announce_directories(admin: Client, targets: Mapping[Replica, str]) -> None:
     """Tell brokers where to put the replicas that they are about to get."""
-    _check(request_moves(admin, targets, limit).values())
+    _check(_requests.replicas.move_to_directories(admin, targets).values())
 
 
-def start_moves(admin: _core.Admin, targets: Mapping[Replica, str], limit: float) -> None:
+def start_moves(admin: Client, targets: Mapping[Replica, str]) -> None:
     """Start the moves, and wait for replicas that a reassignment is just adding."""
     pending = dict(targets)
-    deadline = real_time.monotonic() + limit
+    deadline = real_time.monotonic() + admin.timeout
     for _ in real_time.attempts(deadline, _PAUSE_SECONDS, 10 * _PAUSE_SECONDS):
-        failures = request_moves(admin, pending, limit)
+        failures = _requests.replicas.move_to_directories(admin, pending)
         for topic, index, broker in sorted(pending.keys() - failures.keys(), key=_by_broker):
             path = pending.pop((topic, index, broker))
             line = (
@@ -78,19 +72,19 @@ def start_moves(admin: _core.Admin, targets: Mapping[Replica, str], limit: float
     raise PabalError(f"Timed out before log directory moves could be started for: {names}")
 
 
-def verify_moves(admin: _core.Admin, targets: Mapping[Replica, str], limit: float) -> bool:
+def verify_moves(admin: Client, targets: Mapping[Replica, str]) -> bool:
     """Print the state of each move, and return whether one is still in progress."""
-    places = _places(_described(admin, targets, limit))
+    places = _places(_described(admin, targets))
     lines = [_state(one, targets[one], places) for one in sorted(targets, key=_by_broker)]
     print("\n".join(map(printable, lines)))
     return any(replica in places.future for replica in targets)
 
 
-def cancel_moves(admin: _core.Admin, targets: Mapping[Replica, str], limit: float) -> None:
+def cancel_moves(admin: Client, targets: Mapping[Replica, str]) -> None:
     """Leave the replicas that are being moved where they are."""
-    current, future = _places(_described(admin, targets, limit))
+    current, future = _places(_described(admin, targets))
     if active := {one: current[one] for one in targets if one in future and one in current}:
-        start_moves(admin, active, limit)
+        start_moves(admin, active)
     else:
         # Kafka's tool does not end the line either.
         print("None of the specified partition moves are active.", end="")
@@ -123,16 +117,17 @@ def _state(replica: Replica, target: str, places: _Places) -> str:
     return f"{partition} on broker {broker} is not being moved from log dir {current} to {target}."
 
 
-def _described(admin: _core.Admin, replicas: Iterable[Replica], limit: float) -> list[_Directory]:
-    brokers = sorted({broker for *_, broker in replicas})
-    return admin.describe_log_dirs(brokers, limit) if brokers else []
+def _described(admin: Client, replicas: Iterable[Replica]) -> _Directories:
+    return _requests.replicas.log_dirs(admin, sorted({broker for *_, broker in replicas}))
 
 
-def _places(directories: Iterable[_Directory]) -> _Places:
+def _places(directories: _Directories) -> _Places:
     places = _Places({}, {})
-    for broker, path, _, _, _, replicas in directories:
-        for topic, index, _, _, is_future in replicas:
-            (places.future if is_future else places.current)[topic, index, broker] = path
+    for broker, own in directories.items():
+        for directory in own:
+            for (topic, index), replica in directory.replicas.items():
+                paths = places.future if replica.is_future else places.current
+                paths[topic, index, broker] = directory.path
     return places
 
 

@@ -7,17 +7,18 @@ import re
 import sys
 from collections.abc import Container, Sequence
 
+from pabal import _requests
 from pabal.arguments import INT32, INT64, LOG_END, LOG_START, MAX_TIMESTAMP
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import (
     add_command_config,
     connected,
     leaders_of,
-    offsets_at,
     tool_parser,
     topic_pattern,
 )
 from pabal.command.parser import partition, whole
+from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
 
 __all__ = ["main"]
@@ -48,23 +49,22 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     parser.forbid("topic-partitions", "topic", "partitions")
     rules = options.topic_partitions or [(topic_pattern(options.topic), options.partitions)]
-    with connected(options) as (admin, limit):
-        leaders = leaders_of(admin, limit, internal=not options.exclude_internal_topics)
+    with connected(options) as admin:
+        leaders = leaders_of(admin, internal=not options.exclude_internal_topics)
         chosen = [
-            (topic, index)
+            TopicPartition(topic, index)
             for topic, index in sorted(leaders, key=lambda one: f"{one[0]}-{one[1]}")
             if any(index in indexes and pattern.fullmatch(topic) for pattern, indexes in rules)
         ]
         if not chosen:
             raise PabalError("Could not match any topic-partitions with the specified filters")
-        offsets = offsets_at(
-            admin, [one for one in chosen if leaders[one] >= 0], options.time, limit
-        )
+        led = [one for one in chosen if leaders[one] >= 0]
+        offsets = _requests.offsets.at(admin, led, options.time).all()
     for topic, index in chosen:
-        if (topic, index) not in offsets:
+        if (offset := offsets.get(TopicPartition(topic, index))) is None:
             print(f"WARNING: {topic}-{index} is skipped: it has no leader", file=sys.stderr)
-        elif offsets[topic, index] >= 0:
-            print(f"{topic}:{index}:{offsets[topic, index]}")
+        elif offset >= 0:
+            print(f"{topic}:{index}:{offset}")
     return 0
 
 

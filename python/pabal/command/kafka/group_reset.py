@@ -8,7 +8,8 @@ import sys
 from collections.abc import Sequence
 from datetime import datetime, timezone
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import INT64, LOG_END, LOG_START, timestamp
 from pabal.command.groups import topic_partitions
 from pabal.command.kafka import java
@@ -18,11 +19,11 @@ from pabal.command.kafka.group_tables import (
     print_columns,
     print_failure,
 )
-from pabal.command.kafka.tool import Partition, ToolParser, leaders_of, offsets_at
+from pabal.command.kafka.tool import ToolParser, leaders_of
 from pabal.command.parser import partition, whole
+from pabal.descriptions import TopicPartition
 from pabal.duration import parse_duration
 from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
-from pabal.group import describe_group
 from pabal.properties import read_text
 from pabal.reset import parse_time
 
@@ -30,7 +31,6 @@ __all__ = [
     "POSITIONS",
     "Planner",
     "add_positions",
-    "commit_plan",
     "failed_altering",
     "print_csv",
     "read_plans",
@@ -48,7 +48,7 @@ POSITIONS = (
     "by-duration",
     "from-file",
 )
-_Offsets = dict[Partition, int]
+_Offsets = dict[TopicPartition, int]
 _LONGEST_UNQUOTED = 24  # Kafka's CSV library quotes longer texts without looking at them.
 
 
@@ -69,25 +69,23 @@ def add_positions(parser: ToolParser, *, current: bool = True, relative: bool = 
         place.add_argument("--by-duration", metavar="PT1H")
 
 
-def reset_groups(
-    admin: _core.Admin, names: Sequence[str], options: argparse.Namespace, limit: float
-) -> None:
+def reset_groups(admin: Client, names: Sequence[str], options: argparse.Namespace) -> None:
     """Print the new offsets of groups; with ``--execute``, commit them first."""
     if not options.execute and not options.dry_run:
         print(
             "WARN: No action will be performed as the --execute option is missing.", file=sys.stderr
         )
     of_file = None if options.from_file is None else read_plans(options.from_file, names)
-    planner = Planner(admin, options, limit)
+    planner = Planner(admin, options)
     plans: dict[str, _Offsets] = {}
     for name in java.hash_order(names):
-        if (state := _state_of(admin, name, limit)) not in ("Empty", "Dead"):
+        if (state := _state_of(admin, name)) not in ("Empty", "Dead"):
             print_failure(
                 f"Assignments can only be reset if the group '{name}' is inactive, but the "
                 f"current state is {state}."
             )
         elif of_file is None:
-            committed = committed_offsets(admin, name, limit)
+            committed = committed_offsets(admin, name)
             chosen = list(committed) if options.all_topics else planner.named(options.topic)
             plans[name] = planner.of_options(chosen, committed)
         elif name in of_file:
@@ -97,7 +95,7 @@ def reset_groups(
     if options.execute:
         for name, plan in plans.items():
             try:
-                commit_plan(admin, name, plan, limit)
+                _requests.group_offsets.commit(admin, name, plan)
             except GroupIdNotFoundError as error:  # It is a share group.
                 raise CommandFailed(failed_altering(plan)) from error
     rows = [
@@ -107,11 +105,6 @@ def reset_groups(
         print_csv(rows, options)
     else:
         print_columns(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), rows)
-
-
-def commit_plan(admin: _core.Admin, group: str, plan: _Offsets, limit: float) -> None:
-    """Commit the offsets for a group that has no members."""
-    admin.commit_offsets(group, [(*one, offset) for one, offset in plan.items()], limit)
 
 
 def failed_altering(plan: _Offsets) -> str:
@@ -127,9 +120,9 @@ def print_csv(rows: Sequence[Sequence[object]], options: argparse.Namespace) -> 
     print()
 
 
-def _state_of(admin: _core.Admin, name: str, limit: float) -> str:
+def _state_of(admin: Client, name: str) -> str:
     try:
-        group = describe_group(admin, name, limit)
+        group = _requests.groups.describe(admin, name)
     except GroupIdNotFoundError:
         return "Dead"
     return "Dead" if group.type == "share" else group.state
@@ -138,18 +131,17 @@ def _state_of(admin: _core.Admin, name: str, limit: float) -> str:
 class Planner:
     """Finds new offsets by the rules of Kafka's tool, which are stricter than `Group.reset`."""
 
-    def __init__(self, admin: _core.Admin, options: argparse.Namespace, limit: float) -> None:
+    def __init__(self, admin: Client, options: argparse.Namespace) -> None:
         self._admin = admin
         self._options = options
-        self._limit = limit
-        self._leaders = leaders_of(admin, limit)
+        self._leaders = leaders_of(admin)
 
     def of_file(self, wanted: _Offsets) -> _Offsets:
         """The offsets of a file, moved into the logs."""
         self._check(list(wanted))
         return self._within_logs(wanted)
 
-    def of_options(self, chosen: list[Partition], committed: _Offsets) -> _Offsets:
+    def of_options(self, chosen: list[TopicPartition], committed: _Offsets) -> _Offsets:
         """The offsets that the options name."""
         options = self._options
         self._check(chosen)
@@ -172,17 +164,17 @@ class Planner:
             )
         return offsets | self._at(too_old, LOG_END)
 
-    def named(self, words: Sequence[str]) -> list[Partition]:
+    def named(self, words: Sequence[str]) -> list[TopicPartition]:
         """The partitions of ``TOPIC`` and ``TOPIC:0,1``."""
         chosen = []
         for topic, named in map(topic_partitions, words):
             indexes = named or [index for name, index in self._leaders if name == topic]
             if not indexes:
                 raise CommandFailed(java.message_of(UnknownTopicOrPartitionError()))
-            chosen += [(topic, index) for index in indexes]
+            chosen += [TopicPartition(topic, index) for index in indexes]
         return chosen
 
-    def _check(self, chosen: list[Partition]) -> None:
+    def _check(self, chosen: list[TopicPartition]) -> None:
         if missing := [one for one in chosen if one not in self._leaders]:
             raise CommandFailed(f'The partitions "{_listed(missing)}" do not exist')
         if offline := [one for one in chosen if self._leaders[one] < 0]:
@@ -192,8 +184,9 @@ class Planner:
         starts, ends = self._at(list(wanted), LOG_START), self._at(list(wanted), LOG_END)
         return {one: min(max(offset, starts[one]), ends[one]) for one, offset in wanted.items()}
 
-    def _at(self, chosen: list[Partition], time: int) -> _Offsets:
-        return offsets_at(self._admin, chosen, time, self._limit)
+    def _at(self, chosen: list[TopicPartition], time: int) -> _Offsets:
+        found = _requests.offsets.at(self._admin, chosen, time).all()
+        return {one: found[one] for one in chosen}  # The order decides ties in Java's hash order.
 
 
 def time_of(options: argparse.Namespace) -> datetime:
@@ -206,7 +199,7 @@ def time_of(options: argparse.Namespace) -> datetime:
         raise PabalError(f"--by-duration {options.by_duration} is too long") from None
 
 
-def _listed(partitions: list[Partition]) -> str:
+def _listed(partitions: list[TopicPartition]) -> str:
     return ",".join(f"{topic}-{index}" for topic, index in partitions)
 
 
@@ -231,7 +224,7 @@ def read_plans(file: str, groups: Sequence[str]) -> dict[str, _Offsets]:
             if not plans and cells[-2:-1] in (["partition"], ["Partition"], ["PARTITION"]):
                 continue
             group, topic, index, offset = cells if len(cells) != 3 else (*groups, *cells)
-            place, wanted = (topic, partition(index)), whole(-INT64, INT64)(offset)
+            place, wanted = TopicPartition(topic, partition(index)), whole(-INT64, INT64)(offset)
         except (ValueError, csv.Error, argparse.ArgumentTypeError) as error:
             form = f"{'GROUP,' if len(groups) > 1 else ''}TOPIC,PARTITION,OFFSET"
             raise PabalError(f"{file}, line {number} is not {form}: {line[:200]}") from error

@@ -6,19 +6,19 @@ import argparse
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import LOG_END
 from pabal.command.kafka import java
-from pabal.command.kafka.tool import Partition, leaders_of, offsets_at
-from pabal.descriptions import GroupDescription, GroupMember
+from pabal.command.kafka.tool import leaders_of
+from pabal.descriptions import GroupDescription, GroupMember, TopicPartition
 from pabal.errors import GroupIdNotFoundError, PabalError
-from pabal.group import describe_group
 
 __all__ = [
     "CommandFailed",
     "assignment_text",
     "committed_offsets",
-    "coordinator_text",
+    "coordinator_address",
     "describe_groups",
     "host_text",
     "known",
@@ -77,19 +77,17 @@ def _print_named_columns(columns: dict[str, Sequence[object]]) -> None:
     print_columns(list(columns), zip(*columns.values(), strict=True))
 
 
-def committed_offsets(admin: _core.Admin, group: str, limit: float) -> dict[Partition, int]:
+def committed_offsets(admin: Client, group: str) -> dict[TopicPartition, int]:
     """The committed offsets of a group."""
-    return {(topic, index): at for topic, index, at in admin.committed_offsets(group, limit)}
+    return {one: at.offset for one, at in _requests.group_offsets.committed(admin, group).items()}
 
 
-def describe_groups(
-    admin: _core.Admin, names: Sequence[str], options: argparse.Namespace, limit: float
-) -> None:
+def describe_groups(admin: Client, names: Sequence[str], options: argparse.Namespace) -> None:
     """Print the table of ``--describe`` for each group."""
     groups = []
     for name in sorted(names):
         try:
-            groups.append(describe_group(admin, name, limit))
+            groups.append(_requests.groups.describe(admin, name))
         except GroupIdNotFoundError as error:
             raise CommandFailed(java.exception_text(error, f"Group {name} not found.")) from error
         if groups[-1].type == "share":
@@ -101,37 +99,35 @@ def describe_groups(
         elif group.state != "Stable":
             print(f"\nWarning: Consumer group '{group.id}' is rebalancing.", file=sys.stderr)
         if options.state is not None:
-            _print_state(admin, group, options.verbose, limit)
+            _print_state(admin, group, options.verbose)
         elif options.members:
-            _print_members(admin, group, options.verbose, limit)
+            _print_members(admin, group, options.verbose)
         else:
-            _print_offsets(admin, group, options.verbose, limit)
+            _print_offsets(admin, group, options.verbose)
 
 
-def coordinator_text(admin: _core.Admin, group: GroupDescription, limit: float) -> str:
-    """The address and the id of a group's coordinator."""
-    _, _, brokers = admin.describe_cluster(timeout=limit)
-    addresses = {broker: f"{host}:{port}" for broker, host, port, *_ in brokers}
-    return f"{addresses.get(group.coordinator, '')}  ({group.coordinator})"
+def coordinator_address(admin: Client, group: GroupDescription) -> str:
+    """The address of a group's coordinator; empty if that is down."""
+    brokers = _requests.cluster.describe(admin).brokers
+    return next((f"{one.host}:{one.port}" for one in brokers if one.id == group.coordinator), "")
 
 
-def _print_state(admin: _core.Admin, group: GroupDescription, verbose: bool, limit: float) -> None:
+def _print_state(admin: Client, group: GroupDescription, verbose: bool) -> None:
     cells: dict[str, object] = {
         "GROUP": group.id,
-        "COORDINATOR (ID)": coordinator_text(admin, group, limit),
+        "COORDINATOR (ID)": f"{coordinator_address(admin, group)}  ({group.coordinator})",
         "ASSIGNMENT-STRATEGY": group.assignor or None,
         "STATE": group.state,
     }
     if verbose:
         cells["GROUP-EPOCH"] = known(group.epoch)
-        cells["TARGET-ASSIGNMENT-EPOCH"] = known(admin.target_assignment(group.id, limit)[0])
+        target_epoch, _ = _requests.groups.target_assignment(admin, group.id)
+        cells["TARGET-ASSIGNMENT-EPOCH"] = known(target_epoch)
     cells["#MEMBERS"] = len(group.members)
     print_columns(list(cells), [list(cells.values())])
 
 
-def _print_members(
-    admin: _core.Admin, group: GroupDescription, verbose: bool, limit: float
-) -> None:
+def _print_members(admin: Client, group: GroupDescription, verbose: bool) -> None:
     members = group.members
     columns: dict[str, Sequence[object]] = {
         "GROUP": [group.id] * len(members),
@@ -144,13 +140,13 @@ def _print_members(
     if not any(columns["GROUP-INSTANCE-ID"]):
         del columns["GROUP-INSTANCE-ID"]
     if verbose:
-        target_epoch, by_id = admin.target_assignment(group.id, limit)
-        targets = [by_id.get(one.id, (-1, [], False)) for one in members]
-        columns["CURRENT-EPOCH"] = [known(epoch) for epoch, _, _ in targets]
+        target_epoch, by_id = _requests.groups.target_assignment(admin, group.id)
+        targets = [by_id.get(one.id, _requests.groups.MemberTarget()) for one in members]
+        columns["CURRENT-EPOCH"] = [known(one.epoch) for one in targets]
         columns["CURRENT-ASSIGNMENT"] = [assignment_text(one.assignment) for one in members]
         columns["TARGET-EPOCH"] = [known(target_epoch)] * len(members)
-        columns["TARGET-ASSIGNMENT"] = [assignment_text(target) for _, target, _ in targets]
-        upgraded = ["false" if is_classic else "true" for _, _, is_classic in targets]
+        columns["TARGET-ASSIGNMENT"] = [assignment_text(one.assignment) for one in targets]
+        upgraded = ["false" if one.uses_classic_protocol else "true" for one in targets]
         if len(set(upgraded)) > 1:
             columns["UPGRADED"] = upgraded
     else:
@@ -158,13 +154,11 @@ def _print_members(
     _print_named_columns(columns)
 
 
-def _print_offsets(
-    admin: _core.Admin, group: GroupDescription, verbose: bool, limit: float
-) -> None:
-    stored = committed_offsets(admin, group.id, limit)
-    committed = {one: offset for one, offset in stored.items() if offset >= 0}
-    readers: dict[Partition, GroupMember | None] = {
-        partition: member
+def _print_offsets(admin: Client, group: GroupDescription, verbose: bool) -> None:
+    stored = _requests.group_offsets.committed(admin, group.id)
+    committed = {one: at.offset for one, at in stored.items() if at.offset >= 0}
+    readers: dict[TopicPartition, GroupMember | None] = {
+        TopicPartition(*partition): member
         for member in sorted(group.members, key=lambda one: -len(one.assignment))
         for partition in sorted(member.assignment)
     }
@@ -172,8 +166,9 @@ def _print_offsets(
         readers.setdefault(partition, None)
     if not readers:
         return
-    leaders = leaders_of(admin, limit)
-    ends = offsets_at(admin, [one for one in readers if leaders.get(one, -1) >= 0], LOG_END, limit)
+    leaders = leaders_of(admin)
+    led = [one for one in readers if leaders.get(one, -1) >= 0]
+    ends = _requests.offsets.at(admin, led, LOG_END).all()
     lags = {one: ends[one] - committed[one] for one in ends.keys() & committed.keys()}
     columns: dict[str, Sequence[object]] = {
         "GROUP": [group.id] * len(readers),
@@ -181,7 +176,7 @@ def _print_offsets(
         "PARTITION": [index for _, index in readers],
     }
     if verbose:
-        epochs = admin.committed_leader_epochs(group.id, limit)
+        epochs = {one: at.leader_epoch for one, at in stored.items()}
         columns["LEADER-EPOCH"] = [known(epochs.get(one, -1)) for one in readers]
     columns["CURRENT-OFFSET"] = [committed.get(one) for one in readers]
     columns["LOG-END-OFFSET"] = [ends.get(one) for one in readers]
@@ -202,7 +197,7 @@ def host_text(member: GroupMember) -> str:
     return member.host if "/" in member.host else f"/{member.host}"
 
 
-def assignment_text(partitions: Sequence[Partition]) -> str | None:
+def assignment_text(partitions: Sequence[tuple[str, int]]) -> str | None:
     """Partitions as ``bills:0;orders:0,1``; None if there are none."""
     topics: dict[str, list[str]] = {}
     for topic, index in sorted(partitions):

@@ -21,7 +21,7 @@ __all__ = [
     "split",
 ]
 
-_Key = TypeVar("_Key", str, tuple[str, int])
+_Key = TypeVar("_Key", bound=str | tuple[str, int])
 _LOAD_FACTOR = 0.75
 # The texts that scripts look for, of errors that brokers send without a message.
 _MESSAGES = {

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pabal.admin_cluster import ELECTION_NOT_NEEDED
+from pabal import _requests
 from pabal.command.kafka import java
 from pabal.command.kafka.partition_files import read_partitions
 from pabal.command.kafka.tool import connected, tool_parser
 from pabal.command.parser import partition
 from pabal.command.terminal import printable
-from pabal.errors import PabalError, error_class
+from pabal.descriptions import TopicPartition
+from pabal.errors import ElectionNotNeededError, PabalError
 
 __all__ = ["main"]
 
@@ -37,22 +38,26 @@ def main(arguments: Sequence[str]) -> int:
     if options.path_to_json_file is not None:
         wanted = list(read_partitions(options.path_to_json_file, _EXAMPLE, lambda _entry: None))
     elif options.topic is not None:
-        wanted = [(options.topic, options.partition)]
-    with connected(options) as (admin, limit):
-        outcomes = admin.elect_leaders(options.election_type == "UNCLEAN", wanted, limit)
+        wanted = [TopicPartition(options.topic, options.partition)]
+    with connected(options) as admin:
+        unclean = options.election_type == "UNCLEAN"
+        outcomes = _requests.replicas.elect_leaders(admin, wanted, unclean=unclean)
 
     election = f"leader election ({options.election_type})"
-    titles = {
-        0: f"Successfully completed {election}",
-        ELECTION_NOT_NEEDED: "Valid replica already elected",
-    }
-    for code, title in titles.items():
-        if found := java.hash_order(one[:2] for one in outcomes if one[2] == code):
+    elected = [one for one, error in outcomes.items() if error is None]
+    kept = [one for one, error in outcomes.items() if isinstance(error, ElectionNotNeededError)]
+    titles = {f"Successfully completed {election}": elected, "Valid replica already elected": kept}
+    for title, partitions in titles.items():
+        if found := java.hash_order(partitions):
             print(f"{title} for partitions {', '.join(f'{topic}-{at}' for topic, at in found)}")
-    failed = {one[:2]: error_class(one[2])(one[3]) for one in outcomes if one[2] not in titles}
-    for topic, index in java.hash_order(failed):
-        error = failed[topic, index]
-        reason = java.exception_text(error, str(error))
+    failed = {
+        one: error
+        for one, error in outcomes.items()
+        if error and not isinstance(error, ElectionNotNeededError)
+    }
+    for one in java.hash_order(failed):
+        topic, index = one
+        reason = java.exception_text(failed[one], str(failed[one]))
         print(printable(f"Error completing {election} for partition: {topic}-{index}: {reason}"))
     if failed:
         raise PabalError(f"{len(failed)} replica(s) could not be elected")

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from pabal.arguments import INT32, text, whole
+from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
 from pabal.properties import read_text
 
@@ -19,7 +20,7 @@ _Value = TypeVar("_Value")
 
 def read_partitions(
     path: str, example: str, value_of: Callable[[_Entry], _Value]
-) -> dict[tuple[str, int], _Value]:
+) -> dict[TopicPartition, _Value]:
     """The partitions of a file, each with what ``value_of`` takes from its entry.
 
     The message for an invalid file ends with ``example``.
@@ -36,8 +37,8 @@ def _topic_of(entry: _Entry) -> tuple[str]:
     return (text(entry["topic"], "topic"),)
 
 
-def _partition_of(entry: _Entry) -> tuple[str, int]:
-    return *_topic_of(entry), whole(entry["partition"], "partition", 0, INT32)
+def _partition_of(entry: _Entry) -> TopicPartition:
+    return TopicPartition(*_topic_of(entry), whole(entry["partition"], "partition", 0, INT32))
 
 
 def _read(

@@ -7,11 +7,12 @@ import json
 import sys
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
 from itertools import cycle
 from typing import Any, NamedTuple
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
+from pabal._requests.replicas import Replica
 from pabal.arguments import INT32, INT64, text, whole
 from pabal.command import parser as types
 from pabal.command.kafka.directory_moves import (
@@ -28,14 +29,14 @@ from pabal.command.kafka.replica_throttles import (
     set_directory_throttle,
     set_throttles,
 )
-from pabal.command.kafka.tool import Partition, connected, tool_parser
+from pabal.command.kafka.tool import connected, tool_parser
 from pabal.command.terminal import printable
-from pabal.errors import PabalError, UnknownTopicOrPartitionError, error_class
-from pabal.replica_directories import Replica
+from pabal.descriptions import TopicPartition
+from pabal.errors import PabalError, UnknownTopicOrPartitionError
 
 __all__ = ["main"]
 
-_Assignment = dict[Partition, list[int]]
+_Assignment = dict[TopicPartition, list[int]]
 _EXAMPLE = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}'
 _TOPICS_EXAMPLE = '{"topics": [{"topic": "orders"}]}'
 _FILE = "reassignment-json-file"
@@ -62,17 +63,17 @@ def main(arguments: Sequence[str]) -> int:
     """Run the tool; returns the exit status."""
     options = _options(arguments)
     if options.list:
-        with connected(options) as (admin, limit):
-            _list(admin, limit)
+        with connected(options) as admin:
+            _list(admin)
     elif options.generate:
         topics = read_topics(options.topics_to_move_json_file, _TOPICS_EXAMPLE)
-        with connected(options) as (admin, limit):
-            _generate(admin, topics, options, limit)
+        with connected(options) as admin:
+            _generate(admin, topics, options)
     else:
         plan = _read_plan(options.reassignment_json_file)
         action = _execute if options.execute else _verify if options.verify else _cancel
-        with connected(options) as (admin, limit):
-            action(admin, plan, options, limit)
+        with connected(options) as admin:
+            action(admin, plan, options)
     return 0
 
 
@@ -130,21 +131,19 @@ def _places_of(entry: dict[str, Any]) -> dict[int, str]:
     return {one: text(path, "a log directory") for one, path in zip(replicas, paths, strict=True)}
 
 
-def _list(admin: _core.Admin, limit: float) -> None:
-    moves = sorted(admin.list_reassignments(None, limit))
+def _list(admin: Client) -> None:
+    moves = _requests.replicas.reassignments(admin)
     print("Current partition reassignments:" if moves else "No partition reassignments found.")
-    for topic, index, *lists in moves:
-        titled = zip(("replicas", "adding", "removing"), lists, strict=True)
+    for (topic, index), move in moves.items():
+        titled = (("replicas", move.replicas), ("adding", move.adding), ("removing", move.removing))
         print(f"{topic}-{index}:", *(f"{title}: {_listed(ids)}." for title, ids in titled if ids))
 
 
-def _generate(
-    admin: _core.Admin, topics: list[str], options: argparse.Namespace, limit: float
-) -> None:
-    current = _assignment(admin, topics, limit)
+def _generate(admin: Client, topics: list[str], options: argparse.Namespace) -> None:
+    current = _assignment(admin, topics)
     if missing := set(topics) - {topic for topic, _ in current}:
         raise PabalError(f"there is no topic {min(missing)}")
-    running = {broker: rack for broker, _, _, rack, _ in admin.describe_cluster(timeout=limit)[2]}
+    running = {one.id: one.rack for one in _requests.cluster.describe(admin).brokers}
     racks = {}
     for broker in options.broker_list:
         if broker in running:
@@ -153,13 +152,13 @@ def _generate(
             print(f"Warning: broker {broker} is down or unknown and was left out.", file=sys.stderr)
     if any(racks.values()) and not all(racks.values()):
         raise PabalError("Not all brokers have rack information: add --disable-rack-aware")
-    proposed = _placed(_replication_factors(admin, current, limit), racks)
-    paths = current_directories(admin, running.keys() & set().union(*current.values()), limit)
+    proposed = _placed(_replication_factors(admin, current), racks)
+    paths = current_directories(admin, running.keys() & set().union(*current.values()))
     print(f"Current partition replica assignment\n{_document(current, paths)}\n")
     print(f"Proposed partition reassignment configuration\n{_document(proposed, {})}")
 
 
-def _placed(factors: dict[Partition, int], racks: dict[int, str | None]) -> _Assignment:
+def _placed(factors: dict[TopicPartition, int], racks: dict[int, str | None]) -> _Assignment:
     """Spreads each partition over the racks, and leaders and replicas over the brokers."""
     brokers = sorted(racks)
     leaders = dict(zip(factors, cycle(brokers)))
@@ -187,34 +186,34 @@ def _placed(factors: dict[Partition, int], racks: dict[int, str | None]) -> _Ass
     return placed
 
 
-def _execute(admin: _core.Admin, wanted: _Plan, options: argparse.Namespace, limit: float) -> None:
+def _execute(admin: Client, wanted: _Plan, options: argparse.Namespace) -> None:
     plan, directories = wanted
     if not plan:
         raise PabalError(f"{options.reassignment_json_file} lists no partitions")
-    moves = admin.list_reassignments(None, limit)
+    moves = _requests.replicas.reassignments(admin)
     if moves and not options.additional:
         raise PabalError(
             "Cannot execute because there is an existing partition assignment. "
             "Use --additional to start another one, or to change the throttle."
         )
-    running = {broker for broker, *_ in admin.describe_cluster(timeout=limit)[2]}
+    running = set(_requests.cluster.running_brokers(admin))
     if unknown := set().union(*plan.values()) - running:
         raise PabalError(
             f"Unknown broker id {min(unknown)}: the running brokers are {_listed(sorted(running))}"
         )
-    found = _assignment(admin, {topic for topic, _ in plan}, limit)
+    found = _assignment(admin, {topic for topic, _ in plan})
     if missing := plan.keys() - found.keys():
         raise PabalError(f"there is no partition {_names([min(missing)])}")
     current = {partition: found[partition] for partition in plan}
-    check_directories(admin, directories, limit)
+    check_directories(admin, directories)
     if options.disallow_replication_factor_change:
-        for partition, factor in _replication_factors(admin, current, limit).items():
+        for partition, factor in _replication_factors(admin, current).items():
             if factor != len(plan[partition]):
                 raise PabalError(
                     f"{_names([partition])}: The replication factor is changed from {factor} to "
                     f"{len(plan[partition])}, which --disallow-replication-factor-change forbids"
                 )
-    paths = current_directories(admin, running & set().union(*current.values()), limit)
+    paths = current_directories(admin, running & set().union(*current.values()))
     print(f"Current partition replica assignment\n\n{_document(current, paths)}\n")
     print(f"Save this to use as the --{_FILE} option during rollback")
     directory_rate = options.replica_alter_log_dirs_throttle
@@ -226,24 +225,25 @@ def _execute(admin: _core.Admin, wanted: _Plan, options: argparse.Namespace, lim
     if options.throttle >= 0:
         # A topic has one list of throttled replicas, so it must include the moves in progress.
         sources, targets = dict(current), {}
-        for topic, index, replicas, adding, _ in moves:
-            sources[topic, index] = [broker for broker in replicas if broker not in adding]
-            targets[topic, index] = adding
-        set_throttles(admin, sources, targets | plan, options.throttle, limit)
+        for partition, move in moves.items():
+            sources[partition] = [broker for broker in move.replicas if broker not in move.adding]
+            targets[partition] = list(move.adding)
+        set_throttles(admin, sources, targets | plan, options.throttle)
     if directory_rate >= 0:
-        set_directory_throttle(admin, {broker for *_, broker in directories}, directory_rate, limit)
+        set_directory_throttle(admin, {broker for *_, broker in directories}, directory_rate)
     # A broker that knows the directory of a new replica need not copy it a second time.
-    new = {one: path for one, path in directories.items() if one[2] not in current[one[:2]]}
-    announce_directories(admin, new, limit)
-    _alter(admin, [(*partition, replicas) for partition, replicas in plan.items()], limit)
+    held = {(*partition, broker) for partition, ids in current.items() for broker in ids}
+    new = {one: path for one, path in directories.items() if one not in held}
+    announce_directories(admin, new)
+    _alter(admin, plan)
     print(f"Successfully started partition {_reassignments(plan)} for {_names(plan)}")
-    start_moves(admin, directories, limit)
+    start_moves(admin, directories)
 
 
-def _verify(admin: _core.Admin, target: _Plan, options: argparse.Namespace, limit: float) -> None:
+def _verify(admin: Client, target: _Plan, options: argparse.Namespace) -> None:
     plan, directories = target
-    moving = {move[:2] for move in admin.list_reassignments(None, limit)}
-    current = _assignment(admin, {topic for topic, _ in plan}, limit)
+    moving = _requests.replicas.reassignments(admin)
+    current = _assignment(admin, {topic for topic, _ in plan})
     print("Status of partition reassignment:")
     for partition, wanted in plan.items():
         name, replicas = _names([partition]), current.get(partition, [])
@@ -256,48 +256,43 @@ def _verify(admin: _core.Admin, target: _Plan, options: argparse.Namespace, limi
                 f"There is no active reassignment of partition {name}, "
                 f"but replica set is {_listed(replicas)} rather than {_listed(wanted)}."
             )
-    copying = verify_moves(admin, directories, limit)
+    copying = verify_moves(admin, directories)
     if not moving and not copying and not options.preserve_throttles:
-        clear_throttles(admin, plan, limit)
+        clear_throttles(admin, plan)
 
 
-def _cancel(admin: _core.Admin, target: _Plan, options: argparse.Namespace, limit: float) -> None:
+def _cancel(admin: Client, target: _Plan, options: argparse.Namespace) -> None:
     plan, directories = target
-    if moving := sorted(plan.keys() & {move[:2] for move in admin.list_reassignments(None, limit)}):
-        _alter(admin, [(*partition, None) for partition in moving], limit)
+    if moving := sorted(plan.keys() & _requests.replicas.reassignments(admin)):
+        _alter(admin, dict.fromkeys(moving))
         print(f"Successfully cancelled partition {_reassignments(moving)} for: {_names(moving)}")
     else:
         print("None of the specified partition reassignments are active.")
-    cancel_moves(admin, directories, limit)
+    cancel_moves(admin, directories)
     if not options.preserve_throttles:
-        clear_throttles(admin, plan, limit)
+        clear_throttles(admin, plan)
 
 
-def _alter(
-    admin: _core.Admin, changes: Sequence[tuple[str, int, list[int] | None]], limit: float
-) -> None:
-    outcomes = sorted(admin.alter_reassignments(changes, limit))
-    failed = [f"{name}-{at}: {error_class(code)(why)}" for name, at, code, why in outcomes if code]
-    if failed:
+def _alter(admin: Client, changes: Mapping[TopicPartition, list[int] | None]) -> None:
+    errors = _requests.replicas.reassign(admin, changes)
+    if failed := [f"{topic}-{index}: {error}" for (topic, index), error in sorted(errors.items())]:
         raise PabalError(f"{len(failed)} of {len(changes)} partitions failed: {'; '.join(failed)}")
 
 
-def _assignment(admin: _core.Admin, topics: Iterable[str], limit: float) -> _Assignment:
+def _assignment(admin: Client, topics: Iterable[str]) -> _Assignment:
     """The replicas of all partitions of those topics that exist, in sorted order."""
-    found = {}
-    for topic in sorted(topics):
-        with suppress(UnknownTopicOrPartitionError):
-            for index, _, _, replicas, _ in sorted(admin.describe_topic(topic, limit).partitions):
-                found[topic, index] = replicas
-    return found
+    found = _requests.topics.describe_each(admin, topics).all(UnknownTopicOrPartitionError)
+    return {
+        TopicPartition(name, one.index): list(one.replicas)
+        for name, topic in found.items()
+        for one in topic.partitions
+    }
 
 
-def _replication_factors(
-    admin: _core.Admin, current: _Assignment, limit: float
-) -> dict[Partition, int]:
+def _replication_factors(admin: Client, current: _Assignment) -> dict[TopicPartition, int]:
     """How many replicas the partitions have when the moves in progress have ended."""
-    moves = admin.list_reassignments(None, limit)
-    after = {(topic, at): len(replicas) - len(gone) for topic, at, replicas, _, gone in moves}
+    moves = _requests.replicas.reassignments(admin)
+    after = {one: len(move.replicas) - len(move.removing) for one, move in moves.items()}
     return {partition: after.get(partition, len(ids)) for partition, ids in current.items()}
 
 
@@ -314,11 +309,11 @@ def _document(assignment: _Assignment, directories: Mapping[Replica, str]) -> st
     return json.dumps({"version": 1, "partitions": entries}, separators=(",", ":"))
 
 
-def _reassignments(partitions: Collection[Partition]) -> str:
+def _reassignments(partitions: Collection[TopicPartition]) -> str:
     return "reassignment" if len(partitions) == 1 else "reassignments"
 
 
-def _names(partitions: Iterable[Partition]) -> str:
+def _names(partitions: Iterable[TopicPartition]) -> str:
     return printable(",".join(f"{topic}-{index}" for topic, index in partitions))
 
 

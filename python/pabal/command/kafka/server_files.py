@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 from pathlib import Path
 
-from pabal.admin_cluster import address_text, host_and_port
+from pabal.arguments import address_text, host_and_port
 from pabal.errors import PabalError
 from pabal.properties import read_properties
 

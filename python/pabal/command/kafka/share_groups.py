@@ -6,7 +6,8 @@ import argparse
 from collections.abc import Sequence
 from contextlib import suppress
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.command.kafka import java, share_tables, streams_tables
 from pabal.command.kafka.consumer_groups import chosen_names, print_deletions
 from pabal.command.kafka.group_reset import (
@@ -18,15 +19,14 @@ from pabal.command.kafka.group_reset import (
     read_plans,
 )
 from pabal.command.kafka.group_tables import CommandFailed, print_failure
-from pabal.command.kafka.tool import UNREACHABLE, Partition, ToolParser, connected, tool_parser
-from pabal.descriptions import GroupDescription
+from pabal.command.kafka.tool import UNREACHABLE, ToolParser, connected, tool_parser
+from pabal.descriptions import GroupDescription, TopicPartition
 from pabal.errors import (
     GroupIdNotFoundError,
     KafkaError,
     NonEmptyGroupError,
     PabalError,
 )
-from pabal.group import describe_group
 
 __all__ = ["main"]
 
@@ -41,8 +41,8 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     _check(options, parser)
     states = chosen_names(options.state, _STATES, "state", parser)
-    with connected(options) as (admin, limit):
-        command = _Command(admin, options, limit)
+    with connected(options) as admin:
+        command = _Command(admin, options)
         try:
             if options.list:
                 command.list_groups(states)
@@ -100,10 +100,9 @@ def _check(options: argparse.Namespace, parser: ToolParser) -> None:
 class _Command:
     """The actions of the tool."""
 
-    def __init__(self, admin: _core.Admin, options: argparse.Namespace, limit: float) -> None:
+    def __init__(self, admin: Client, options: argparse.Namespace) -> None:
         self._admin = admin
         self._options = options
-        self._limit = limit
 
     def list_groups(self, states: set[str] | None) -> None:
         rows = [row for row in self._states().items() if not states or row[1] in states]
@@ -125,7 +124,7 @@ class _Command:
         elif options.state is not None:
             print_group = share_tables.print_state
         for group in groups:
-            print_group(self._admin, group, self._limit, verbose=options.verbose)
+            print_group(self._admin, group, verbose=options.verbose)
 
     def reset_offsets(self) -> None:
         name = self._only_name()
@@ -134,9 +133,8 @@ class _Command:
                 raise PabalError(f"Share group '{name}' is not empty.")
         plan = self._plan(name)
         if self._options.execute:
-            offsets = [(*one, offset) for one, offset in plan.items()]
             try:
-                self._admin.alter_share_offsets(name, offsets, self._limit)
+                _requests.group_offsets.set_starts(self._admin, name, plan)
             except GroupIdNotFoundError as error:
                 reason = f"Group {name} is not a share group. {failed_altering(plan)}"
                 raise CommandFailed(reason) from error
@@ -166,7 +164,7 @@ class _Command:
                 failures[name] = java.exception_text(GroupIdNotFoundError(), reason)
                 continue
             try:
-                self._admin.delete_group(name, self._limit)
+                _requests.groups.delete(self._admin, name)
                 failures[name] = None
             except UNREACHABLE:
                 raise
@@ -176,19 +174,19 @@ class _Command:
                 failures[name] = java.exception_text(error)
         print_deletions("share", failures)
 
-    def _plan(self, name: str) -> dict[Partition, int]:
+    def _plan(self, name: str) -> dict[TopicPartition, int]:
         options = self._options
-        planner = Planner(self._admin, options, self._limit)
+        planner = Planner(self._admin, options)
         if options.from_file is not None:
             return planner.of_file(read_plans(options.from_file, [name]).get(name, {}))
-        offsets = self._admin.share_offsets(name, self._limit)
-        starts = {(topic, index): start for topic, index, start, *_ in offsets}
+        stored = _requests.group_offsets.starts(self._admin, name)
+        starts = {one: at.offset for one, at in stored.items()}
         chosen = list(starts) if options.all_topics else planner.named(options.topic)
         return planner.of_options(chosen, {one: at for one, at in starts.items() if at >= 0})
 
     def _delete_offsets_of(self, name: str, topic: str) -> str:
         try:
-            self._admin.delete_share_offsets(name, topic, self._limit)
+            _requests.group_offsets.delete_starts(self._admin, name, topic)
         except (*UNREACHABLE, GroupIdNotFoundError, NonEmptyGroupError):
             raise
         except KafkaError as error:
@@ -207,14 +205,14 @@ class _Command:
         return str(self._options.group[0])
 
     def _states(self) -> dict[str, str]:
-        listed = self._admin.list_groups(self._limit)
-        states = {name: state for name, kind, _, state in listed if kind == "share"}
+        listed = _requests.groups.list_all(self._admin)
+        states = {one.id: one.state for one in listed if one.type == "share"}
         return {name: states[name] for name in java.hash_order(states)}
 
     def _group(self, name: str) -> GroupDescription:
         """Describe a share group; the errors have the messages of Kafka's coordinator."""
         try:
-            group = describe_group(self._admin, name, self._limit)
+            group = _requests.groups.describe(self._admin, name)
         except GroupIdNotFoundError:
             raise GroupIdNotFoundError(f"Group {name} not found.") from None
         if group.type != "share":

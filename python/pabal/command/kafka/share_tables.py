@@ -5,10 +5,11 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Sequence
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.command.kafka.group_tables import (
     assignment_text,
-    coordinator_text,
+    coordinator_address,
     host_text,
     known,
     print_columns,
@@ -34,10 +35,9 @@ def print_table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
     print_columns(head, rows, _WIDTHS)
 
 
-def print_offsets(
-    admin: _core.Admin, group: GroupDescription, limit: float, *, verbose: bool
-) -> None:
+def print_offsets(admin: Client, group: GroupDescription, *, verbose: bool) -> None:
     """Print the start offset and the lag of each partition."""
+    starts = _requests.group_offsets.starts(admin, group.id)
     rows: list[dict[str, object]] = [
         {
             "TOPIC": topic,
@@ -46,25 +46,23 @@ def print_offsets(
             "START-OFFSET": known(start),
             "LAG": known(lag),
         }
-        for topic, index, start, epoch, lag in admin.share_offsets(group.id, limit)
+        for (topic, index), (start, epoch, lag) in starts.items()
     ]
     if not rows:
         print(f"\nShare group '{group.id}' has no offset information.")
     _print_rows(group, rows, verbose=verbose)
 
 
-def print_members(
-    admin: _core.Admin, group: GroupDescription, limit: float, *, verbose: bool
-) -> None:
+def print_members(admin: Client, group: GroupDescription, *, verbose: bool) -> None:
     """Print the members with their partitions."""
-    _, details = admin.target_assignment(group.id, limit)
+    _, details = _requests.groups.target_assignment(admin, group.id)
     rows: list[dict[str, object]] = [
         {
             "CONSUMER-ID": member.id,
             "HOST": host_text(member),
             "CLIENT-ID": member.client_id,
             "#PARTITIONS": len(member.assignment),
-            "MEMBER-EPOCH": details[member.id][0] if member.id in details else None,
+            "MEMBER-EPOCH": details[member.id].epoch if member.id in details else None,
             "ASSIGNMENT": assignment_text(member.assignment),
         }
         for member in sorted(group.members, key=lambda one: one.id)
@@ -74,15 +72,13 @@ def print_members(
     _print_rows(group, rows, verbose=verbose)
 
 
-def print_state(
-    admin: _core.Admin, group: GroupDescription, limit: float, *, verbose: bool
-) -> None:
+def print_state(admin: Client, group: GroupDescription, *, verbose: bool) -> None:
     """Print the group's coordinator and state."""
     row = {
-        "COORDINATOR (ID)": coordinator_text(admin, group, limit),
+        "COORDINATOR (ID)": f"{coordinator_address(admin, group)}  ({group.coordinator})",
         "STATE": group.state,
         "GROUP-EPOCH": group.epoch,
-        "ASSIGNMENT-EPOCH": admin.target_assignment(group.id, limit)[0],
+        "ASSIGNMENT-EPOCH": _requests.groups.target_assignment(admin, group.id)[0],
         "#MEMBERS": len(group.members),
     }
     _print_rows(group, [row], verbose=verbose)

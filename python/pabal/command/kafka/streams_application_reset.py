@@ -8,46 +8,45 @@ from __future__ import annotations
 import argparse
 from collections.abc import Sequence
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import LOG_END, LOG_START, timestamp
 from pabal.command.kafka import java
-from pabal.command.kafka.group_reset import add_positions, commit_plan, read_plans, time_of
+from pabal.command.kafka.group_reset import add_positions, read_plans, time_of
 from pabal.command.kafka.group_tables import committed_offsets
-from pabal.command.kafka.streams_application import ask_coordinator, is_internal
+from pabal.command.kafka.streams_application import is_internal
 from pabal.command.kafka.tool import (
-    Partition,
     ToolParser,
     add_command_config,
     connected,
     leaders_of,
-    offsets_at,
     tool_parser,
 )
+from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, PabalError
-from pabal.group import describe_group
 
 __all__ = ["main"]
 
-_Offsets = dict[Partition, int]
+_Offsets = dict[TopicPartition, int]
 
 
 def main(arguments: Sequence[str]) -> int:
     """Run the tool; returns the exit status."""
     options = _parser().parse_args(arguments)
-    with connected(options) as (admin, limit):
-        partitions = list(leaders_of(admin, limit, internal=False))
+    with connected(options) as admin:
+        partitions = list(leaders_of(admin, internal=False))
         internal = _internal_topics(options, java.hash_order(topic for topic, _ in partitions))
-        _remove_members(admin, options, limit)
+        _remove_members(admin, options)
         if options.dry_run:
             print(
                 "----Dry run displays the actions which will be performed when running Streams "
                 "Reset Tool----"
             )
-        found_all = _reset_offsets(admin, options, partitions, limit)
+        found_all = _reset_offsets(admin, options, partitions)
         kind = "specified" if options.internal_topics else "inferred"
         print(f"Deleting {kind} internal topics [{', '.join(internal)}]")
         for topic in [] if options.dry_run else internal:
-            admin.delete_topic(topic, limit)
+            _requests.topics.delete(admin, topic)
         print("Done.")
     return 0 if found_all else 1
 
@@ -84,10 +83,10 @@ def _internal_topics(options: argparse.Namespace, existing: Sequence[str]) -> li
     return list(dict.fromkeys(options.internal_topics)) or inferred
 
 
-def _remove_members(admin: _core.Admin, options: argparse.Namespace, limit: float) -> None:
+def _remove_members(admin: Client, options: argparse.Namespace) -> None:
     name = options.application_id
     try:
-        group = describe_group(admin, name, limit)
+        group = _requests.groups.describe(admin, name)
     except GroupIdNotFoundError:
         return
     if not group.members:
@@ -100,15 +99,11 @@ def _remove_members(admin: _core.Admin, options: argparse.Namespace, limit: floa
         )
     print(f"Force deleting all active members in the group: {name}")
     if not options.dry_run:
-        members = [
-            {"memberId": one.id, "groupInstanceId": one.instance_id} for one in group.members
-        ]
-        request = {"groupId": name, "members": members}
-        ask_coordinator(admin, options, group.coordinator, "LeaveGroup", request)
+        _requests.groups.remove_members(admin, group, group.members)
 
 
 def _reset_offsets(
-    admin: _core.Admin, options: argparse.Namespace, partitions: Sequence[Partition], limit: float
+    admin: Client, options: argparse.Namespace, partitions: Sequence[TopicPartition]
 ) -> bool:
     """Returns whether all topics exist."""
     name, inputs, intermediates = (
@@ -132,30 +127,32 @@ def _reset_offsets(
     plan: _Offsets = {}
     if chosen := java.hash_order(one for one in partitions if one[0] in inputs):
         print(f"Following input topics offsets will be reset to (for consumer group {name})")
-        plan = _new_offsets(admin, options, chosen, limit)
-        for topic, index in chosen:
-            print(f"Topic: {topic} Partition: {index} Offset: {plan[topic, index]}")
+        plan = _new_offsets(admin, options, chosen)
+        for one in chosen:
+            print(f"Topic: {one.topic} Partition: {one.partition} Offset: {plan[one]}")
     if skipped := [one for one in partitions if one[0] in intermediates and one not in plan]:
         print(
             "Following intermediate topics offsets will be reset to end "
             f"(for consumer group {name})"
         )
         print("\n".join(f"Topic: {topic}" for topic, _ in java.hash_order(skipped)))
-        plan |= offsets_at(admin, skipped, LOG_END, limit)
+        plan |= _requests.offsets.at(admin, skipped, LOG_END).all()
     if plan:
         if not options.dry_run:
-            commit_plan(admin, name, plan, limit)
+            _requests.group_offsets.commit(admin, name, plan)
         print("Done.")
     return existing >= {*inputs, *intermediates}
 
 
 def _new_offsets(
-    admin: _core.Admin, options: argparse.Namespace, chosen: Sequence[Partition], limit: float
+    admin: Client, options: argparse.Namespace, chosen: Sequence[TopicPartition]
 ) -> _Offsets:
     name = options.application_id
-    starts, ends = (offsets_at(admin, chosen, time, limit) for time in (LOG_START, LOG_END))
+    starts, ends = (
+        _requests.offsets.at(admin, chosen, time).all() for time in (LOG_START, LOG_END)
+    )
     if options.to_datetime is not None or options.by_duration is not None:
-        found = offsets_at(admin, chosen, timestamp(time_of(options), "the time"), limit)
+        found = _requests.offsets.at(admin, chosen, timestamp(time_of(options), "the time")).all()
         for topic, index in (one for one in chosen if found[one] < 0):
             print(
                 f"Partition {index} from topic {topic} is empty, without a committed record. "
@@ -165,7 +162,7 @@ def _new_offsets(
     if options.to_offset is not None:
         wanted = dict.fromkeys(chosen, int(options.to_offset))
     elif options.shift_by is not None:
-        current = ends | committed_offsets(admin, name, limit)
+        current = ends | committed_offsets(admin, name)
         wanted = {one: current[one] + options.shift_by for one in chosen}
     elif options.from_file is not None:
         wanted = read_plans(options.from_file, [name]).get(name, {})

@@ -5,24 +5,27 @@ from __future__ import annotations
 import argparse
 from collections.abc import Sequence
 
-from pabal import _core
-from pabal.admin_requests import Message
+from pabal import _requests
+from pabal._requests import Client
 from pabal.command.kafka import java, streams_tables
 from pabal.command.kafka.consumer_groups import chosen_names, delete_offsets
 from pabal.command.kafka.group_reset import (
     POSITIONS,
     Planner,
     add_positions,
-    commit_plan,
     print_csv,
     read_plans,
 )
-from pabal.command.kafka.group_tables import CommandFailed, committed_offsets, print_failure
-from pabal.command.kafka.streams_application import ask_coordinator, is_internal
-from pabal.command.kafka.tool import UNREACHABLE, Partition, ToolParser, connected, tool_parser
-from pabal.descriptions import GroupDescription
+from pabal.command.kafka.group_tables import (
+    CommandFailed,
+    committed_offsets,
+    coordinator_address,
+    print_failure,
+)
+from pabal.command.kafka.streams_application import is_internal
+from pabal.command.kafka.tool import UNREACHABLE, ToolParser, connected, tool_parser
+from pabal.descriptions import GroupDescription, TopicPartition
 from pabal.errors import GroupIdNotFoundError, KafkaError, NonEmptyGroupError
-from pabal.group import describe_group
 
 __all__ = ["main"]
 
@@ -36,8 +39,8 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     _check(options, parser)
     states = chosen_names(options.state, _STATES, "state", parser)
-    with connected(options) as (admin, limit):
-        command = _Command(admin, options, limit)
+    with connected(options) as admin:
+        command = _Command(admin, options)
         try:
             if options.list:
                 command.list_groups(states)
@@ -104,10 +107,9 @@ def _check(options: argparse.Namespace, parser: ToolParser) -> None:
 class _Command:
     """The actions of the tool."""
 
-    def __init__(self, admin: _core.Admin, options: argparse.Namespace, limit: float) -> None:
+    def __init__(self, admin: Client, options: argparse.Namespace) -> None:
         self._admin = admin
         self._options = options
-        self._limit = limit
 
     def names(self) -> list[str]:
         return list(
@@ -124,19 +126,18 @@ class _Command:
 
     def describe(self, name: str) -> bool:
         options, group = self._options, self._group(name)
-        address, details = self._details(group)
+        details = _requests.groups.streams_details(
+            self._admin, name, with_topology=options.topology
+        )
         if options.topology:
             return streams_tables.print_topology(details)
         if options.members:
             streams_tables.print_members(details, verbose=options.verbose)
         elif options.state is not None:
-            coordinator = f"{address} ({group.coordinator})"
+            coordinator = f"{coordinator_address(self._admin, group)} ({group.coordinator})"
             streams_tables.print_state(details, coordinator, verbose=options.verbose)
         elif group.members:
-            assigned = [one for member in group.members for one in member.assignment]
-            streams_tables.print_offsets(
-                self._admin, name, assigned, self._limit, verbose=options.verbose
-            )
+            streams_tables.print_offsets(self._admin, group, verbose=options.verbose)
         return True
 
     def reset_offsets(self) -> None:
@@ -152,7 +153,7 @@ class _Command:
             plan = self._plan(group)
             rows += [(name, *one, plan[one]) for one in java.hash_order(plan)]
             if options.execute:
-                commit_plan(self._admin, name, plan, self._limit)
+                _requests.group_offsets.commit(self._admin, name, plan)
                 self._delete_topics(self._internal_topics(group) or options.delete_internal_topic)
         if options.export:
             print_csv(rows, options)
@@ -165,7 +166,7 @@ class _Command:
         (name,), topics = self._options.group, self._options.input_topic
         if self._options.all_input_topics:
             topics = [f"{topic}:{index}" for topic, index in self._read_inputs(self._group(name))]
-        delete_offsets(self._admin, name, topics, self._limit)
+        delete_offsets(self._admin, name, topics)
 
     def delete_groups(self) -> None:
         states = self._states()
@@ -180,7 +181,7 @@ class _Command:
                 continue
             try:
                 topics = self._internal_topics(self._group(name)) if states[name] == "Empty" else []
-                self._admin.delete_group(name, self._limit)
+                _requests.groups.delete(self._admin, name)
                 deleted[name] = topics
             except UNREACHABLE:
                 raise
@@ -208,13 +209,13 @@ class _Command:
             )
 
     def _states(self) -> dict[str, str]:
-        listed = self._admin.list_groups(self._limit)
-        states = {name: state for name, kind, _, state in listed if kind == "streams"}
+        listed = _requests.groups.list_all(self._admin)
+        states = {one.id: one.state for one in listed if one.type == "streams"}
         return {name: states[name] for name in java.hash_order(states)}
 
     def _group(self, name: str) -> GroupDescription:
         try:
-            group = describe_group(self._admin, name, self._limit)
+            group = _requests.groups.describe(self._admin, name)
         except GroupIdNotFoundError as error:
             raise CommandFailed(java.exception_text(error, f"Group {name} not found.")) from error
         if group.type != "streams":
@@ -222,16 +223,10 @@ class _Command:
             raise CommandFailed(java.exception_text(GroupIdNotFoundError(), reason))
         return group
 
-    def _details(self, group: GroupDescription) -> tuple[str, Message]:
-        request = {"groupIds": [group.id], "includeTopologyDescription": self._options.topology}
-        address, response = ask_coordinator(
-            self._admin, self._options, group.coordinator, "StreamsGroupDescribe", request
-        )
-        return address, response["groups"][0]
-
     def _topics(self, group: GroupDescription) -> tuple[set[str], set[str]]:
         """The source topics of the group's topology, and its other topics."""
-        parts = self._details(group)[1]["topology"]["subtopologies"] or []
+        details = _requests.groups.streams_details(self._admin, group.id)
+        parts = details["topology"]["subtopologies"] or []
         sources = {topic for part in parts for topic in part["sourceTopics"]}
         lists = [
             part[key]
@@ -240,24 +235,20 @@ class _Command:
         ]
         return sources, {topic["name"] for topics in lists for topic in topics} - sources
 
-    def _read_inputs(self, group: GroupDescription) -> list[Partition]:
+    def _read_inputs(self, group: GroupDescription) -> list[TopicPartition]:
         """The partitions of source topics that have a committed offset."""
         sources, _ = self._topics(group)
-        return [
-            one
-            for one in committed_offsets(self._admin, group.id, self._limit)
-            if one[0] in sources
-        ]
+        return [one for one in committed_offsets(self._admin, group.id) if one[0] in sources]
 
-    def _plan(self, group: GroupDescription) -> dict[Partition, int]:
+    def _plan(self, group: GroupDescription) -> dict[TopicPartition, int]:
         options = self._options
-        planner = Planner(self._admin, options, self._limit)
+        planner = Planner(self._admin, options)
         if options.from_file is not None:
             plans = read_plans(options.from_file, self.names())
             if group.id not in plans:
                 print_failure(f"No reset plan for group {group.id} found.")
             return planner.of_file(plans.get(group.id, {}))
-        committed = committed_offsets(self._admin, group.id, self._limit)
+        committed = committed_offsets(self._admin, group.id)
         chosen = (
             self._read_inputs(group)
             if options.all_input_topics
@@ -272,8 +263,7 @@ class _Command:
         """The existing topics that ``--delete-all-internal-topics`` selects."""
         if not self._options.delete_all_internal_topics:
             return []
-        existing = {name for name, _ in self._admin.list_topics(self._limit)}
-        topics = sorted(self._topics(group)[1] & existing)
+        topics = sorted(self._topics(group)[1] & self._admin.topic_ids().keys())
         for topic in topics:
             if not is_internal(topic, group.id):
                 print_failure(
@@ -284,7 +274,7 @@ class _Command:
 
     def _delete_topics(self, topics: Sequence[str]) -> None:
         for topic in topics:
-            self._admin.delete_topic(topic, self._limit)
+            _requests.topics.delete(self._admin, topic)
 
 
 def _quoted(names: Sequence[str]) -> str:

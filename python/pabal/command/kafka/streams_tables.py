@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from pabal import _core
-from pabal.admin_requests import Message
+from pabal import _requests
+from pabal._requests import Client
+from pabal._requests.results import Message
 from pabal.arguments import LOG_END, LOG_START
 from pabal.command.kafka import java
-from pabal.command.kafka.group_tables import committed_offsets, print_failure
-from pabal.command.kafka.tool import Partition, leaders_of, offsets_at
+from pabal.command.kafka.group_tables import known, print_failure
+from pabal.command.kafka.tool import leaders_of
+from pabal.descriptions import GroupDescription, TopicPartition
 
 __all__ = ["print_members", "print_offsets", "print_state", "print_table", "print_topology"]
 
@@ -93,21 +95,21 @@ def _tasks(assignment: Message, prefix: str) -> str:
     return text
 
 
-def print_offsets(
-    admin: _core.Admin, name: str, assigned: Iterable[Partition], limit: float, *, verbose: bool
-) -> None:
+def print_offsets(admin: Client, group: GroupDescription, *, verbose: bool) -> None:
     """Print the lag of the partitions that active tasks read."""
-    leaders = leaders_of(admin, limit)
+    name, leaders = group.id, leaders_of(admin)
+    assigned = [TopicPartition(*one) for member in group.members for one in member.assignment]
     partitions = java.hash_order(one for one in assigned if one in leaders)
-    starts = offsets_at(admin, partitions, LOG_START, limit)
-    ends = offsets_at(admin, partitions, LOG_END, limit)
-    committed = committed_offsets(admin, name, limit)
+    starts = _requests.offsets.at(admin, partitions, LOG_START).all()
+    ends = _requests.offsets.at(admin, partitions, LOG_END).all()
+    stored = _requests.group_offsets.committed(admin, name)
+    committed = {one: at.offset for one, at in stored.items()}
     lags = {one: ends[one] - committed.get(one, starts[one]) for one in partitions}
     head = ("GROUP", "TOPIC", "PARTITION")
     if not verbose:
         print_table((*head, "OFFSET-LAG"), [(name, *one, lags[one]) for one in partitions])
         return
-    epochs = {one: at for one, at in admin.committed_leader_epochs(name, limit).items() if at >= 0}
+    epochs = {one: known(at.leader_epoch) for one, at in stored.items()}
     rows = [
         (name, *one, committed.get(one), epochs.get(one), ends[one], lags[one])
         for one in partitions

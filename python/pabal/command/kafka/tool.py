@@ -6,27 +6,30 @@ import argparse
 import os
 import re
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import INT32
 from pabal.client_config import ADMIN
 from pabal.command.client_properties import settings_of
-from pabal.command.connection import active_controller, core_admin, describe_controllers
+from pabal.command.connection import (
+    active_controller,
+    open_client,
+)
 from pabal.command.parser import CommandParser, milliseconds
 from pabal.command.terminal import discard_output, printable
+from pabal.descriptions import TopicPartition
 from pabal.errors import BrokerNotAvailableError, PabalError, RequestTimedOutError
 
 if TYPE_CHECKING:
     from pabal.admin import Admin, ClusterDescription
 
 __all__ = [
-    "CONFIG_SOURCES",
     "UNREACHABLE",
-    "Partition",
     "ToolParser",
     "add_command_config",
     "admin_settings",
@@ -37,7 +40,6 @@ __all__ = [
     "is_true",
     "leaders_of",
     "main",
-    "offsets_at",
     "principal",
     "servers_of",
     "tool_parser",
@@ -78,20 +80,10 @@ _INSTEAD = {
     "kafka-metadata-shell": "pabal dump",
     "kafka-server-stop": "SIGTERM",
 }
-CONFIG_SOURCES = {
-    1: "DYNAMIC_TOPIC_CONFIG",
-    2: "DYNAMIC_BROKER_CONFIG",
-    3: "DYNAMIC_DEFAULT_BROKER_CONFIG",
-    4: "STATIC_BROKER_CONFIG",
-    5: "DEFAULT_CONFIG",
-    7: "DYNAMIC_CLIENT_METRICS_CONFIG",
-    8: "DYNAMIC_GROUP_CONFIG",
-}
 _TIMEOUT_MS = 30_000
 # Errors that end a tool with status 1, although it reports other errors and goes on.
 UNREACHABLE = (BrokerNotAvailableError, RequestTimedOutError)
 
-Partition = tuple[str, int]
 _Class = TypeVar("_Class")
 
 
@@ -269,13 +261,10 @@ def cluster_of(
     options: argparse.Namespace, servers: str, settings: dict[str, Any], *, fenced: bool = False
 ) -> ClusterDescription:
     """The cluster's id and its brokers, or with ``--bootstrap-controller`` its controllers."""
-    from pabal.admin import Admin  # Slow to import.
-
-    if options.bootstrap_controller:
-        with core_admin(servers, settings) as controller:
-            return describe_controllers(controller, settings["default_api_timeout_ms"] / 1000)
-    with Admin(servers, **settings) as admin:
-        return admin.describe_cluster(fenced=fenced)
+    with open_client(servers, settings) as admin:
+        if options.bootstrap_controller:
+            return _requests.cluster.describe_controllers(admin)
+        return _requests.cluster.describe(admin, fenced=fenced)
 
 
 def administrator(options: argparse.Namespace) -> Admin:
@@ -286,12 +275,9 @@ def administrator(options: argparse.Namespace) -> Admin:
     return Admin(servers, **settings)
 
 
-@contextmanager
-def connected(options: argparse.Namespace) -> Iterator[tuple[_core.Admin, float]]:
-    """The core's admin client instead, and the seconds that a call may take."""
-    servers, settings = admin_settings(options)
-    with core_admin(servers, settings) as admin:
-        yield admin, settings["default_api_timeout_ms"] / 1000
+def connected(options: argparse.Namespace) -> closing[Client]:
+    """A bare client instead, with the tool's time limit."""
+    return open_client(*admin_settings(options))
 
 
 def is_true(properties: dict[str, str], name: str) -> bool:
@@ -332,25 +318,11 @@ def topic_pattern(text: str) -> re.Pattern[str]:
         raise PabalError(f"{expression} is an invalid regex.") from error
 
 
-def leaders_of(admin: _core.Admin, limit: float, *, internal: bool = True) -> dict[Partition, int]:
+def leaders_of(admin: Client, *, internal: bool = True) -> dict[TopicPartition, int]:
     """The leader of every partition in the cluster; -1 for none."""
     return {
-        (topic.name, index): leader
-        for topic in admin.describe_topics(limit)
+        TopicPartition(topic.name, one.index): one.leader
+        for topic in _requests.topics.describe_all(admin)
         if internal or not topic.internal
-        for index, leader, *_ in topic.partitions
-    }
-
-
-def offsets_at(
-    admin: _core.Admin, partitions: Iterable[Partition], time: int, limit: float
-) -> dict[Partition, int]:
-    """The offsets of partitions for a timestamp of ListOffsets; -1 where there is none."""
-    topics: dict[str, list[int]] = {}
-    for topic, index in partitions:
-        topics.setdefault(topic, []).append(index)
-    return {
-        (topic, index): offset
-        for topic, indexes in topics.items()
-        for index, offset in admin.list_offsets(topic, time, limit, indexes)
+        for one in topic.partitions
     }

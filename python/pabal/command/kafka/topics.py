@@ -6,15 +6,16 @@ import argparse
 import re
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
+from pabal._requests.topics import NO_ID, EligibleLeaders
 from pabal.arguments import INT32
 from pabal.command.kafka import java
-from pabal.command.kafka.tool import CONFIG_SOURCES, connected, tool_parser, topic_pattern
+from pabal.command.kafka.tool import connected, tool_parser, topic_pattern
 from pabal.command.parser import partition_count, whole
-from pabal.errors import PabalError, TopicAlreadyExistsError, UnsupportedVersionError
-from pabal.properties import CONFIG_RESOURCES
+from pabal.descriptions import PartitionState, Reassignment
+from pabal.errors import PabalError, TopicAlreadyExistsError
 
 __all__ = ["main"]
 
@@ -36,7 +37,6 @@ _ONLY_FOR = {
     "exclude-internal": ("list", "describe"),
     **dict.fromkeys(("topic-id", "topics-with-overrides", *_REPORTS), ("describe",)),
 }
-_NO_ID = "A" * 22
 _MOST_REPLICAS = 32767
 _ACTIONS = ("create", "list", "describe", "alter", "delete")
 _METRIC_NAMES_COLLIDE = (
@@ -61,7 +61,7 @@ def main(arguments: Sequence[str]) -> int:
 def _options(arguments: Sequence[str]) -> argparse.Namespace:
     parser = tool_parser("kafka-topics", _ACTIONS)
     parser.add_argument("--topic")
-    parser.add_argument("--topic-id", default=_NO_ID)
+    parser.add_argument("--topic-id", default=NO_ID)
     parser.add_argument("--partitions")
     parser.add_argument("--replication-factor")
     parser.add_argument("--replica-assignment", metavar="0:1,1:2")
@@ -86,27 +86,27 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
 
 
 def _run(options: argparse.Namespace) -> None:
-    with connected(options) as (admin, limit):
+    with connected(options) as admin:
         if options.create:
-            _create(admin, options, limit)
+            _create(admin, options)
             return
-        names = _names(admin, options, limit)
+        names = _names(admin, options)
         if options.list:
             print("\n".join(names))
         elif options.describe:
             for name in java.hash_order(java.copy_order(names), len(names)):
-                _describe(admin, name, options, limit)
+                _describe(admin, name, options)
         elif options.alter:
             for name in names:
-                _alter(admin, name, options, limit)
+                _alter(admin, name, options)
         else:
             for name in names:
-                admin.delete_topic(name, limit)
+                _requests.topics.delete(admin, name)
 
 
-def _names(admin: _core.Admin, options: argparse.Namespace, limit: float) -> list[str]:
-    topics = sorted(admin.list_topics(limit, not options.exclude_internal))
-    if options.topic_id != _NO_ID:
+def _names(admin: Client, options: argparse.Namespace) -> list[str]:
+    topics = admin.topic_ids(internal=not options.exclude_internal).items()
+    if options.topic_id != NO_ID:
         names = [name for name, topic_id in topics if topic_id == options.topic_id]
         if not names and not options.if_exists:
             raise PabalError(f"TopicId '{options.topic_id}' does not exist as expected")
@@ -162,7 +162,7 @@ def _config(text: str) -> tuple[str, str]:
     return match[1].strip(), match[2].strip()
 
 
-def _create(admin: _core.Admin, options: argparse.Namespace, limit: float) -> None:
+def _create(admin: Client, options: argparse.Namespace) -> None:
     partitions = _count(options.partitions, "partitions")
     factor = _count(options.replication_factor, "replication-factor")
     replicas = _replicas(options.replica_assignment)
@@ -174,117 +174,77 @@ def _create(admin: _core.Admin, options: argparse.Namespace, limit: float) -> No
     if options.partitions and partitions < 1:
         raise PabalError("The partitions must be greater than 0")
     try:
-        admin.create_topic(options.topic, partitions, factor, [*configs.items()], limit, replicas)
+        _requests.topics.create(
+            admin, options.topic, partitions, factor, configs, replicas=replicas
+        )
         print(f"Created topic {options.topic}.")
     except TopicAlreadyExistsError:
         if not options.if_not_exists:
             raise
 
 
-def _alter(admin: _core.Admin, name: str, options: argparse.Namespace, limit: float) -> None:
+def _alter(admin: Client, name: str, options: argparse.Namespace) -> None:
     if replicas := _replicas(options.replica_assignment):
         # The assignment lists the existing partitions first.
-        del replicas[: len(admin.describe_topic(name, limit).partitions)]
-    admin.create_partitions(name, _count(options.partitions, "partitions"), limit, replicas)
+        del replicas[: len(_requests.topics.describe(admin, name).partitions)]
+    _requests.topics.add_partitions(admin, name, _count(options.partitions, "partitions"), replicas)
 
 
 def _ids(brokers: Sequence[int]) -> str:
     return ",".join(map(str, brokers))
 
 
-@dataclass(frozen=True)
-class _Partition:
+def _line(
+    topic: str, one: PartitionState, move: Reassignment | None, leaders: EligibleLeaders | None
+) -> str:
     """A partition as ``--describe`` prints it."""
-
-    index: int
-    leader: int
-    replicas: list[int]
-    isr: list[int]
-    adding: list[int]
-    removing: list[int]
-    eligible: str
-    last_known: str
-
-    @property
-    def replication_factor(self) -> int:
-        return len(self.replicas) - len(self.adding)
-
-    def line(self, topic: str) -> str:
-        moves = ""
-        if self.adding or self.removing:
-            moves = (
-                f"\tAdding Replicas: {_ids(self.adding)}\tRemoving Replicas: {_ids(self.removing)}"
-            )
-        return (
-            f"\tTopic: {topic}\tPartition: {self.index}"
-            f"\tLeader: {'none' if self.leader < 0 else self.leader}"
-            f"\tReplicas: {_ids(self.replicas)}\tIsr: {_ids(self.isr)}{moves}"
-            f"\tElr: {self.eligible}\tLastKnownElr: {self.last_known}"
-        )
+    moves = ""
+    if move and (move.adding or move.removing):
+        moves = f"\tAdding Replicas: {_ids(move.adding)}\tRemoving Replicas: {_ids(move.removing)}"
+    eligible, last_known = map(_ids, leaders) if leaders else ("N/A", "N/A")
+    return (
+        f"\tTopic: {topic}\tPartition: {one.index}"
+        f"\tLeader: {'none' if one.leader < 0 else one.leader}"
+        f"\tReplicas: {_ids(one.replicas)}\tIsr: {_ids(one.isr)}{moves}"
+        f"\tElr: {eligible}\tLastKnownElr: {last_known}"
+    )
 
 
-def _eligible_leaders(admin: _core.Admin, name: str, limit: float) -> dict[int, tuple[str, str]]:
-    try:
-        return {
-            index: (_ids(eligible), _ids(last_known))
-            for index, eligible, last_known in admin.eligible_leaders(name, limit)
-        }
-    except UnsupportedVersionError:
-        return {}
-
-
-def _partitions(
-    admin: _core.Admin, topic: _core.TopicDescription, options: argparse.Namespace, limit: float
-) -> list[_Partition]:
-    # Kafka's tool does not show eligible leaders of a topic that is given by its id.
-    leaders = _eligible_leaders(admin, topic.name, limit) if options.topic_id == _NO_ID else {}
-    places = [(topic.name, index) for index, *_ in topic.partitions]
-    moves = {
-        index: (adding, removing)
-        for _, index, _, adding, removing in admin.list_reassignments(places, limit)
-    }
-    not_moving: tuple[list[int], list[int]] = ([], [])
-    return [
-        _Partition(
-            index,
-            leader,
-            replicas,
-            isr,
-            *moves.get(index, not_moving),
-            *leaders.get(index, ("N/A", "N/A")),
-        )
-        for index, leader, _, replicas, isr in topic.partitions
-    ]
-
-
-def _describe(admin: _core.Admin, name: str, options: argparse.Namespace, limit: float) -> None:
-    topic = admin.describe_topic(name, limit)
-    configs = {
-        key: (value, source)
-        for key, value, source, *_ in admin.describe_configs(CONFIG_RESOURCES["topic"], name, limit)
-    }
+def _describe(admin: Client, name: str, options: argparse.Namespace) -> None:
+    topic = _requests.topics.describe(admin, name)
+    configs = _requests.configs.describe(admin, "topic", name)
     changed = [
-        f"{key}={configs[key][0]}"
+        f"{key}={configs[key].value}"
         for key in java.hash_order(configs)
-        if CONFIG_SOURCES.get(configs[key][1]) != "DEFAULT_CONFIG"
+        if configs[key].source != "default"
     ]
-    partitions = _partitions(admin, topic, options, limit)
+    # Kafka's tool does not show eligible leaders of a topic that is given by its id.
+    leaders = _requests.topics.eligible_leaders(admin, name) if options.topic_id == NO_ID else {}
+    moving = _requests.replicas.reassignments(
+        admin, [(name, one.index) for one in topic.partitions]
+    )
+    moves = {index: move for (_, index), move in moving.items()}
+    factors = [
+        len(one.replicas) - (len(moves[one.index].adding) if one.index in moves else 0)
+        for one in topic.partitions
+    ]
     wanted = [getattr(options, report.replace("-", "_")) for report in _REPORTS]
     if not any(wanted) and (changed or not options.topics_with_overrides):
-        topic_id = "" if topic.id == _NO_ID else f"\tTopicId: {topic.id}"
+        topic_id = "" if topic.id == NO_ID else f"\tTopicId: {topic.id}"
         print(
-            f"Topic: {name}{topic_id}\tPartitionCount: {len(partitions)}\t"
-            f"ReplicationFactor: {partitions[0].replication_factor}\tConfigs: {','.join(changed)}"
+            f"Topic: {name}{topic_id}\tPartitionCount: {len(topic.partitions)}\t"
+            f"ReplicationFactor: {factors[0]}\tConfigs: {','.join(changed)}"
         )
     if options.topics_with_overrides:
         return
-    min_isr = int(configs.get("min.insync.replicas", ("1", 0))[0] or 1)
-    for one in partitions:
+    least = configs.get("min.insync.replicas")
+    min_isr = int((least and least.value) or 1)
+    for one, factor in zip(topic.partitions, factors, strict=True):
         reports = (
-            len(one.isr) < one.replication_factor,
+            len(one.isr) < factor,
             one.leader < 0,
             one.leader < 0 or len(one.isr) < min_isr,
             len(one.isr) == min_isr,
         )
         if not any(wanted) or any(a and b for a, b in zip(wanted, reports, strict=True)):
-            print(one.line(name))
+            print(_line(name, one, moves.get(one.index), leaders.get(one.index)))

@@ -7,25 +7,30 @@ difference of two is only an upper bound. Counting needs the headers of batches,
 from __future__ import annotations
 
 import struct
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import NamedTuple
 
-from pabal.admin_batches import Brokers, Request
-from pabal.admin_requests import Message
+from pabal._requests.client import Client
+from pabal._requests.results import REFUSALS, Message
+from pabal._requests.routes import LEADER, of_partition
+from pabal._requests.sending import Api, ask
 from pabal.descriptions import TopicPartition
-from pabal.errors import KafkaError
 from pabal.files.batches import CorruptFileError, batch_in
-from pabal.health.layout import Layout
 
-__all__ = ["SMALL_LAG", "Mark", "Tally", "ageless", "count_records"]
+__all__ = ["Mark", "Tally", "ageless", "count_records", "count_thoroughly"]
 
-SMALL_LAG = 1000  # Offsets. Of a larger lag, only the first record is looked for.
+_FETCH = Api("Fetch", "reading committed records", "0.11", "READ", LEADER, explain=of_partition)
+
+# Of a lag with more offsets in one partition, only the first record is looked for.
+SMALL_LAG, _THOROUGH_LAG = 1000, 100_000
+_THOROUGH_READINGS = 4
 _FIRST_FETCH_BYTES = 8 << 10
 _LARGEST_FETCH_BYTES = 4 << 20
 _BYTES_PER_READING = 8 << 20
 _MARKS_AT_FIRST, _MARKS_PER_READING = 1000, 4000  # The first reading is waited for.
-_FETCHES_PER_BROKER = 64  # In one round. A request can name each partition only once.
+_FETCHES_PER_BROKER = 64  # In one round.
 _ROUNDS = 4
 _DECODED_PER_READING = 10_000  # Records. The last batch may exceed that.
 _LARGEST_DECODED = 100_000
@@ -40,9 +45,10 @@ _APPEND_TIME, _TRANSACTIONAL, _CONTROL, _DELETE_HORIZON = 8, 16, 32, 64
 class Mark(NamedTuple):
     """An offset in a partition. The id tells a topic from an earlier one of its name."""
 
-    topic_id: str
-    place: TopicPartition
+    topic: str
+    partition: int
     offset: int
+    topic_id: str
 
 
 class Tally(NamedTuple):
@@ -59,11 +65,12 @@ class Tally(NamedTuple):
 
 
 def count_records(
-    brokers: Brokers,
-    layout: Layout,
+    client: Client,
+    leaders: Mapping[TopicPartition, int],
     ends: Mapping[Mark, int],
     earlier: Mapping[Mark, Tally],
     now: float,
+    most_offsets: int = SMALL_LAG,
 ) -> dict[Mark, Tally]:
     """Go on counting from each mark towards its end, in their order, within a budget of bytes.
 
@@ -74,22 +81,32 @@ def count_records(
         for mark, old in earlier.items()
         if old.until <= ends.get(mark, -1) and now - old.began < _KEPT_SECONDS
     }
-    counter = _Counter(brokers, layout, ends, tallies, now)
-    marks = list(islice(counter.wanted(ends), _MARKS_PER_READING if earlier else _MARKS_AT_FIRST))
+    counter = _Counter(ends, tallies, now, most_offsets)
+    wanted = filter(counter.wants_more, ends)
+    marks = list(islice(wanted, _MARKS_PER_READING if earlier else _MARKS_AT_FIRST))
     for _ in range(_ROUNDS):
-        fetches = counter.plan(marks)
-        answers = brokers.ask([counter.request(*fetch) for fetch in fetches])
-        unfinished = {
-            mark
-            for (_, asked), answer in zip(fetches, answers, strict=True)
-            if not isinstance(answer, KafkaError)
-            for mark in counter.take(asked, answer)
-        }
-        fetched = {mark for _, asked in fetches for mark in asked.values()}
-        marks = [mark for mark in marks if mark in unfinished or mark not in fetched]
-        if not fetches:
-            break
+        asked = {one: leaders[TopicPartition(*one[:2])] for one in counter.affordable(marks)}
+        results = ask(client, _FETCH, asked, counter.request, _parts, known=asked, split=_in_turns)
+        for mark, error in results.errors.items():
+            if type(error) in REFUSALS:
+                counter.refuse(mark, str(error))
+        unfinished = {mark for mark, part in results.found.items() if counter.take(mark, part)}
+        marks = [mark for mark in marks if mark in unfinished or mark not in asked]
     return tallies
+
+
+def count_thoroughly(
+    client: Client, leaders: Mapping[TopicPartition, int], ends: Mapping[Mark, int], now: float
+) -> dict[Mark, Tally]:
+    """Count with a larger budget, and beyond it until each range has a record or is empty."""
+    tallies: dict[Mark, Tally] = {}
+    readings = 0
+    while True:
+        readings += 1
+        most_offsets = _THOROUGH_LAG if readings <= _THOROUGH_READINGS else 0
+        before, tallies = tallies, count_records(client, leaders, ends, tallies, now, most_offsets)
+        if tallies == before:
+            return tallies
 
 
 def ageless(ends: Mapping[Mark, int], tallies: Mapping[Mark, Tally]) -> int:
@@ -100,89 +117,79 @@ def ageless(ends: Mapping[Mark, int], tallies: Mapping[Mark, Tally]) -> int:
     )
 
 
-def _wants_more(mark: Mark, tally: Tally, end: int) -> bool:
-    is_enough = end - mark.offset > SMALL_LAG and tally.records > 0
-    return tally.until < end and not is_enough and not tally.refusal
+def _in_turns(marks: list[Mark], _: int) -> Iterable[list[Mark]]:
+    """A request can name each partition only once."""
+    turns: Counter[tuple[str, int]] = Counter()
+    fetches: dict[int, list[Mark]] = {}
+    for mark in marks:
+        turns[mark[:2]] += 1
+        fetches.setdefault(turns[mark[:2]], []).append(mark)
+    return fetches.values()
 
 
-_Fetch = tuple[int, dict[TopicPartition, Mark]]
+def _parts(response: Message, marks: list[Mark]) -> Iterator[tuple[Mark, Message]]:
+    asked = {(name, one.partition): one for one in marks for name in (one.topic, one.topic_id)}
+    for topic in response["responses"]:
+        for part in topic["partitions"]:
+            yield asked[topic.get("topic") or topic["topicId"], part["partitionIndex"]], part
 
 
 class _Counter:
+    """Plans the fetches of one reading within its budget, and counts what they bring."""
+
     def __init__(
-        self,
-        brokers: Brokers,
-        layout: Layout,
-        ends: Mapping[Mark, int],
-        tallies: dict[Mark, Tally],
-        now: float,
+        self, ends: Mapping[Mark, int], tallies: dict[Mark, Tally], now: float, most_offsets: int
     ) -> None:
-        self._brokers = brokers
         self._now = now
-        self._layout = layout
         self._ends = ends
         self._tallies = tallies
+        self._most_offsets = most_offsets
         self._bytes_left = _BYTES_PER_READING
         self._decodes_left = _DECODED_PER_READING
 
-    def wanted(self, marks: Iterable[Mark]) -> Iterator[Mark]:
-        for mark in marks:
-            tally = self._tally(mark)
-            if refusal := self._brokers.refusal(f"topic {mark.place.topic}", "READ"):
-                self._tallies[mark] = tally._replace(refusal=str(refusal))
-            elif _wants_more(mark, tally, self._ends[mark]):
-                yield mark
+    def wants_more(self, mark: Mark) -> bool:
+        tally, end = self._tally(mark), self._ends[mark]
+        is_enough = end - mark.offset > self._most_offsets and tally.records > 0
+        return tally.until < end and not is_enough and not tally.refusal
 
     def _tally(self, mark: Mark) -> Tally:
         return self._tallies.get(mark) or Tally(mark.offset, self._now)
 
-    def plan(self, marks: list[Mark]) -> list[_Fetch]:
-        fetches: dict[tuple[int, int], dict[TopicPartition, Mark]] = {}
-        turns: dict[TopicPartition, int] = {}
+    def affordable(self, marks: list[Mark]) -> Iterator[Mark]:
+        turns: Counter[tuple[str, int]] = Counter()
         for mark in marks:
             if self._bytes_left < _FIRST_FETCH_BYTES:
                 break
-            tally, turn = self._tally(mark), turns.get(mark.place, 0)
-            if turn < _FETCHES_PER_BROKER and tally.fetch_bytes <= self._bytes_left:
-                self._bytes_left -= tally.fetch_bytes
-                turns[mark.place] = turn + 1
-                fetches.setdefault((self._layout.leaders[mark.place], turn), {})[mark.place] = mark
-        return [(broker, asked) for (broker, _), asked in fetches.items()]
+            size = self._tally(mark).fetch_bytes
+            if turns[mark[:2]] < _FETCHES_PER_BROKER and size <= self._bytes_left:
+                self._bytes_left -= size
+                turns[mark[:2]] += 1
+                yield mark
 
-    def request(self, broker: int, asked: dict[TopicPartition, Mark]) -> Request:
+    def request(self, marks: list[Mark]) -> Message:
         topics: dict[str, Message] = {}
-        for (name, index), mark in asked.items():
+        for mark in marks:
             tally = self._tally(mark)
             part = {"fetchOffset": tally.until, "partitionMaxBytes": tally.fetch_bytes}
-            topic = topics.setdefault(name, {"topicId": mark.topic_id, "partitions": []})
-            topic["partitions"].append({"partition": index, **part})
+            topic = topics.setdefault(mark.topic, {"topicId": mark.topic_id, "partitions": []})
+            topic["partitions"].append({"partition": mark.partition, **part})
         listed = [{"topic": name, **topic} for name, topic in topics.items()]
-        return broker, "Fetch", {"isolationLevel": 1, "topics": listed}
+        return {"isolationLevel": 1, "topics": listed}
 
-    def take(self, asked: dict[TopicPartition, Mark], answer: Message) -> Iterator[Mark]:
-        """Counts what has come, and yields the marks for which another fetch may bring more."""
-        names = {mark.topic_id: place.topic for place, mark in asked.items()}
-        for topic in answer["responses"]:
-            name = topic.get("topic") or names[topic["topicId"]]
-            for part in topic["partitions"]:
-                mark = asked[TopicPartition(name, part["partitionIndex"])]
-                tally = self._tally(mark)
-                if self._brokers.error_of(part, f"topic {name}", "READ"):
-                    if refusal := self._brokers.refusal(f"topic {name}", "READ"):
-                        self._tallies[mark] = tally._replace(refusal=str(refusal))
-                    continue
-                self._bytes_left += tally.fetch_bytes - len(part["records"] or b"")
-                tally = self._counted(tally, part, self._ends[mark])
-                is_stable = tally.until < part["lastStableOffset"]
-                if is_stable and _wants_more(mark, tally, self._ends[mark]):
-                    larger = min(tally.fetch_bytes * 8, _LARGEST_FETCH_BYTES)
-                    tally = tally._replace(fetch_bytes=larger)
-                    yield mark
-                else:
-                    tally = tally._replace(
-                        fetch_bytes=_FIRST_FETCH_BYTES, is_at_stable_end=not is_stable
-                    )
-                self._tallies[mark] = tally
+    def refuse(self, mark: Mark, reason: str) -> None:
+        self._bytes_left += self._tally(mark).fetch_bytes
+        self._tallies[mark] = self._tally(mark)._replace(refusal=reason)
+
+    def take(self, mark: Mark, part: Message) -> bool:
+        """Counts what has come, and returns whether another fetch may bring more."""
+        tally = self._tally(mark)
+        self._bytes_left += tally.fetch_bytes - len(part["records"] or b"")
+        tally = self._tallies[mark] = self._counted(tally, part, self._ends[mark])
+        is_stable: bool = tally.until < part["lastStableOffset"]
+        goes_on = is_stable and self.wants_more(mark)
+        size = min(tally.fetch_bytes * 8, _LARGEST_FETCH_BYTES) if goes_on else _FIRST_FETCH_BYTES
+        self._tallies[mark] = tally._replace(fetch_bytes=size, is_at_stable_end=not is_stable)
+        return goes_on
 
     def _counted(self, tally: Tally, part: Message, end: int) -> Tally:
         content = part["records"] or b""

@@ -1,0 +1,144 @@
+"""Reads and changes settings.
+
+``kind`` is a key of `pabal.properties.CONFIG_RESOURCES`. The name of a broker is its id, or empty
+for the defaults of all brokers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+
+from pabal._requests.client import Client
+from pabal._requests.results import Message, Results
+from pabal._requests.routes import BROKER
+from pabal._requests.sending import Api, ask, require, send
+from pabal._requests.topics import setting
+from pabal.arguments import INT32
+from pabal.descriptions import ConfigEntry
+from pabal.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation
+
+__all__ = ["LINK_STATUS", "Changes", "alter", "alter_each", "describe", "names", "values"]
+
+# New values, where None restores the default; or names with their ConfigOperation and value.
+Changes = Mapping[str, str | None] | Iterable[tuple[str, int, str | None]]
+
+LINK_STATUS = "pabal.link.status"  # Only pabal's brokers have it, and only on request.
+
+_DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")
+_ALTER = Api("IncrementalAlterConfigs", "changing single settings", "2.3", "ALTER_CONFIGS")
+_LIST = Api(
+    "ListConfigResources",
+    "listing resources with settings",
+    "4.1",
+    "DESCRIBE_CONFIGS",
+    lowest_version=1,
+)
+# No version of the APIs above marks the settings of groups; they came with KIP-848.
+_OF_GROUPS = Api("ConsumerGroupHeartbeat", "settings of groups", "4.0", lowest_version=1)
+
+
+def describe(
+    client: Client, kind: str, name: str, keys: Sequence[str] = ()
+) -> dict[str, ConfigEntry]:
+    """Return these settings of a resource, or all."""
+    return {
+        one["name"]: ConfigEntry(
+            one["value"],
+            _source(one["configSource"]),
+            one["readOnly"],
+            one["isSensitive"],
+            tuple((s["name"], s["value"], _source(s["source"])) for s in one["synonyms"]),
+        )
+        for one in _ask(client, kind, [name], keys, synonyms=True).one()["configs"]
+    }
+
+
+def values(
+    client: Client,
+    kind: str,
+    names: Collection[str],
+    keys: Sequence[str] = (),
+    *,
+    broker: int | None = None,
+) -> Results[str, dict[str, str]]:
+    """Return those of these settings, or of all, that have a value, as ``broker`` or any has it."""
+    return _ask(client, kind, names, keys, broker=broker).map(
+        lambda own: {
+            one["name"]: one["value"] for one in own["configs"] if one["value"] is not None
+        }
+    )
+
+
+def alter(
+    client: Client, kind: str, name: str, changes: Changes, *, validate_only: bool = False
+) -> None:
+    """Change some settings of a resource, all or none (KIP-339)."""
+    alter_each(client, kind, {name: changes}, validate_only=validate_only).all()
+
+
+def alter_each(
+    client: Client, kind: str, changes: Mapping[str, Changes], *, validate_only: bool = False
+) -> Results[str, Message]:
+    """Do the same for many resources."""
+    resources = {
+        name: _resource(kind, name) | {"configs": _operations(own)} for name, own in changes.items()
+    }
+    return ask(
+        client,
+        _routed(client, _ALTER, kind, changes),
+        changes,
+        lambda own: {"resources": [resources[one] for one in own], "validateOnly": validate_only},
+        lambda response, _: [(one["resourceName"], one) for one in response["responses"]],
+    )
+
+
+def names(client: Client, kind: str) -> list[str]:
+    """Return the names of the resources of a kind that have settings (KIP-1142)."""
+    response = send(client, _LIST, {"resourceTypes": [CONFIG_RESOURCES[kind]]})
+    return [one["resourceName"] for one in response["configResources"]]
+
+
+def _ask(
+    client: Client,
+    kind: str,
+    names: Collection[str],
+    keys: Sequence[str],
+    *,
+    synonyms: bool = False,
+    broker: int | None = None,
+) -> Results[str, Message]:
+    return ask(
+        client,
+        _routed(client, _DESCRIBE, kind, names),
+        names,
+        lambda own: {
+            "resources": [
+                _resource(kind, one) | {"configurationKeys": keys or None} for one in own
+            ],
+            "includeSynonyms": synonyms,
+        },
+        lambda response, _: [(one["resourceName"], one) for one in response["results"]],
+        known=None if broker is None else dict.fromkeys(names, broker),
+    )
+
+
+def _routed(client: Client, api: Api, kind: str, names: Collection[str]) -> Api:
+    if kind == "group":
+        require(client, _OF_GROUPS)
+    if kind == "broker" and all(one.isdecimal() and int(one) <= INT32 for one in names):
+        return api._replace(route=BROKER)  # Only a broker itself knows all its settings.
+    return api
+
+
+def _resource(kind: str, name: str) -> Message:
+    return {"resourceType": CONFIG_RESOURCES[kind], "resourceName": name}
+
+
+def _operations(changes: Changes) -> list[Message]:
+    if isinstance(changes, Mapping):
+        changes = [ConfigOperation.change(name, value) for name, value in changes.items()]
+    return [setting(name, value) | {"configOperation": how} for name, how, value in changes]
+
+
+def _source(number: int) -> str:
+    return CONFIG_SOURCES.get(number, "unknown")

@@ -1,0 +1,180 @@
+"""Elects leaders, and moves replicas between brokers and between log directories."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from pabal import errors
+from pabal._requests import cluster
+from pabal._requests.client import Client
+from pabal._requests.results import Message, Results, error_in
+from pabal._requests.routes import BROKER, by_topic, of_broker
+from pabal._requests.sending import Api, ask, send
+from pabal.descriptions import LogDir, Reassignment, ReplicaSize, TopicPartition
+from pabal.errors import KafkaError
+
+__all__ = [
+    "Replica",
+    "elect_leaders",
+    "log_dirs",
+    "log_dirs_of_each",
+    "move_to_directories",
+    "reassign",
+    "reassignments",
+]
+
+Partitions = Iterable[tuple[str, int]]
+Replica = tuple[str, int, int]  # Topic, partition and broker.
+
+_ELECT = Api("ElectLeaders", "electing leaders", "2.4", "ALTER", lowest_version=1)
+_REASSIGN = Api("AlterPartitionReassignments", "reassigning partitions", "2.4", "ALTER")
+_LIST = Api("ListPartitionReassignments", "listing reassignments", "2.4")
+_LOG_DIRS = Api(
+    "DescribeLogDirs", "describing log directories", "2.0", route=BROKER, explain=of_broker
+)
+_MOVE = Api(
+    "AlterReplicaLogDirs", "moving replicas between log directories", "2.0", "ALTER", BROKER
+)
+
+_LATER = "it will use the directory if it gets the replica before its next restart"
+# The response has only error codes.
+_REASONS: dict[type[KafkaError], str] = {
+    errors.LogDirNotFoundError: "the directory is not in the broker's log.dirs",
+    errors.KafkaStorageError: "the directory is offline or full, or the replica is offline; "
+    "the broker's log has the details",
+    errors.InvalidReplicaAssignmentError: "the directory is in the broker's cordoned.log.dirs",
+    errors.ReplicaNotAvailableError: f"the broker has no such replica; {_LATER}",
+    errors.UnknownTopicOrPartitionError: f"the broker knows no such partition; {_LATER}",
+    errors.InvalidTopicError: "the name of the topic is too long for the folder of its copy",
+    errors.PolicyViolationError: "too many directories are reserved for future replicas",
+}
+
+
+def elect_leaders(
+    client: Client, partitions: Partitions | None = None, *, unclean: bool = False
+) -> dict[TopicPartition, KafkaError | None]:
+    """Hold elections in these partitions or in all (KIP-460), and return the outcome of each.
+
+    That is None if it has a new leader, and `ElectionNotNeededError` if nothing had to change.
+    """
+    request: Message = {"electionType": int(unclean), "topicPartitions": None}
+    if partitions is not None:
+        topics = by_topic(partitions).items()
+        request["topicPartitions"] = [{"topic": name, "partitions": own} for name, own in topics]
+    return {
+        TopicPartition(topic["topic"], one["partitionId"]): _outcome(one)
+        for topic in send(client, _ELECT, request, depth=0)["replicaElectionResults"]
+        for one in topic["partitionResult"]
+    }
+
+
+def reassign(
+    client: Client, replicas: Mapping[TopicPartition, Sequence[int] | None]
+) -> dict[TopicPartition, KafkaError]:
+    """Start to move partitions, or cancel a move with None (KIP-455). Return those that fail."""
+    topics: dict[str, list[Message]] = {}
+    for (name, index), brokers in replicas.items():
+        topics.setdefault(name, []).append({"partitionIndex": index, "replicas": brokers})
+    if not topics:
+        return {}
+    request = {"topics": [{"name": name, "partitions": own} for name, own in topics.items()]}
+    return {
+        TopicPartition(topic["name"], one["partitionIndex"]): error
+        for topic in send(client, _REASSIGN, request, depth=0)["responses"]
+        for one in topic["partitions"]
+        if (error := _outcome(one))
+    }
+
+
+def reassignments(
+    client: Client, partitions: Partitions | None = None
+) -> dict[TopicPartition, Reassignment]:
+    """Return the moves in progress, of these partitions or of all, in their order."""
+    request = {}
+    if partitions is not None:
+        topics = by_topic(partitions).items()
+        request["topics"] = [{"name": name, "partitionIndexes": own} for name, own in topics]
+    moves = {
+        TopicPartition(topic["name"], one["partitionIndex"]): Reassignment(
+            tuple(one["replicas"]), tuple(one["addingReplicas"]), tuple(one["removingReplicas"])
+        )
+        for topic in send(client, _LIST, request)["topics"]
+        for one in topic["partitions"]
+    }
+    return dict(sorted(moves.items()))
+
+
+def log_dirs(client: Client, brokers: Iterable[int] | None = None) -> dict[int, tuple[LogDir, ...]]:
+    """Return the log directories of these brokers, or of all that answer."""
+    if brokers is not None:
+        return log_dirs_of_each(client, brokers).all()
+    return log_dirs_of_each(client, cluster.running_brokers(client)).some("log directories")
+
+
+def log_dirs_of_each(client: Client, brokers: Iterable[int]) -> Results[int, tuple[LogDir, ...]]:
+    """Return the log directories of each broker, with the sizes of their replicas."""
+
+    def parts(response: Message, own: list[int]) -> list[tuple[int, Message]]:
+        is_refused = not response["results"] and "errorCode" not in response  # Before Kafka 3.2.
+        refusal = {"errorCode": errors.ClusterAuthorizationFailedError.code}
+        return [(own[0], refusal if is_refused else response)]
+
+    results = ask(client, _LOG_DIRS, brokers, lambda _: {"topics": None}, parts)
+    return results.map(lambda response: tuple(map(_directory, response["results"])))
+
+
+def move_to_directories(
+    client: Client, directories: Mapping[Replica, str]
+) -> dict[Replica, KafkaError]:
+    """Start to move each replica to its log directory (KIP-113). Return those that fail."""
+    by_broker: dict[int, dict[str, dict[str, list[int]]]] = {}
+    for (topic, index, broker), path in directories.items():
+        by_broker.setdefault(broker, {}).setdefault(path, {}).setdefault(topic, []).append(index)
+
+    def request(own: list[int]) -> Message:
+        return {
+            "dirs": [
+                {"path": path, "topics": [{"name": t, "partitions": p} for t, p in topics.items()]}
+                for path, topics in by_broker[own[0]].items()
+            ]
+        }
+
+    failures = {
+        (topic["topicName"], one["partitionIndex"], broker): error
+        for broker, response in ask(client, _MOVE, sorted(by_broker), request).all().items()
+        for topic in response["results"]
+        for one in topic["partitions"]
+        if (error := _outcome(one))
+    }
+    return {one: _move_error(failures[one], one, directories[one]) for one in sorted(failures)}
+
+
+def _move_error(error: KafkaError, replica: Replica, path: str) -> KafkaError:
+    if isinstance(error, errors.ClusterAuthorizationFailedError):
+        raise error
+    topic, index, broker = replica
+    reason = _REASONS.get(type(error), error)
+    return type(error)(f"cannot move {topic}-{index} to {path} on broker {broker}: {reason}")
+
+
+def _outcome(part: Message) -> KafkaError | None:
+    return error_in(part, "ALTER", "") if part["errorCode"] else None
+
+
+def _directory(result: Message) -> LogDir:
+    code = result["errorCode"]
+    total, usable = result.get("totalBytes", -1), result.get("usableBytes", -1)
+    replicas = {
+        TopicPartition(topic["name"], one["partitionIndex"]): ReplicaSize(
+            one["partitionSize"], one["offsetLag"], one["isFutureKey"]
+        )
+        for topic in result["topics"]
+        for one in topic["partitions"]
+    }
+    return LogDir(
+        result["logDir"],
+        errors.error_class(code)(None) if code else None,
+        None if total < 0 else total,
+        None if usable < 0 else usable,
+        replicas,
+    )

@@ -1,0 +1,163 @@
+"""Finds the broker that answers a request: a given one, a coordinator, or a partition's leader."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from functools import partial
+from typing import Any
+
+from pabal import errors
+from pabal._requests import topics
+from pabal._requests.client import Client
+from pabal._requests.results import Message, Results
+from pabal._requests.sending import Api, Route, Split, ask
+from pabal.descriptions import TopicPartition
+from pabal.errors import KafkaError
+
+__all__ = [
+    "BROKER",
+    "GROUP_COORDINATOR",
+    "LEADER",
+    "MOVING",
+    "SHARE_COORDINATOR",
+    "TRANSACTION_COORDINATOR",
+    "ask_leaders",
+    "by_topic",
+    "of_broker",
+    "of_group",
+    "of_partition",
+    "singly_before",
+]
+
+MOVING = (
+    errors.CoordinatorNotAvailableError,
+    errors.CoordinatorLoadInProgressError,
+    errors.NotCoordinatorError,
+)
+_FIND = Api("FindCoordinator", "finding coordinators", "0.11", lowest_version=1, passing=MOVING)
+
+
+def singly_before(lowest_version: int) -> Split[Any]:
+    """Split requests for an API that takes several subjects only from this version on."""
+    return lambda own, version: [own] if version >= lowest_version else [[one] for one in own]
+
+
+def by_topic(partitions: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
+    """Return the indexes of each topic, because a request names each topic once."""
+    indexes: dict[str, list[int]] = {}
+    for topic, index in partitions:
+        indexes.setdefault(topic, []).append(index)
+    return indexes
+
+
+def _learn_addresses(client: Client) -> None:
+    if client.silent is None:
+        client.connections.metadata([], False, client.left)
+
+
+def _given(client: Client, brokers: Collection[Any], _: bool) -> dict[Any, int | KafkaError]:
+    _learn_addresses(client)
+    absent = errors.BrokerNotAvailableError
+    return {
+        one: absent(f"broker {one} is not alive") if int(one) < 0 else int(one) for one in brokers
+    }
+
+
+def _coordinators(
+    key_type: int, right: str, client: Client, keys: Collection[str], _: bool
+) -> dict[str, int | KafkaError]:
+    results = ask(
+        client,
+        _FIND._replace(right=right),
+        keys,
+        lambda own: {"keyType": key_type, "key": own[0], "coordinatorKeys": own},
+        lambda response, own: [
+            (one.get("key", own[0]), one) for one in response.get("coordinators", [response])
+        ],
+        split=singly_before(4),
+    )
+    if results.found:
+        _learn_addresses(client)
+    return {key: one["nodeId"] for key, one in results.found.items()} | results.errors
+
+
+def _leaders(
+    client: Client, subjects: Collection[tuple[Any, ...]], _: bool
+) -> dict[tuple[Any, ...], int | KafkaError]:
+    """Each subject starts with a topic and an index."""
+    described = topics.describe_each(client, {one[0] for one in subjects})
+
+    def leader(topic: str, index: int) -> int | KafkaError:
+        if topic in described.errors:
+            return described.errors[topic]
+        partitions = described.found[topic].partitions
+        if not 0 <= index < len(partitions):
+            message = f"{topic} has no partition {index}; it has {len(partitions)}"
+            return errors.UnknownTopicOrPartitionError(message)
+        if partitions[index].leader < 0:
+            return errors.LeaderNotAvailableError(f"{topic}-{index} has no leader")
+        return partitions[index].leader
+
+    return {one: leader(*one[:2]) for one in subjects}
+
+
+BROKER = Route(_given, (*MOVING, errors.NotControllerError), moves=False)
+GROUP_COORDINATOR = Route(partial(_coordinators, 0, "DESCRIBE"), MOVING)
+TRANSACTION_COORDINATOR = Route(partial(_coordinators, 1, "DESCRIBE"), MOVING)
+SHARE_COORDINATOR = Route(partial(_coordinators, 2, "CLUSTER_ACTION"), MOVING)
+LEADER = Route(
+    _leaders,
+    (
+        errors.NotLeaderOrFollowerError,
+        errors.FencedLeaderEpochError,
+        errors.UnknownLeaderEpochError,
+        errors.OffsetNotAvailableError,  # A new leader lacks the high watermark (KIP-207).
+        errors.NetworkError,
+    ),
+)
+
+
+def of_broker(broker: int, error: KafkaError) -> KafkaError:
+    """Return the error with the broker's id."""
+    return type(error)(f"broker {broker}: {error}")
+
+
+def of_group(group: str, error: KafkaError) -> KafkaError:
+    """Return the error with the group's name."""
+    if isinstance(error, errors.GroupIdNotFoundError):
+        return type(error)(f"there is no group {group}")
+    if isinstance(error, errors.NonEmptyGroupError):
+        return type(error)(f"group {group} still has members")
+    return type(error)(f"group {group}: {error}")
+
+
+def of_partition(subject: tuple[Any, ...], error: KafkaError) -> KafkaError:
+    """Return a leader's error with the partition's name."""
+    if isinstance(error, errors.UnknownTopicOrPartitionError | errors.UnknownTopicIdError):
+        error = errors.NotLeaderOrFollowerError()  # The metadata is ahead of it, or behind.
+    return type(error)(f"{subject[0]}-{subject[1]}: {error}")
+
+
+def ask_leaders(
+    client: Client,
+    api: Api,
+    partitions: Iterable[TopicPartition],
+    request: Callable[[dict[str, list[int]]], Message],
+    leaders: Mapping[TopicPartition, int] | None = None,
+) -> Results[TopicPartition, Message]:
+    """Like `ask`, for the APIs whose messages list topics and their partitions."""
+
+    def parts(response: Message, _: object) -> Iterator[tuple[Any, Message]]:
+        for topic in response["topics"]:
+            name = topic["name"]
+            yield from [((name, one["partitionIndex"]), one) for one in topic["partitions"]]
+
+    known: Mapping[TopicPartition, int | KafkaError] | None = leaders
+    if leaders and min(leaders.values()) < 0:
+        leaderless = errors.LeaderNotAvailableError("the partition has no leader")
+        known = {one: leaderless if leader < 0 else leader for one, leader in leaders.items()}
+    results = ask(client, api, partitions, lambda own: request(by_topic(own)), parts, known=known)
+    for partition, error in results.errors.items():
+        if isinstance(error, errors.BrokerNotAvailableError):  # Callers may wait for a new leader.
+            results.errors[partition] = errors.NetworkError(str(error))
+    return results

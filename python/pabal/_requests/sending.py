@@ -1,0 +1,324 @@
+"""Sends requests: to the right broker, in its version, and again while an error may pass."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from itertools import count
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from pabal import errors
+from pabal._requests.client import Client
+from pabal._requests.results import REFUSALS, Message, Results, error_in, failed_parts
+from pabal.arguments import INT32
+from pabal.errors import KafkaError
+from pabal.real_time import backoff
+from pabal.record_codec import Cursor, Malformed, decode, encode
+from pabal.record_layouts import APIS
+
+__all__ = ["ANY_BROKER", "UNREACHABLE", "Api", "Route", "ask", "attempts", "require", "send"]
+
+K = TypeVar("K")
+Kinds = tuple[type[KafkaError], ...]
+# The part of a response for each of the subjects that were asked about.
+Parts = Callable[[Message, list[K]], Iterable[tuple[K, Message | KafkaError]]]
+Split = Callable[[list[K], int], Iterable[list[K]]]
+
+UNREACHABLE = (errors.BrokerNotAvailableError, errors.NetworkError, errors.RequestTimedOutError)
+_ANY = -1  # Instead of a broker's id.
+_FIRST_PAUSE_SECONDS = 0.005  # New topics are known to all brokers after about this time.
+_LONGEST_PAUSE_SECONDS = 0.1
+_MOST_VERSION_CHANGES = 3
+
+
+class Route(NamedTuple):
+    """Who answers a request. `routes` has those to brokers, coordinators and leaders.
+
+    Attributes
+    ----------
+    find : callable
+        Takes the client, the subjects and whether this is a retry. Returns the broker for each
+        subject, or why there is none.
+    passing : tuple of exception classes
+        The errors in a response after which the broker is looked up and asked again.
+    moves : bool
+        Whether another broker takes over from one that cannot be reached.
+    """
+
+    find: Callable[[Client, Collection[Any], bool], Mapping[Any, int | KafkaError]]
+    passing: Kinds
+    moves: bool = True
+
+
+def _any_then_controller(client: Client, subjects: Collection[K], is_retry: bool) -> dict[K, int]:
+    """Brokers forward requests to the controller (KIP-590), except those with ZooKeeper."""
+    broker = _ANY
+    if is_retry:
+        with suppress(errors.UnsupportedVersionError):  # Controllers serve no metadata.
+            _, broker, _, _ = client.connections.metadata([], False, client.left)
+    return dict.fromkeys(subjects, broker)
+
+
+ANY_BROKER = Route(
+    _any_then_controller, (errors.NotControllerError, errors.ThrottlingQuotaExceededError)
+)
+
+
+class Api(NamedTuple):
+    """One use of a request of Kafka's protocol.
+
+    Attributes
+    ----------
+    name : str
+        As in ``cpp/schema/messages``, which also lists the fields.
+    feature, release : str
+        What a broker that is too old lacks, and the first release of Kafka that has it.
+    right : str
+        The operation that the authorizer has to allow.
+    route : Route
+        Who answers.
+    lowest_version : int
+        Older versions would misunderstand the request.
+    passing : tuple of exception classes
+        Errors to retry besides those of the route.
+    explain : callable
+        Takes a subject and its error, unless that is a refusal, and returns a clearer error.
+    """
+
+    name: str
+    feature: str
+    release: str
+    right: str = "DESCRIBE"
+    route: Route = ANY_BROKER
+    lowest_version: int = 0
+    passing: Kinds = ()
+    explain: Callable[[Any, KafkaError], KafkaError] = lambda _, error: error
+
+
+def send(
+    client: Client, api: Api, request: Message, subject: Any = "", *, depth: float = math.inf
+) -> Message:
+    """Return the response to a request about one subject, or raise the first error in it.
+
+    Errors within more than ``depth`` lists are left to the caller, unless they call for a retry.
+    """
+
+    def parts(response: Message, _: object) -> list[tuple[Any, Message]]:
+        for level, part in failed_parts(response):
+            if level <= depth or errors.error_class(part["errorCode"]) in api.route.passing:
+                return [(subject, part)]
+        return [(subject, response)]
+
+    return ask(client, api, [subject], lambda _: request, parts).one()
+
+
+def ask(
+    client: Client,
+    api: Api,
+    subjects: Iterable[K],
+    request: Callable[[list[K]], Message],
+    parts: Parts[K] = lambda response, subjects: [(subjects[0], response)],
+    *,
+    known: Mapping[K, int | KafkaError] | None = None,
+    split: Split[K] = lambda subjects, _: [subjects],
+) -> Results[K, Message]:
+    """Ask about many subjects, with one request for each broker, and retry for those that fail.
+
+    Parameters
+    ----------
+    request : callable
+        Returns the request about some subjects. It may have the fields of all versions.
+    parts : callable
+        Takes a response and its subjects, and returns each subject with its part.
+    known : mapping, optional
+        The broker of each subject, which saves the first look-up.
+    split : callable
+        Takes a broker's subjects and its version, and returns those of each request.
+    """
+    client = client.within()
+    call = _Call(client, api, subjects, request, parts, split)
+    for attempt in attempts(client, lambda: call.throttled_seconds):
+        if call.pending:
+            call.attempt(None if attempt else known, is_retry=attempt > 0)
+        if not call.pending:
+            break
+    return call.results
+
+
+def attempts(client: Client, least_pause: Callable[[], float] = float) -> Iterator[int]:
+    """Count attempts, with growing pauses, until the deadline of a view from `Client.within`."""
+    for attempt in count():
+        yield attempt
+        pause = backoff(attempt + 1, _FIRST_PAUSE_SECONDS, _LONGEST_PAUSE_SECONDS)
+        wait = max(pause, least_pause())
+        # An attempt without time to succeed would only report its own time-out.
+        if client.silent is not None or wait + pause >= client.left:
+            return
+        time.sleep(wait)
+
+
+def require(client: Client, api: Api) -> None:
+    """Raise `UnsupportedVersionError` unless the cluster serves ``api``. Nothing is sent."""
+    probe = (_ANY, APIS[api.name][0], -1, b"")
+    ((code, address, version, body),) = client.connections.exchange([probe], client.left)
+    if error := _failure(api, code, address, version, body):
+        raise error
+
+
+def _failure(api: Api, code: int, address: str, version: int, body: bytes) -> KafkaError | None:
+    if code:
+        return errors.error_class(code)(body.decode(errors="replace"))
+    if version < api.lowest_version:
+        return errors.UnsupportedVersionError(
+            f"{address} does not support {api.feature}: that needs at least Kafka {api.release}"
+        )
+    return None
+
+
+def _resource(subject: object) -> object:
+    """The name in ACLs. A subject in a topic is a tuple that starts with that topic."""
+    return subject[0] if isinstance(subject, tuple) else subject
+
+
+class _Call(Generic[K]):
+    """The state of one `ask`: what is settled, and which subjects need another attempt."""
+
+    def __init__(
+        self,
+        client: Client,
+        api: Api,
+        subjects: Iterable[K],
+        request: Callable[[list[K]], Message],
+        parts: Parts[K],
+        split: Split[K],
+    ) -> None:
+        self._client = client
+        self._api = api
+        self._key, self._request_layout, self._response_layout = APIS[api.name]
+        self._request = request
+        self._parts = parts
+        self._split = split
+        self.results: Results[K, Message] = Results()
+        self.pending = list(dict.fromkeys(subjects))
+        self.throttled_seconds = 0.0
+
+    def attempt(self, brokers: Mapping[K, int | KafkaError] | None, *, is_retry: bool) -> None:
+        subjects, self.pending = self._not_refused(self.pending), []
+        if brokers is None:
+            try:
+                brokers = self._api.route.find(self._client, subjects, is_retry)
+            except errors.RequestTimedOutError:
+                if is_retry:
+                    return  # The earlier errors explain more.
+                raise
+        by_broker: dict[int, list[K]] = {}
+        for subject in subjects:
+            if isinstance(broker := brokers[subject], int):
+                by_broker.setdefault(broker, []).append(subject)
+            else:
+                self._fail(subject, broker, retry=isinstance(broker, self._api.passing))
+        for broker, error in (self._client.silent or {}).items():
+            self._unanswered(broker, by_broker.pop(broker, []), error)
+        for _ in range(_MOST_VERSION_CHANGES):
+            by_broker = by_broker and self._exchange(by_broker)
+        for broker, own in by_broker.items():
+            self._unanswered(
+                broker, own, errors.NetworkError("the broker's versions keep changing")
+            )
+
+    def _not_refused(self, subjects: list[K]) -> list[K]:
+        if not (refusals := self._client.refusals):
+            return subjects
+        allowed = []
+        for subject in subjects:
+            if refusal := refusals.get((self._api, _resource(subject))):
+                self.results.errors[subject] = refusal.with_traceback(None)
+            else:
+                allowed.append(subject)
+        return allowed
+
+    def _exchange(self, by_broker: dict[int, list[K]]) -> dict[int, list[K]]:
+        """Returns the subjects that were not sent, because their broker has another version."""
+        client, api = self._client, self._api
+        timeout = {"timeoutMs": int(min(max(client.left * 1000, 1), INT32))}
+        requests, asked = [], []
+        for broker, subjects in by_broker.items():
+            version = client.versions.get((broker, api.name), -1)
+            if version < api.lowest_version:
+                version = self._request_layout.high
+            for own in self._split(subjects, version):
+                body = encode(self._request_layout, version, timeout | self._request(own))
+                requests.append((broker, self._key, version, body))
+                asked.append((broker, version, own))
+        unsent: dict[int, list[K]] = {}
+        answers = client.connections.exchange(requests, client.left)
+        for (broker, guess, own), (code, address, version, body) in zip(
+            asked, answers, strict=True
+        ):
+            self.results.brokers |= dict.fromkeys(own, broker)
+            if error := _failure(api, code, address, version, body):
+                self._unanswered(broker, own, error)
+            elif version != guess:
+                client.versions[broker, api.name] = version
+                unsent.setdefault(broker, []).extend(own)
+            else:
+                self._answered(broker, address, own, self._decoded(version, body))
+        return unsent
+
+    def _decoded(self, version: int, body: bytes) -> Message:
+        try:
+            return decode(self._response_layout, version, Cursor(body))
+        except Malformed as reason:
+            message = f"malformed {self._api.name} response: {reason}"
+            return {"errorCode": errors.InvalidRequestError.code, "errorMessage": message}
+
+    def _answered(self, broker: int, address: str, subjects: list[K], response: Message) -> None:
+        api, found, failures = self._api, self.results.found, self.results.errors
+        self.throttled_seconds = response.get("throttleTimeMs", 0) / 1000  # KIP-599.
+        parts: Mapping[K, Message | KafkaError] = (
+            dict.fromkeys(subjects, response)
+            if response.get("errorCode")
+            else dict(self._parts(response, subjects))
+        )
+        for subject in subjects:
+            part = parts.get(subject)
+            if isinstance(part, dict) and not part.get("errorCode"):
+                found[subject] = part
+                if failures:
+                    failures.pop(subject, None)
+                continue
+            error = self._error_of(subject, part)
+            if isinstance(error, api.route.passing) and isinstance(subject, tuple):
+                # If this lasts, the address may lead to another broker than the partition's leader.
+                error = type(error)(f"broker {broker} at {address} answered for {error}")
+            self._fail(subject, error, retry=isinstance(error, api.route.passing + api.passing))
+
+    def _error_of(self, subject: K, part: Message | KafkaError | None) -> KafkaError:
+        if part is None:
+            return errors.InvalidRequestError(f"the broker's response does not mention {subject}")
+        if isinstance(part, KafkaError):
+            return part
+        error = error_in(part, self._api.right, _resource(subject))
+        return error if type(error) in REFUSALS else self._api.explain(subject, error)
+
+    def _fail(self, subject: K, error: KafkaError, *, retry: bool) -> None:
+        self.results.errors[subject] = error
+        if retry:
+            self.pending.append(subject)
+        elif self._client.refusals is not None and type(error) in REFUSALS:
+            self._client.refusals[self._api, _resource(subject)] = error
+
+    def _unanswered(self, broker: int, subjects: list[K], error: KafkaError) -> None:
+        if not isinstance(error, UNREACHABLE):
+            self.results.errors |= dict.fromkeys(subjects, error)
+            return
+        for subject in subjects:
+            self.results.errors.setdefault(subject, error)  # An earlier error explains more.
+        if broker == _ANY:
+            return  # All addresses were tried.
+        if self._client.silent is not None:
+            self._client.silent.setdefault(broker, error)
+        if self._api.route.moves:
+            self.pending += subjects

@@ -1,0 +1,90 @@
+"""Finds out which records a share group is working on (KIP-932)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from pabal._requests import configs
+from pabal._requests.client import Client
+from pabal._requests.group_offsets import GroupOffsets
+from pabal._requests.results import Message
+from pabal._requests.routes import SHARE_COORDINATOR
+from pabal._requests.sending import Api, ask
+from pabal.descriptions import TopicDescription, TopicPartition
+
+__all__ = ["Work", "work"]
+
+_READ = Api("ReadShareGroupState", "share groups", "4.1", "CLUSTER_ACTION", SHARE_COORDINATOR)
+_LIVE_EPOCH = -2  # With it, pabal's partition leaders answer from their memory.
+_AVAILABLE, _ACQUIRED = 0, 1
+_NOT_LIVE = (
+    "records in flight are reported only by pabal's brokers, to users with DESCRIBE_CONFIGS on "
+    "the cluster; those in a later try count as retrying"
+)
+
+
+class Work(NamedTuple):
+    """The last fields of a `pabal.descriptions.SharePartition`."""
+
+    in_flight: int | None = None
+    retrying: int | None = None
+    tries: int | None = None
+    note: str = ""
+
+    @classmethod
+    def unknown(cls, reason: object) -> Work:
+        """Return no figures, with the reason."""
+        return cls(note=f"records in flight and tries are unknown: {reason}")
+
+
+def work(
+    client: Client, group: str, starts: GroupOffsets, topics: Mapping[str, TopicDescription]
+) -> dict[TopicPartition, Work]:
+    """Ask each partition's leader if that is a pabal broker, and otherwise its share coordinator.
+
+    That has stored no acquisitions. The figures are an extra, so a failure is only noted.
+    """
+    client = client.without_retries(client.left / 2)
+    partitions = {f"{group}:{topics[one.topic].id}:{one.partition}": one for one in starts}
+    leaders = {key: topics[t].partitions[index].leader for key, (t, index) in partitions.items()}
+    names = {str(one) for one in leaders.values() if one >= 0}
+    is_pabal = configs.values(client, "broker", names, [configs.LINK_STATUS]).found
+    live = {key: leader for key, leader in leaders.items() if is_pabal.get(str(leader))}
+
+    def request(keys: list[str]) -> Message:
+        by_id: dict[str, list[Message]] = {}
+        for key in keys:
+            one = partitions[key]
+            # Kafka refuses negative epochs. The stored one fences no leader.
+            epoch = _LIVE_EPOCH if key in live else max(starts[one].leader_epoch, 0)
+            part = {"partition": one.partition, "leaderEpoch": epoch}
+            by_id.setdefault(topics[one.topic].id, []).append(part)
+        listed = [{"topicId": topic, "partitions": own} for topic, own in by_id.items()]
+        return {"groupId": group, "topics": listed}
+
+    def parts(response: Message, _: object) -> Iterator[tuple[str, Message]]:
+        for topic in response["results"]:
+            for one in topic["partitions"]:
+                yield f"{group}:{topic['topicId']}:{one['partition']}", one
+
+    brokers = {**SHARE_COORDINATOR.find(client, partitions.keys() - live, False), **live}
+    results = ask(client, _READ, partitions, request, parts, known=brokers)
+    return {
+        one: _work(results.found[key], is_live=key in live)
+        if key in results.found
+        else Work.unknown(results.errors[key])
+        for key, one in partitions.items()
+    }
+
+
+def _work(state: Message, *, is_live: bool) -> Work:
+    sizes, tries = {_AVAILABLE: 0, _ACQUIRED: 0}, 0
+    for run in state["stateBatches"]:
+        size = run["lastOffset"] + 1 - max(run["firstOffset"], state["startOffset"])
+        if size > 0 and run["deliveryState"] in sizes and run["deliveryCount"] > 0:
+            sizes[run["deliveryState"]] += size
+            tries = max(tries, run["deliveryCount"])
+    if is_live:
+        return Work(sizes[_ACQUIRED], sizes[_AVAILABLE], tries)
+    return Work(None, sizes[_AVAILABLE], tries, _NOT_LIVE)

@@ -1,0 +1,182 @@
+"""Creates, describes, enlarges and deletes topics."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from itertools import starmap
+from typing import NamedTuple
+
+from pabal import errors
+from pabal._requests.client import Client
+from pabal._requests.results import Message, Results, error_in
+from pabal._requests.sending import Api, attempts, send
+from pabal.descriptions import PartitionState, TopicDescription
+from pabal.errors import KafkaError
+from pabal.record_codec import MAX_STRING_BYTES
+
+__all__ = [
+    "NO_ID",
+    "EligibleLeaders",
+    "add_partitions",
+    "create",
+    "delete",
+    "describe",
+    "describe_all",
+    "describe_each",
+    "eligible_leaders",
+    "leaderless_replicas",
+    "setting",
+]
+
+NO_ID = "A" * 22  # Where an old broker has no id for a topic or a directory.
+
+
+def _of_topic(topic: str, error: KafkaError) -> KafkaError:
+    if isinstance(error, errors.UnknownTopicOrPartitionError):
+        return type(error)(f"there is no topic {topic}")
+    if isinstance(error, errors.TopicAuthorizationFailedError):
+        return error
+    return type(error)(f"{topic}: {error}")
+
+
+_CREATE = Api("CreateTopics", "creating topics", "0.11", "CREATE")
+_DELETE = Api("DeleteTopics", "deleting topics", "0.11", "DELETE")
+_ADD_PARTITIONS = Api("CreatePartitions", "adding partitions", "1.0", "ALTER")
+_DESCRIBE = Api("DescribeTopicPartitions", "eligible leaders", "3.8", explain=_of_topic)
+
+# Most partitions of a large cluster look alike, and few change between two requests.
+_state = lru_cache(maxsize=2**14)(PartitionState)
+
+
+class EligibleLeaders(NamedTuple):
+    """The replicas that may lead although they are not in sync, and the last known ones."""
+
+    eligible: list[int]
+    last_known: list[int]
+
+
+def describe_each(client: Client, names: Iterable[str] | None) -> Results[str, TopicDescription]:
+    """Describe these topics, or all, in the order of their names."""
+    wanted = None if names is None else list(dict.fromkeys(names))
+    *_, topics = client.connections.metadata(wanted, True, client.left)
+    results: Results[str, TopicDescription] = Results()
+    for code, name, topic_id, is_internal, partitions in sorted(topics):
+        if code:
+            results.errors[name] = _of_topic(name, error_in({"errorCode": code}, "DESCRIBE", name))
+        else:
+            states = tuple(starmap(_state, partitions))
+            results.found[name] = TopicDescription(name, topic_id, is_internal, states)
+    for name in wanted or ():
+        if name not in results.found:
+            results.errors.setdefault(name, _of_topic(name, errors.UnknownTopicOrPartitionError()))
+    return results
+
+
+def describe(client: Client, name: str) -> TopicDescription:
+    """Return a topic's id, and the leaders and replicas of its partitions."""
+    return describe_each(client, [name]).one()
+
+
+def describe_all(client: Client) -> list[TopicDescription]:
+    """Return all topics that this user may describe, including the internal ones."""
+    return list(describe_each(client, None).found.values())
+
+
+def leaderless_replicas(client: Client, name: str) -> set[int]:
+    """Return the brokers with those partitions of a topic that have no leader, if it exists."""
+    return {
+        broker
+        for topic in describe_each(client, [name]).found.values()
+        for one in topic.partitions
+        if one.leader < 0
+        for broker in one.replicas
+    }
+
+
+def eligible_leaders(client: Client, name: str) -> dict[int, EligibleLeaders]:
+    """Return them for each partition (KIP-966); nothing from a broker that is too old."""
+    found: dict[int, EligibleLeaders] = {}
+    request: Message = {"topics": [{"name": name}]}
+    with suppress(errors.UnsupportedVersionError):
+        while True:
+            page = send(client, _DESCRIBE, request, name, depth=1)
+            partitions = [one for topic in page["topics"] for one in topic["partitions"]]
+            for one in partitions:
+                found[one["partitionIndex"]] = EligibleLeaders(
+                    one["eligibleLeaderReplicas"] or [], one["lastKnownElr"] or []
+                )
+            # A page without partitions would return the same cursor for ever.
+            if not page["nextCursor"] or not partitions:
+                break
+            request["cursor"] = page["nextCursor"]
+    return found
+
+
+def setting(name: str, value: str | None) -> Message:
+    """Return a setting as requests have it, if the protocol can carry its value."""
+    if value and (size := len(value.encode())) > MAX_STRING_BYTES:
+        raise errors.InvalidConfigError(
+            f"the value of {name} has {size} bytes, but Kafka's protocol allows only "
+            f"{MAX_STRING_BYTES}"
+        )
+    return {"name": name, "value": value}
+
+
+def create(
+    client: Client,
+    name: str,
+    partitions: int = -1,
+    replication_factor: int = -1,
+    config: Mapping[str, str] | None = None,
+    *,
+    replicas: Sequence[Sequence[int]] = (),
+    validate_only: bool = False,
+) -> str:
+    """Create a topic, wait for its leaders, and return its id. -1 is the brokers' default."""
+    if not -(2**15) <= replication_factor < 2**15:
+        raise ValueError(f"the replication factor is out of range: {replication_factor}")
+    client = client.within()
+    topic = {
+        "name": name,
+        "numPartitions": partitions,
+        "replicationFactor": replication_factor,
+        "assignments": [
+            {"partitionIndex": at, "brokerIds": one} for at, one in enumerate(replicas)
+        ],
+        "configs": list(starmap(setting, (config or {}).items())),
+    }
+    response = send(client, _CREATE, {"topics": [topic], "validateOnly": validate_only}, name)
+    if not validate_only:
+        # The right to create a topic does not include the right to describe it.
+        with suppress(errors.TopicAuthorizationFailedError):
+            return _with_leaders(client, name, 1).id
+    return str(response["topics"][0].get("topicId", NO_ID))
+
+
+def add_partitions(
+    client: Client, name: str, total: int, replicas: Sequence[Sequence[int]] = ()
+) -> None:
+    """Add partitions up to ``total``, and wait for their leaders."""
+    client = client.within()
+    assignments = [{"brokerIds": one} for one in replicas] or None
+    topic = {"name": name, "count": total, "assignments": assignments}
+    send(client, _ADD_PARTITIONS, {"topics": [topic]}, name)
+    _with_leaders(client, name, total)
+
+
+def delete(client: Client, name: str) -> None:
+    """Delete a topic and its records."""
+    send(client, _DELETE, {"topics": [{"name": name}], "topicNames": [name]}, name)
+
+
+def _with_leaders(client: Client, name: str, count: int) -> TopicDescription:
+    for _ in attempts(client):
+        with suppress(errors.RetriableError):
+            topic = describe(client, name)
+            if len(topic.partitions) >= count and all(one.leader >= 0 for one in topic.partitions):
+                return topic
+    raise errors.RequestTimedOutError(
+        f"the partitions of {name} were created, but some have no leader yet"
+    )
