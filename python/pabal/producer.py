@@ -157,7 +157,7 @@ class Producer(Connected):
         self._core.set_hook(self._callbacks.start)
         _open_producers.add(self)
         for watch in _watches:
-            watch(self)
+            watch(self._bootstrap, self._core)
 
     def send(
         self,
@@ -688,18 +688,24 @@ def raise_failures(failures: Sequence[tuple[str, int, int, str, int]]) -> None:
     raise error(f"{counted(total, 'record was', 'records were')} not delivered: {reasons}{more}")
 
 
+_Watch = Callable[[str, _core.Producer], None]  # Gets the bootstrap servers and the core.
 _open_producers: weakref.WeakSet[Producer] = weakref.WeakSet()
-_watches: list[Callable[[Producer], None]] = []
+_watches: list[_Watch] = []
 
 
-def add_watch(watch: Callable[[Producer], None]) -> None:
+def add_watch(watch: _Watch) -> None:
     """Call ``watch`` with every open producer of this process, and with every new one."""
     _watches.append(watch)
+    visit_producers(watch)
+
+
+def visit_producers(watch: _Watch) -> None:
+    """Call ``watch`` with every open producer of this process."""
     for producer in list(_open_producers):
-        watch(producer)
+        watch(producer._bootstrap, producer._core)
 
 
-def remove_watch(watch: Callable[[Producer], None]) -> None:
+def remove_watch(watch: _Watch) -> None:
     """Undo `add_watch`."""
     _watches.remove(watch)
 

@@ -339,12 +339,13 @@ def pabal_worker(pabal_cluster: Cluster, pabal_topic_factory: TopicFactory) -> I
     Its connectors, their offsets and the topics that they created are deleted after the test.
     """
     from pabal.cluster.cluster import parts_of
+    from pabal.connect.hosting import Hosting
 
     # Depending on the topic factory ends the connectors before the test's topics are deleted.
     worker = pabal_cluster.worker(offsets_topic=_unique_name("connect-offsets"))
     yield worker
     parts_of(pabal_cluster).repair()
-    worker._erase()
+    Hosting(worker).erase()
 
 
 @pytest.fixture

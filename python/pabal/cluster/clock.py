@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal import _core
 from pabal.arguments import Connected
@@ -12,9 +12,6 @@ from pabal.duration import Duration
 from pabal.duration import seconds as seconds_of
 from pabal.local_clusters import open_queues
 from pabal.real_time import since_1970
-
-if TYPE_CHECKING:
-    from pabal.producer import Producer
 
 __all__ = ["Clock"]
 
@@ -134,19 +131,18 @@ class Clock(Connected):
         self._world.advance(by)
         self._advances[-1] = _Advance(begin, since_1970(), by)
 
-    def _lead(self, producer: Producer) -> None:
-        if any(broker._is_among(producer._bootstrap) for broker in self._brokers()):
-            producer._core.follow(self._world.time if self._is_followed else None)
+    def _lead(self, bootstrap: str, producer: _core.Producer) -> None:
+        if any(broker._is_among(bootstrap) for broker in self._brokers()):
+            producer.follow(self._world.time if self._is_followed else None)
 
     def _release_producers(self) -> None:
         """Return the producers to the real time."""
         if self._is_followed:
-            from pabal.producer import _open_producers, remove_watch
+            from pabal.producer import remove_watch, visit_producers
 
             self._is_followed = False
             remove_watch(self._lead)
-            for producer in list(_open_producers):
-                self._lead(producer)
+            visit_producers(self._lead)
 
     def _set_back(self, world: _core.World, advanced: float) -> None:
         """Start again in a new world, in which no broker runs yet, ``advanced`` seconds ahead."""

@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from typing_extensions import Self
 
-    from pabal.producer import Producer
 
 __all__ = [
     "Acknowledgement",
@@ -183,10 +182,10 @@ class Timeline(Connected):
     ) -> None:
         self._close()
 
-    def _watch_producer(self, producer: Producer) -> None:
-        if any(broker._is_among(producer._bootstrap) for broker in self._brokers()):
+    def _watch_producer(self, bootstrap: str, producer: _core.Producer) -> None:
+        if any(broker._is_among(bootstrap) for broker in self._brokers()):
             assert self._deliveries is not None
-            producer._core.report_to(self._deliveries)
+            producer.report_to(self._deliveries)
 
     def _close(self) -> None:
         """Read everything that happened. From now on the timeline stays as it is."""

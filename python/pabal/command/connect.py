@@ -24,6 +24,7 @@ from pabal.connect.client_settings import check_settings
 from pabal.connect.control import Connectors
 from pabal.connect.definition import Definition, define
 from pabal.connect.files import Setup, read_files
+from pabal.connect.hosting import Hosting
 from pabal.connect.secrets import Secrets
 from pabal.connect.status import ConnectorStatus
 from pabal.connect.worker import Worker
@@ -242,17 +243,18 @@ def _run(options: Namespace, setup: Setup) -> int:
             plugin_modules=setup.plugin_modules + options.plugin_module,
         ) as worker,
     ):
+        hosting = Hosting(worker)
         if options.rest:
             host, number = options.rest
-            worker._permissions = worker._permissions.beside(options.files)
+            hosting.allow_folders_of(options.files)
             with user_errors():
-                url = worker._serve(host, number, options.allow_host, setup.converters, protection)
+                url = hosting.serve(host, number, options.allow_host, setup.converters, protection)
             print(f"REST interface at {url}", file=sys.stderr, flush=True)
         if options.metrics:
             url = worker.serve_metrics(*options.metrics)
             print(f"metrics at {url}/metrics", file=sys.stderr, flush=True)
         if options.rest:
-            worker._warn_if_open()  # Scripts take the URLs from the first lines.
+            hosting.warn_if_open()  # Scripts take the URLs from the first lines.
         for definition in definitions:
             _start(worker, definition, from_beginning=definition.name in options.resnapshot)
             if options.once and worker.group is not None:
@@ -273,14 +275,14 @@ def _run_once(worker: Worker, options: Namespace, setup: Setup) -> int:
         _print_statuses(statuses, options)
     for status in statuses:
         if status.rejected:
-            topic = worker._define(status.name, worker._entry(status.name)).dead_letter_topic
+            topic = Hosting(worker).dead_letter_topic(status.name)
             rejected = counted(status.rejected, "record")
             print_error(f"connector {status.name} has rejected {rejected}: see topic {topic}")
     return int(any(status.rejected for status in statuses))
 
 
 def _start(worker: Worker, definition: Definition, *, from_beginning: bool) -> None:
-    worker._store(definition, target="STOPPED" if from_beginning else None)
+    Hosting(worker).store(definition, target="STOPPED" if from_beginning else None)
     if from_beginning:
         worker.stop(definition.name)
         try:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from pabal.errors import KafkaError
-from pabal.producer import DeliveryFuture, Producer
+from pabal.producer import DeliveryFuture, Producer, core_of
 
 __all__ = ["LineSender"]
 
@@ -59,7 +59,7 @@ class LineSender:
         """Wait for all deliveries. Lines that are not acknowledged in time count as failed."""
         with suppress(KafkaError, TimeoutError):  # The futures have the same errors, line by line.
             self._producer.flush(timeout)
-        late = TimeoutError(self._producer._core.outages.explain("not acknowledged in time"))
+        late = TimeoutError(core_of(self._producer).outages.explain("not acknowledged in time"))
         while self._pending:
             number, future = self._pending.popleft()
             if future.done():

@@ -23,17 +23,22 @@ from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 from pabal.plurals import counted
 from pabal.streams.changes import require_compatible
-from pabal.streams.drops import DROP_COLUMNS, Drops
+from pabal.streams.drops import DROP_COLUMNS, Drops, drop_rows
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.live.remote import Remote
 from pabal.streams.live.reset import reset
 from pabal.streams.live.routes import DEFAULT_ROWS, MOST_ROWS
-from pabal.streams.live.topics import Preparation
-from pabal.streams.program import Streams, command_line
+from pabal.streams.program import Streams, command_line, preparation_of
 from pabal.streams.reports import TASK_COLUMNS, Report, task_rows
 from pabal.streams.settings import STREAMS, http_settings, merged_settings
-from pabal.streams.times import PARTITION_COLUMNS, WINDOW_COLUMNS, times_of
+from pabal.streams.times import (
+    PARTITION_COLUMNS,
+    WINDOW_COLUMNS,
+    partition_rows,
+    times_of,
+    window_rows,
+)
 
 __all__ = ["add_options"]
 
@@ -152,7 +157,7 @@ def _run(options: Namespace) -> int:
 def _plan(options: Namespace) -> int:
     program = _program(options)
     with user_errors(), _clients(options, program) as clients:
-        preparation = Preparation(clients, program._live_plan(clients))
+        preparation = preparation_of(program, clients)
     changes, missing = preparation.changes, preparation.missing
     if options.json:
         state = [dataclasses.asdict(change) for change in changes]
@@ -219,10 +224,10 @@ def _describe(options: Namespace) -> int:
     )
     tasks = [(*row, report["url"]) for report in reports for row in task_rows(report)]
     _print_rows((*TASK_COLUMNS, "instance"), tasks)
-    _print_rows(DROP_COLUMNS, Drops(reports)._rows())
+    _print_rows(DROP_COLUMNS, drop_rows(Drops(reports)))
     times = times_of(reports)
-    _print_rows(PARTITION_COLUMNS, times._partition_rows())
-    _print_rows(WINDOW_COLUMNS, times._window_rows())
+    _print_rows(PARTITION_COLUMNS, partition_rows(times))
+    _print_rows(WINDOW_COLUMNS, window_rows(times))
     return 0
 
 

@@ -57,7 +57,9 @@ class Drops(Mapping[tuple[str, str], int]):
         return repr(self._counts)
 
     def _repr_html_(self) -> str:
-        return html_table("dropped rows", DROP_COLUMNS, self._rows())
+        return html_table("dropped rows", DROP_COLUMNS, drop_rows(self))
 
-    def _rows(self) -> list[tuple[str, str, int]]:
-        return [(step, reason, count) for (step, reason), count in self.items()]
+
+def drop_rows(drops: Drops) -> list[tuple[str, str, int]]:
+    """Return the rows for `DROP_COLUMNS`."""
+    return [(step, reason, count) for (step, reason), count in drops.items()]

@@ -275,7 +275,7 @@ class Streams:
         prices: new
         """
         with Clients(self._servers(servers), merged_settings(self.settings, settings)) as clients:
-            return Preparation(clients, self._live_plan(clients)).changes
+            return preparation_of(self, clients).changes
 
     def reset(
         self,
@@ -446,3 +446,8 @@ class Streams:
 
     def _table(self, node: Node) -> Table[Any]:
         return Table(node)
+
+
+def preparation_of(program: Streams, clients: Clients) -> Preparation:
+    """Return what a start on this cluster would create and change."""
+    return Preparation(clients, program._live_plan(clients))

@@ -69,24 +69,28 @@ class Times:
     windows: tuple[OpenWindow, ...]
 
     def __repr__(self) -> str:
-        lines = ["{}: {}, {}".format(*row) for row in self._partition_rows()]
+        lines = ["{}: {}, {}".format(*row) for row in partition_rows(self)]
         sentence = "{}, task {}: at {}, closes at {}; waits for {}"
-        return "\n".join(lines + [sentence.format(*row) for row in self._window_rows()])
+        return "\n".join(lines + [sentence.format(*row) for row in window_rows(self)])
 
     def _repr_html_(self) -> str:
-        tables = html_table("time", PARTITION_COLUMNS, self._partition_rows())
+        tables = html_table("time", PARTITION_COLUMNS, partition_rows(self))
         if self.windows:
-            tables += html_table("open windows", WINDOW_COLUMNS, self._window_rows())
+            tables += html_table("open windows", WINDOW_COLUMNS, window_rows(self))
         return tables
 
-    def _partition_rows(self) -> list[tuple[str, ...]]:
-        return [(_name(one), _shown(one.time), one.state) for one in self.partitions]
 
-    def _window_rows(self) -> list[tuple[str, ...]]:
-        return [
-            (one.step, one.task, _shown(one.time), _shown(one.closes_at), _reason(one.held_by))
-            for one in self.windows
-        ]
+def partition_rows(times: Times) -> list[tuple[str, ...]]:
+    """Return the rows for `PARTITION_COLUMNS`."""
+    return [(_name(one), _shown(one.time), one.state) for one in times.partitions]
+
+
+def window_rows(times: Times) -> list[tuple[str, ...]]:
+    """Return the rows for `WINDOW_COLUMNS`."""
+    return [
+        (one.step, one.task, _shown(one.time), _shown(one.closes_at), _reason(one.held_by))
+        for one in times.windows
+    ]
 
 
 def times_of(reports: Iterable[Report]) -> Times:
