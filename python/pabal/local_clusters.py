@@ -3,20 +3,30 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
 
-class LocalCluster(Protocol):
-    """What a stream program needs of a `pabal.Cluster`."""
+class ClusterHandle(Protocol):
+    """A `pabal.Cluster` as an argument."""
 
     @property
-    def _services(self) -> list[Callable[[], object]]: ...
+    def bootstrap_servers(self) -> str: ...
+
+
+class LocalCluster(Protocol):
+    """What stream programs and the end of the interpreter need of the parts of a cluster."""
+
+    owner: object  # The `pabal.Cluster`.
+    services: list[Callable[[], object]]  # Called before the brokers stop.
+
     @property
     def cluster_id(self) -> str: ...
     @property
     def data_dir(self) -> Path: ...
+    def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]: ...
+    def close(self, *, is_interrupted: bool) -> None: ...
 
 
 class OpenQueue(Protocol):

@@ -1401,13 +1401,6 @@ class Cluster:
         self._parts.check_open()
         return self._parts
 
-    @property
-    def _services(self) -> list[Callable[[], object]]:
-        return self._parts.services  # For stream programs.
-
-    def _arguments(self, user: str | None, config: Mapping[str, object]) -> dict[str, Any]:
-        return self._parts.logins.arguments(user, config)  # For stream programs.
-
 
 def parts_of(cluster: Cluster) -> Parts:
     """Return the inside of a cluster, for pabal's own fixtures and commands."""

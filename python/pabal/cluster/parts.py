@@ -249,10 +249,6 @@ class Parts:
         self.services.append(service.close)
         return service
 
-    @property
-    def _services(self) -> list[Callable[[], object]]:
-        return self.services  # For stream programs.
-
     def close_services(self, keep: Container[object] = ()) -> None:
         """End workers, registries and stream programs, the latest first, even if one fails."""
         with ExitStack() as stack:
@@ -360,5 +356,5 @@ class Parts:
 @atexit.register
 def _close_open_clusters() -> None:
     ending.begin()
-    for cluster in [one for one in open_clusters if isinstance(one, Parts)]:
+    for cluster in list(open_clusters):
         cluster.close(is_interrupted=ending.was_interrupted())

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 from pabal.client_config import SECURITY
 from pabal.errors import GroupIdNotFoundError
 from pabal.internal_topics import clients
-from pabal.local_clusters import LocalCluster, open_clusters
+from pabal.local_clusters import ClusterHandle, LocalCluster, open_clusters
 from pabal.streams.settings import checked_settings
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    Servers = str | Sequence[str] | LocalCluster
+    Servers = str | Sequence[str] | ClusterHandle
 
 
 class Clients(clients.Clients):
@@ -30,7 +30,10 @@ class Clients(clients.Clients):
     def __init__(self, servers: Servers, given: Mapping[str, Any]) -> None:
         checked_settings(given)
         if hasattr(servers, "bootstrap_servers"):
-            given = servers._arguments(None, given)  # type: ignore[union-attr]
+            parts = next((one for one in open_clusters if one.owner is servers), None)
+            if parts is None:
+                raise RuntimeError(f"{servers!r} is not an open pabal.Cluster")
+            given = parts.client_arguments(given)
         self.given = dict(given)
         addresses = self.given.pop("bootstrap_servers", servers)
         self.settings = checked_settings(self.given)

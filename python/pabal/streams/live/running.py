@@ -124,7 +124,7 @@ class Running(Connected):
             self._resources = stack.pop_all()
         _instances[self._place] = self
         if (cluster := clients.local_cluster) is not None:
-            cluster._services.append(lambda: self._stop(_BRIEF_SECONDS))
+            cluster.services.append(lambda: self._stop(_BRIEF_SECONDS))
 
     def _start(self, stack: contextlib.ExitStack, end: End) -> None:
         clients = self._clients
