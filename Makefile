@@ -134,7 +134,7 @@ build/.system: cmake/system_packages.sh
 
 build/.system-clang: PACKAGES = clang-19 libclang-rt-19-dev
 build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19 node-typescript
-build/.system-streams build/.system-clang build/.system-lint build/.system-wheel: build/.system
+build/.system-streams build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
 

@@ -74,8 +74,7 @@ public:
         py::list out;
         for (const auto& one : answer(future)) {
             if (one.ok()) {
-                const std::string address = io::text(one->address);
-                out.append(py::make_tuple(0, address, one->version, py::bytes(one->body)));
+                out.append(py::make_tuple(0, one->address, one->version, py::bytes(one->body)));
             } else {
                 const int code = static_cast<int>(one.error().code);
                 out.append(py::make_tuple(code, "", -1, py::bytes(one.error().message)));

@@ -31,8 +31,8 @@ Status decode(wire::Reader& reader, OpaqueResponse& response, int /*version*/) {
 io::Task<Result<EncodedResponse>> call_on(rpc::Connection* connection,
                                           const EncodedRequest* request, Instant deadline) {
     EncodedResponse response;
-    response.address = connection->address();
-    const auto version = connection->served().version_of(request->api_key, response.address);
+    response.address = io::text(connection->address());
+    const auto version = connection->served().version_of(request->api_key, connection->address());
     if (!version.ok()) co_return response;
     response.version = *version;
     if (response.version != request->version) co_return response;

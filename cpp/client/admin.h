@@ -33,7 +33,7 @@ struct EncodedRequest {
 };
 
 struct EncodedResponse {
-    io::Address address;
+    std::string address;  // Of the broker, for messages.
     // The highest version that both sides support; -1 if there is none. If the request has another
     // version, it was not sent, and the body is empty.
     int version = -1;

@@ -11,12 +11,9 @@ import pytest
 
 import pabal
 from conformance.wire import Wire
-from pabal.cluster.cluster import parts_of
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "kafka-users.md").read_text(encoding="utf-8")
-
-BROKER = 4
 
 
 def _tables() -> Any:
@@ -64,11 +61,10 @@ def test_features_on_the_page_are_advertised(pabal_cluster: pabal.Cluster) -> No
 
 
 def test_defaults_on_the_page_are_in_effect(pabal_cluster: pabal.Cluster) -> None:
-    default = 5
-    in_force = {
-        name: (value, source)
-        for name, value, source, *_ in parts_of(pabal_cluster).admin().describe_configs(BROKER, "0")
-    }
+    default = "default"
+    with pabal_cluster.admin() as admin:
+        described = admin.describe_configs("broker", 0)
+    in_force = {name: (one.value, one.source) for name, one in described.items()}
     rows = tables.table(PAGE, "defaults")
     for name, here, kafka, reason in rows:
         # The broker does not list the settings of groups.

@@ -15,6 +15,7 @@ from pabal._requests.client import Client
 
 __all__ = [
     "Client",
+    "batches",
     "cluster",
     "configs",
     "group_offsets",
@@ -31,6 +32,7 @@ __all__ = [
 
 if TYPE_CHECKING:
     from pabal._requests import (
+        batches,
         cluster,
         configs,
         group_offsets,

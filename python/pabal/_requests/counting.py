@@ -19,9 +19,9 @@ from pabal._requests.sending import Api, ask
 from pabal.descriptions import TopicPartition
 from pabal.files.batches import CorruptFileError, batch_in
 
-__all__ = ["Mark", "Tally", "ageless", "count_records", "count_thoroughly"]
+__all__ = ["FETCH", "Mark", "Tally", "ageless", "count_records", "count_thoroughly"]
 
-_FETCH = Api("Fetch", "reading committed records", "0.11", "READ", LEADER, explain=of_partition)
+FETCH = Api("Fetch", "reading committed records", "0.11", "READ", LEADER, explain=of_partition)
 
 # Of a lag with more offsets in one partition, only the first record is looked for.
 SMALL_LAG, _THOROUGH_LAG = 1000, 100_000
@@ -86,7 +86,7 @@ def count_records(
     marks = list(islice(wanted, _MARKS_PER_READING if earlier else _MARKS_AT_FIRST))
     for _ in range(_ROUNDS):
         asked = {one: leaders[TopicPartition(*one[:2])] for one in counter.affordable(marks)}
-        results = ask(client, _FETCH, asked, counter.request, _parts, known=asked, split=_in_turns)
+        results = ask(client, FETCH, asked, counter.request, _parts, known=asked, split=_in_turns)
         for mark, error in results.errors.items():
             if type(error) in REFUSALS:
                 counter.refuse(mark, str(error))

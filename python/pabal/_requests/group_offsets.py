@@ -40,10 +40,10 @@ __all__ = [
 _FETCH = Api(
     "OffsetFetch",
     "listing a group's offsets",
-    "0.10.2",
+    "2.1",
     "DESCRIBE",
     GROUP_COORDINATOR,
-    2,
+    5,
     explain=of_group,
 )
 _COMMIT = Api(

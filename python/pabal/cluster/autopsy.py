@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from pabal import _requests
 from pabal.cluster.cluster import Cluster, parts_of
 from pabal.errors import PabalError
 from pabal.faults.requests import Request, Requests, read_requests
@@ -62,7 +63,7 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
     """
     parts = ["\n".join(_brokers(cluster))]
     if cluster.is_closed:
-        return "\n\n".join(filter(None, [*parts, _faults(cluster), _requests(cluster)]))
+        return "\n\n".join(filter(None, [*parts, _faults(cluster), _last_requests(cluster)]))
     if (timeline := parts_of(cluster).timeline) is not None:
         parts.append(_timeline(timeline))
     if all(broker.is_running for broker in cluster.brokers):
@@ -72,7 +73,7 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
             except Exception as error:  # noqa: BLE001 - must not hide the test's failure
                 parts.append(f"(the report is incomplete, a broker did not answer: {error})")
                 break
-    parts += [_faults(cluster), _requests(cluster)]
+    parts += [_faults(cluster), _last_requests(cluster)]
     parts.extend(_log(broker) for broker in cluster.brokers)
     return "\n\n".join(part for part in parts if part)
 
@@ -95,12 +96,12 @@ def _timeline(timeline: Timeline) -> str:
 
 def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
     admin = parts_of(cluster).admin()
-    names = [name for name, _ in admin.list_topics(_LONGEST_REQUEST)]
+    names = list(admin.within(_LONGEST_REQUEST).topic_ids())
     names.sort(key=lambda name: (name not in own, name))
     shown = [name for name in names if name in own] if own else names
     for name in shown[:_TOPICS_SHOWN]:
-        starts = dict(admin.list_offsets(name, -2, _LONGEST_REQUEST))
-        ends = dict(admin.list_offsets(name, -1, _LONGEST_REQUEST))
+        starts = _requests.offsets.of_topic(admin.within(_LONGEST_REQUEST), name, -2)
+        ends = _requests.offsets.of_topic(admin.within(_LONGEST_REQUEST), name, -1)
         count = sum(ends[index] - starts[index] for index in ends)
         lines = [f"topic {name}: {counted(len(ends), 'partition')}, {counted(count, 'record')}"]
         partitions = sorted(ends)[:_PARTITIONS_SHOWN]
@@ -159,8 +160,8 @@ def _extent(start: int, end: int) -> str:
 
 def _groups(cluster: Cluster) -> Iterator[str]:
     admin = parts_of(cluster).admin()
-    listed = admin.list_groups(_LONGEST_REQUEST)
-    for name, _, _, _ in listed[:_GROUPS_SHOWN]:
+    listed = [one.id for one in _requests.groups.list_all(admin.within(_LONGEST_REQUEST))]
+    for name in listed[:_GROUPS_SHOWN]:
         yield cluster.group(name).summary(timeout=_LONGEST_REQUEST)
     if len(listed) > _GROUPS_SHOWN:
         yield f"and {counted(len(listed) - _GROUPS_SHOWN, 'more group')}"
@@ -177,7 +178,7 @@ def _is_routine(request: Request) -> bool:
     return request.name in _ROUTINE and not request.fault and (is_repeated or not request.error)
 
 
-def _requests(cluster: Cluster) -> str:
+def _last_requests(cluster: Cluster) -> str:
     """The last requests that say something, and the last that faults have hit."""
     file = parts_of(cluster).fault_table.file
     requests, _ = read_requests(file, file.log_start())

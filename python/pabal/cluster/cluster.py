@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from pabal import _requests
 from pabal.arguments import Connected, items, text, topic_count
 from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
 from pabal.cluster import access, resizing
@@ -365,12 +366,12 @@ class Cluster:
         >>> cluster.create_topic("orders", partitions=6, config={"retention.ms": -1}).name
         'orders'
         """
-        topic_id = self._parts.admin().create_topic(
+        topic_id = _requests.topics.create(
+            self._parts.admin().within(seconds(timeout, "timeout")),
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
-            list(property_texts(config, "config").items()),
-            seconds(timeout, "timeout"),
+            property_texts(config, "config"),
         )
         wait_for_topic(self.brokers, name, topic_id, self._parts.connect_to)
         return self._topic(name, topic_id)
@@ -383,7 +384,8 @@ class Cluster:
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
-        self._parts.admin().delete_topic(text(name, "name"), seconds(timeout, "timeout"))
+        admin = self._parts.admin().within(seconds(timeout, "timeout"))
+        _requests.topics.delete(admin, text(name, "name"))
 
     def topic(self, name: str) -> Topic:
         """The topic with this name.
@@ -393,11 +395,12 @@ class Cluster:
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
-        return self._topic(name, self._parts.admin().describe_topic(text(name, "name")).id)
+        described = _requests.topics.describe(self._parts.admin(), text(name, "name"))
+        return self._topic(name, described.id)
 
     def topics(self) -> dict[str, Topic]:
         """All topics by name, except for internal ones."""
-        listing = sorted(self._parts.admin().list_topics())
+        listing = self._parts.admin().topic_ids().items()
         return {name: self._topic(name, topic_id) for name, topic_id in listing}
 
     def _topic(self, name: str, topic_id: str) -> Topic:
@@ -415,7 +418,8 @@ class Cluster:
 
     def groups(self) -> dict[str, Group]:
         """All groups by id."""
-        return {listed[0]: self.group(listed[0]) for listed in self._parts.admin().list_groups()}
+        listed = _requests.groups.list_all(self._parts.admin())
+        return {one.id: self.group(one.id) for one in listed}
 
     def link(
         self,

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from pabal import _core
+from pabal import _requests
 from pabal.cluster.parts import Parts
+from pabal.descriptions import TopicDescription
 from pabal.display import html_table
 from pabal.errors import PabalError
 
@@ -28,9 +29,9 @@ def overview_html(parts: Parts) -> str:
         ],
     )
     partitions = [
-        (topic.name, index, leader, ", ".join(map(str, replicas)), ", ".join(map(str, isr)))
+        (topic.name, one.index, one.leader, _listed(one.replicas), _listed(one.isr))
         for topic in topics
-        for index, leader, _, replicas, isr in topic.partitions
+        for one in topic.partitions
     ]
     if partitions:
         columns = ("topic", "partition", "leader", "replicas", "in sync")
@@ -38,12 +39,16 @@ def overview_html(parts: Parts) -> str:
     return shown
 
 
-def _summary(parts: Parts) -> tuple[int, list[_core.TopicDescription]]:
+def _listed(ids: tuple[int, ...]) -> str:
+    return ", ".join(map(str, ids))
+
+
+def _summary(parts: Parts) -> tuple[int, list[TopicDescription]]:
     """The active controller and the topics, as far as brokers answer within a second."""
     if parts.is_closed or not any(broker.is_running for broker in parts.brokers):
         return -1, []
     try:
-        topics = parts.admin().describe_topics(1.0)
+        topics = _requests.topics.describe_all(parts.admin().within(1.0))
     except (PabalError, RuntimeError):
         return -1, []
     return parts.quorum.leader(1.0), [topic for topic in topics if not topic.internal]

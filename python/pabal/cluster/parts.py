@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from pabal import _core, ending
+from pabal._requests import Client
 from pabal.arguments import INT32, mapping_of
 from pabal.cluster.broker import Broker, BrokerRun, Isolation, start_brokers
 from pabal.cluster.clock import Clock
@@ -112,7 +113,7 @@ class Parts:
         self.fault_table = FaultTable(self._fault_file, lambda: self.brokers, self._wake_brokers)
         self.network = BrokerNetwork(self.fault_table, lambda: self.brokers)
         self.clock = Clock(self._world, lambda: self.brokers, self._check_threads)
-        self._admin_client: _core.Admin | None = None
+        self._admin_client: Client | None = None
         self.timeline: Timeline | None = None  # The latest one.
         self.is_closed = False
         left = len(self.roster.indexes(brokers))
@@ -199,20 +200,20 @@ class Parts:
         wanted = known_broker(self, broker_id)
         return next(broker for broker in self.brokers if broker.id == wanted)
 
-    def admin(self) -> _core.Admin:
+    def admin(self) -> Client:
         """The cluster's own connection, which no fault hits."""
         self.check_open()
         if self._admin_client is None:
             self._admin_client = self._connect(self.logins.internal_servers())
         return self._admin_client
 
-    def connect_to(self, broker_id: int) -> _core.Admin:
+    def connect_to(self, broker_id: int) -> Client:
         """A new such connection, whose first request goes to this broker."""
         return self._connect(self.broker(broker_id)._internal_address)
 
-    def _connect(self, servers: str) -> _core.Admin:
+    def _connect(self, servers: str) -> Client:
         credentials = self.keyring.own_credentials if self.keyring else None
-        return _core.Admin(servers, OWN_CLIENT_ID, credentials=credentials)
+        return Client(servers, OWN_CLIENT_ID, credentials=credentials)
 
     def forget_admin(self) -> None:
         """Let the next call connect anew. Another thread may go on with the present client."""

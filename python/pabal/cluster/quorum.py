@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.cluster.broker import Broker
 from pabal.real_time import attempts, time_until
 
@@ -36,7 +37,7 @@ class MetadataQuorum:
     are dynamic: the metadata log names them (KIP-853).
     """
 
-    def __init__(self, admin: Callable[[], _core.Admin], *, has_dynamic_voters: bool) -> None:
+    def __init__(self, admin: Callable[[], Client], *, has_dynamic_voters: bool) -> None:
         self._admin = admin
         self._has_dynamic_voters = has_dynamic_voters
 
@@ -65,7 +66,7 @@ class MetadataQuorum:
         from pabal.errors import PabalError
 
         try:
-            return self._admin().quorum(timeout)[0]
+            return _requests.quorum.describe(self._admin().within(timeout)).leader
         except PabalError:
             return -1
 
@@ -83,14 +84,16 @@ class MetadataQuorum:
         found: list[QuorumState] = []
 
         def describe(left: float) -> bool:
-            leader, _, _, voters, observers = self._admin().quorum(left)
+            quorum = _requests.quorum.describe(self._admin().within(left))
             # A node that lost its disk is listed twice. The entry that fetched last counts.
-            observers.sort(key=lambda one: one[3])
+            observers = sorted(
+                quorum.observers, key=lambda one: (bool(one.last_fetch), one.last_fetch)
+            )
             found.append(
                 QuorumState(
-                    leader,
-                    {one[0]: one[1] for one in voters},
-                    {one[0]: one[1] for one in observers},
+                    quorum.leader,
+                    {one.id: one.directory_id for one in quorum.voters},
+                    {one.id: one.directory_id for one in observers},
                 )
             )
             return True
@@ -104,9 +107,9 @@ class MetadataQuorum:
             return False
 
         def upgrade(left: float) -> bool:
-            finalized = {name: most for name, _, most in self._admin().describe_features(left)[0]}
-            if finalized.get("kraft.version", 0) < 1:
-                self._admin().update_features([("kraft.version", 1, 1)], False, left)
+            admin = self._admin().within(left)
+            if _requests.cluster.describe_features(admin).finalized.get("kraft.version", 0) < 1:
+                _requests.cluster.update_features(admin, {"kraft.version": 1})
             return True
 
         _retry(upgrade, deadline, "kraft.version could not be raised to 1")
@@ -124,7 +127,8 @@ class MetadataQuorum:
             _, voters, observers = self.describe(deadline)
             if broker.id not in voters and broker.id in observers:
                 with suppress(DuplicateVoterError):  # An earlier attempt succeeded unnoticed.
-                    self._admin().add_raft_voter(broker.id, observers[broker.id], [endpoint], left)
+                    admin = self._admin().within(left)
+                    _requests.quorum.add_voter(admin, broker.id, observers[broker.id], [endpoint])
                 return False
             return broker.id in voters
 
@@ -138,7 +142,8 @@ class MetadataQuorum:
             leader, voters, _ = self.describe(deadline)
             if broker.id in voters:
                 with suppress(VoterNotFoundError):  # An earlier attempt succeeded unnoticed.
-                    self._admin().remove_raft_voter(broker.id, voters[broker.id], left)
+                    admin = self._admin().within(left)
+                    _requests.quorum.remove_voter(admin, broker.id, voters[broker.id])
                 return False
             return leader != broker.id
 

@@ -6,6 +6,7 @@ import shutil
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
+from pabal import _requests
 from pabal.arguments import flag
 from pabal.balancing.plan import Plan
 from pabal.cluster.broker import Broker
@@ -148,7 +149,7 @@ def _plan(parts: Parts, leaving: Sequence[int], factors: Mapping[str, int] | Non
     running = {one.id for one in _running(parts)}
     if not parts.network.is_cut:
         wait_until(
-            lambda: {node[0] for node in parts.admin().describe_cluster()[2]} == running,
+            lambda: set(_requests.cluster.running_brokers(parts.admin())) == running,
             parts.brokers,
             what="the controller's list of running brokers",
             timeout=_TIMEOUT,
@@ -158,8 +159,6 @@ def _plan(parts: Parts, leaving: Sequence[int], factors: Mapping[str, int] | Non
 
 def discard(parts: Parts, brokers: Sequence[Broker]) -> None:
     """Stop brokers that have neither replicas nor votes, and delete them."""
-    from pabal import admin_requests  # Slow to import.
-
     for broker in brokers:
         broker.stop()
         broker._listeners.release()
@@ -170,4 +169,4 @@ def discard(parts: Parts, brokers: Sequence[Broker]) -> None:
     parts.forget_admin()
     for broker in brokers:
         shutil.rmtree(broker.directory)
-        admin_requests.send(parts.admin(), "UnregisterBroker", {"brokerId": broker.id}, _TIMEOUT)
+        _requests.cluster.unregister_broker(parts.admin().within(_TIMEOUT), broker.id)

@@ -6,13 +6,14 @@ import html
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import INT32, LOG_END, LOG_START, Connected, whole
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
 from pabal.duration import Duration, seconds
 
 if TYPE_CHECKING:
-    from pabal import _core
     from pabal.cluster.broker import Broker
     from pabal.search import Found
     from pabal.streams import Expr
@@ -32,7 +33,7 @@ class Topic(Connected):
 
     def __init__(
         self,
-        admin: Callable[[], _core.Admin],
+        admin: Callable[[], Client],
         broker: Callable[[int], Broker],
         name: str,
         topic_id: str,
@@ -76,11 +77,8 @@ class Topic(Connected):
 
     def describe(self, *, timeout: Duration = 30.0) -> tuple[PartitionState, ...]:
         """The current state of all partitions, in order."""
-        description = self._admin().describe_topic(self._name, seconds(timeout, "timeout"))
-        return tuple(
-            PartitionState(index, leader, epoch, tuple(replicas), tuple(isr))
-            for index, leader, epoch, replicas, isr in description.partitions
-        )
+        admin = self._admin().within(seconds(timeout, "timeout"))
+        return _requests.topics.describe(admin, self._name).partitions
 
     def leader(self, partition: int = 0) -> Broker:
         """The broker that leads a partition.
@@ -110,10 +108,10 @@ class Topic(Connected):
         >>> cluster.create_topic("orders", partitions=2).offsets()
         ((0, 0), (0, 0))
         """
-        admin, limit = self._admin(), seconds(timeout, "timeout")
-        starts = admin.list_offsets(self._name, LOG_START, limit)
-        ends = admin.list_offsets(self._name, LOG_END, limit)
-        return tuple((start, end) for (_, start), (_, end) in zip(starts, ends, strict=True))
+        admin = self._admin().within(seconds(timeout, "timeout"))
+        starts = _requests.offsets.of_topic(admin, self._name, LOG_START)
+        ends = _requests.offsets.of_topic(admin, self._name, LOG_END, starts)
+        return tuple(zip(starts.values(), ends.values(), strict=True))
 
     def search(
         self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
@@ -144,13 +142,12 @@ class Topic(Connected):
         pabal.errors.InvalidPartitionsError
             If the topic has that many partitions already.
         """
-        self._admin().create_partitions(
-            self._name, whole(total, "total", -INT32, INT32), seconds(timeout, "timeout")
-        )
+        admin = self._admin().within(seconds(timeout, "timeout"))
+        _requests.topics.add_partitions(admin, self._name, whole(total, "total", -INT32, INT32))
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
         """Delete the topic with all its records."""
-        self._admin().delete_topic(self._name, seconds(timeout, "timeout"))
+        _requests.topics.delete(self._admin().within(seconds(timeout, "timeout")), self._name)
 
     def __repr__(self) -> str:
         return f"<pabal.Topic {self._name!r} id={self._id}>"

@@ -7,7 +7,8 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import TypeVar
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.cluster.broker import Broker
 from pabal.real_time import attempts, monotonic, time_until
 
@@ -42,7 +43,7 @@ def wait_until(
 
 
 def wait_until_in_sync(
-    admin: Callable[[], _core.Admin], brokers: Sequence[Broker], timeout: float
+    admin: Callable[[], Client], brokers: Sequence[Broker], timeout: float
 ) -> None:
     """Return when every partition has a leader and all its replicas are in sync."""
     behind: list[str] = []
@@ -56,22 +57,23 @@ def wait_until_in_sync(
 
 
 def _out_of_sync(
-    admin: Callable[[], _core.Admin], brokers: Sequence[Broker], timeout: float
+    admin: Callable[[], Client], brokers: Sequence[Broker], timeout: float
 ) -> list[str]:
     from pabal.errors import PabalError
 
     try:
-        topics = admin().describe_topics(timeout)
+        topics = _requests.topics.describe_all(admin().within(timeout))
     except PabalError as error:
         return [str(error)]
     # The metadata may list a dead broker as in sync until the controller notices.
     down = {broker.id for broker in brokers if not broker.is_running}
     return [
-        f"{topic.name}-{index} has leader {leader} and {isr} of {replicas} in sync"
-        + (f", of which {sorted(down & set(isr))} are down" if down & set(isr) else "")
+        f"{topic.name}-{one.index} has leader {one.leader} and {list(one.isr)} of "
+        f"{list(one.replicas)} in sync"
+        + (f", of which {sorted(down & set(one.isr))} are down" if down & set(one.isr) else "")
         for topic in topics
-        for index, leader, _, replicas, isr in topic.partitions
-        if leader < 0 or len(isr) < len(replicas) or down & set(isr)
+        for one in topic.partitions
+        if one.leader < 0 or len(one.isr) < len(one.replicas) or down & set(one.isr)
     ]
 
 
@@ -110,7 +112,7 @@ def wait_for_topic(
     brokers: Sequence[Broker],
     topic: str,
     topic_id: str,
-    connect_to: Callable[[int], _core.Admin],
+    connect_to: Callable[[int], Client],
 ) -> None:
     """Return when all running brokers have the topic in their metadata.
 
@@ -119,7 +121,8 @@ def wait_for_topic(
 
     def has_topic(broker: Broker, deadline: float) -> bool:
         with closing(connect_to(broker.id)) as admin:
-            return admin.describe_topic(topic, time_until(deadline)).id == topic_id
+            described = _requests.topics.describe(admin.within(time_until(deadline)), topic)
+            return described.id == topic_id
 
     if sum(broker.is_running and not broker.is_paused for broker in brokers) > 1:
         wait_for_brokers(brokers, has_topic, "its topics", math.inf, is_cut=True)

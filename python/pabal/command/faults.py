@@ -8,7 +8,7 @@ from contextlib import nullcontext
 from functools import cached_property
 from typing import Any
 
-from pabal import _core
+from pabal._requests import Client
 from pabal.command.background import BackgroundCluster, locked
 from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
 from pabal.command.terminal import print_json, print_table
@@ -48,15 +48,15 @@ class _Target:
             broker.apply_faults()
 
     @cached_property
-    def _admin(self) -> _core.Admin:
-        return _core.Admin(self._cluster.bootstrap_servers, OWN_CLIENT_ID)
+    def _admin(self) -> Client:
+        return Client(self._cluster.bootstrap_servers, OWN_CLIENT_ID)
 
-    def admin(self) -> _core.Admin:
+    def admin(self) -> Client:
         return self._admin
 
-    def connect_to(self, broker_id: int) -> _core.Admin:
+    def connect_to(self, broker_id: int) -> Client:
         address = next(one.address for one in self.brokers if one.id == broker_id)
-        return _core.Admin(address, OWN_CLIENT_ID)
+        return Client(address, OWN_CLIENT_ID)
 
     def fault(self, number: int) -> Fault:
         """The fault with this id."""
@@ -149,7 +149,7 @@ def add_options(parser: CommandParser) -> None:
     end.add_argument("ids", nargs="+", type=count, metavar="ID", help="as pabal fault list has it")
     add("heal", "end all faults", "", _heal)
     filters = f"--topic --group --transactional_id {_CLIENTS}"
-    requests = add("requests", "print the requests of applications", filters, _requests)
+    requests = add("requests", "print the requests of applications", filters, _print_requests)
     requests.add_argument("names", nargs="*", metavar="REQUEST", help="default: all")
     requests.add_argument("--clear", action="store_true", help="begin anew after printing them")
 
@@ -217,7 +217,7 @@ def _heal(cluster: _Target, _name: str, options: Namespace, _given: object) -> i
     return 0
 
 
-def _requests(cluster: _Target, _name: str, options: Namespace, given: dict[str, Any]) -> int:
+def _print_requests(cluster: _Target, _name: str, options: Namespace, given: dict[str, Any]) -> int:
     requests = select_requests(cluster, options.names, **given)
     if options.clear:
         cluster.fault_table.file.start_log()

@@ -9,10 +9,10 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from pabal.admin import Admin
-from pabal.admin_cluster import address_text
+from pabal.arguments import address_text
 from pabal.client_config import SECURITY, bootstrap_protocol, bootstrap_text
 from pabal.errors import PabalError
-from pabal.health.layout import brokers_of
+from pabal.health.layout import monitor
 
 if TYPE_CHECKING:
     from pabal.console.breakable import Breakable
@@ -78,7 +78,7 @@ class Source:
     def admin(self) -> Iterator[Admin]:
         """Yield a `new_admin` that is connected to a broker that answers."""
         with self.new_admin() as admin:
-            brokers_of(admin, TIMEOUT)
+            monitor(admin, TIMEOUT)
             yield admin
 
     def learn(self, brokers: Sequence[BrokerNode]) -> None:

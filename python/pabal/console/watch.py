@@ -20,7 +20,7 @@ from weakref import WeakSet
 from pabal import errors, real_time
 from pabal.admin import Admin
 from pabal.console.source import TIMEOUT, Source
-from pabal.health.layout import brokers_of
+from pabal.health.layout import monitor
 
 __all__ = ["EXPECTED", "Reading", "Seen", "Subject", "Watch", "progressive", "subject"]
 
@@ -114,7 +114,7 @@ class Reading:
 
     def answering_admin(self) -> Admin:
         """Return `admin` once it is connected to a broker that answers, not to a paused one."""
-        brokers_of(self.admin, TIMEOUT)
+        monitor(self.admin, TIMEOUT)
         return self.admin
 
     def need(self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:

@@ -5,17 +5,14 @@ Nothing here is imitated: the coordinators really rebalance, move and abort.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from contextlib import closing
-from typing import Any
 
-from pabal import errors
+from pabal import _requests, errors
 from pabal.arguments import INT32, text, topic_name, whole
-from pabal.descriptions import GroupDescription
+from pabal.descriptions import GroupDescription, TopicPartition
 from pabal.duration import Duration, seconds
 from pabal.faults.fault import call_text
 from pabal.faults.target import FaultTarget, is_selected, pattern
-from pabal.group import describe_group
 from pabal.real_time import attempts, monotonic, time_until
 
 __all__ = ["expel", "fence", "move_coordinator", "move_leader", "rebalance", "time_out_transaction"]
@@ -38,16 +35,13 @@ def expel(
     target: FaultTarget, group: str, client_id: str | None = None, *, timeout: Duration
 ) -> int:
     """Throw members out of a group, as if their sessions had timed out, and return how many."""
-    from pabal.admin_requests import removals  # Slow to import.
-
     deadline = monotonic() + seconds(timeout, "timeout")
     wanted, groups = pattern(client_id, "client_id"), _groups(target, group, deadline)
     count = 0
     for found in groups:
         members = [one for one in found.members if is_selected(one.client_id, by=wanted)]
         count += len(members)
-        for api, request in removals(found, members):
-            _send(target, found.coordinator, api, request, deadline)
+        _requests.groups.remove_members(target.admin().within(time_until(deadline)), found, members)
     if not count:
         known = sorted({one.client_id for found in groups for one in found.members})
         raise ValueError(
@@ -61,8 +55,8 @@ def fence(target: FaultTarget, transactional_id: str, timeout: Duration) -> None
     """Fence a producer, as a second one with its id does. Its open transaction is aborted."""
     deadline = monotonic() + seconds(timeout, "timeout")
     for name, coordinator in _transactions(target, transactional_id, None, deadline).items():
-        request = {"transactionalId": name, "transactionTimeoutMs": 1}
-        _send(target, coordinator, "InitProducerId", request, deadline)
+        with closing(target.connect_to(coordinator)) as admin:
+            _requests.transactions.fence(admin.within(time_until(deadline)), name)
     target.fault_table.note(call_text("fence", transactional_id))
 
 
@@ -92,7 +86,8 @@ def move_coordinator(
         topic, names = _TRANSACTIONS, [*_transactions(target, transactional_id, None, deadline)]
     else:
         raise TypeError("move_coordinator() needs either a group or a transactional_id")
-    count = len(target.admin().describe_topic(topic, time_until(deadline)).partitions)
+    admin = target.admin().within(time_until(deadline))
+    count = len(_requests.topics.describe(admin, topic).partitions)
     indexes = sorted({_coordinating_partition(name, count) for name in names})
     leaders = [_move(target, topic, index, deadline) for index in indexes]
     target.fault_table.note(
@@ -110,15 +105,16 @@ def move_leader(target: FaultTarget, topic: str, partition: int, timeout: Durati
 
 
 def _move(target: FaultTarget, topic: str, index: int, deadline: float) -> int:
-    admin = target.admin()
-    partitions = {one[0]: one for one in admin.describe_topic(topic).partitions}
+    admin = target.admin().within(time_until(deadline))
+    partitions = {one.index: one for one in _requests.topics.describe(admin, topic).partitions}
     if index not in partitions:
         raise ValueError(f"topic {topic} has the partitions 0 to {len(partitions) - 1}")
-    _, leader, _, replicas, isr = partitions[index]
+    state, partition = partitions[index], TopicPartition(topic, index)
+    leader, replicas = state.leader, state.replicas
     answering = [one for one in target.brokers if one.is_running and not one.is_paused]
     start = replicas.index(leader) + 1 if leader in replicas else 0
     in_turn = replicas[start:] + replicas[:start]
-    eligible = {one.id for one in answering}.intersection(isr) - {leader}
+    eligible = {one.id for one in answering}.intersection(state.isr) - {leader}
     successor = next((one for one in in_turn if one in eligible), None)
     if successor is None:
         raise ValueError(
@@ -127,17 +123,17 @@ def _move(target: FaultTarget, topic: str, index: int, deadline: float) -> int:
             "NotLeaderOrFollower"
         )
     order = [successor, *(one for one in in_turn if one != successor)]
-    for _, _, code, message in (
-        *admin.alter_reassignments([(topic, index, order)], time_until(deadline)),
-        *admin.elect_leaders(False, [(topic, index)], time_until(deadline)),
+    for error in (
+        *_requests.replicas.reassign(admin, {partition: order}).values(),
+        *_requests.replicas.elect_leaders(admin, [partition]).values(),
     ):
-        if code not in (0, errors.ElectionNotNeededError.code):
-            raise errors.error_class(code)(message)
+        if error and not isinstance(error, errors.ElectionNotNeededError):
+            raise error
     for broker in (one for one in answering if one.id in (leader, successor)):
         for left in attempts(deadline):
             with closing(target.connect_to(broker.id)) as asked:
-                known = asked.describe_topic(topic, left).partitions
-            if any(one[:2] == (index, successor) for one in known):
+                known = _requests.topics.describe(asked.within(left), topic).partitions
+            if any((one.index, one.leader) == (index, successor) for one in known):
                 break
         else:
             raise TimeoutError(f"broker {broker.id} has not learned of the new leader in time")
@@ -148,14 +144,11 @@ def _groups(
     target: FaultTarget, name: str, deadline: float, is_live: bool = True
 ) -> list[GroupDescription]:
     """The groups that a pattern selects; with ``is_live``, those with members."""
-    admin, wanted = target.admin(), pattern(text(name, "group"), "group")
-    listed = admin.list_groups(time_until(deadline))
-    known = sorted(one[0] for one in listed if not is_live or "Empty" not in one[1:])
-    found = [
-        describe_group(admin, one, time_until(deadline))
-        for one in known
-        if is_selected(one, by=wanted)
-    ]
+    admin = target.admin().within(time_until(deadline))
+    wanted = pattern(text(name, "group"), "group")
+    listed = _requests.groups.list_all(admin)
+    known = [one.id for one in listed if not is_live or one.state != "Empty"]
+    found = [_requests.groups.describe(admin, one) for one in known if is_selected(one, by=wanted)]
     if not found:
         what = "has members" if is_live else "exists"
         raise ValueError(f"no group {name} {what}{_only(known)}")
@@ -167,35 +160,18 @@ def _transactions(
 ) -> dict[str, int]:
     """The transactional ids that a pattern selects, each with its coordinator."""
     wanted = pattern(text(name, "transactional_id"), "transactional_id")
-    request = {"stateFilters": [state] if state else [], "durationFilter": -1}
-    known = {
-        one["transactionalId"]: broker.id
-        for broker in target.brokers
-        if broker.is_running and not broker.is_paused
-        for one in _send(target, broker.id, "ListTransactions", request, deadline)[
-            "transactionStates"
-        ]
-    }
+    known: dict[str, int] = {}
+    for asked in (one.id for one in target.brokers if one.is_running and not one.is_paused):
+        with closing(target.connect_to(asked)) as admin:
+            client, states = admin.within(time_until(deadline)), [state] if state else []
+            lists = _requests.transactions.list_by_broker(client, [asked], states)
+        for own in lists.all(errors.BrokerNotAvailableError).values():  # Fenced ones have none.
+            known.update({one.id: asked for one in own})
     found = {one: broker for one, broker in known.items() if is_selected(one, by=wanted)}
     if not found:
         what = "has an open transaction" if state else "is known"
         raise ValueError(f"no producer with the transactional id {name} {what}{_only([*known])}")
     return found
-
-
-def _send(
-    target: FaultTarget, broker: int, name: str, request: Mapping[str, Any], deadline: float
-) -> dict[str, Any]:
-    from pabal import admin_requests  # Slow to import.
-
-    busy = (errors.ConcurrentTransactionsError, errors.CoordinatorLoadInProgressError)
-    with closing(target.connect_to(broker)) as admin:
-        for left in attempts(deadline):
-            try:
-                return admin_requests.send(admin, name, request, left)
-            except busy:
-                continue
-    raise TimeoutError(f"the coordinator on broker {broker} stayed busy")
 
 
 def _only(names: list[str]) -> str:

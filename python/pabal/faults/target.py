@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
+from pabal._requests import Client
 from pabal.arguments import INT32, text, whole
 
 if TYPE_CHECKING:
-    from pabal import _core
     from pabal.faults.table import FaultBroker, FaultTable
 
 __all__ = [
@@ -61,12 +61,15 @@ class FaultTarget(Protocol):
     @property
     def brokers(self) -> Sequence[FaultBroker]:
         """The brokers, in the order of their ids."""
+        ...
 
-    def admin(self) -> _core.Admin:
+    def admin(self) -> Client:
         """The cluster's own connection, which no fault hits."""
+        ...
 
-    def connect_to(self, broker_id: int) -> _core.Admin:
+    def connect_to(self, broker_id: int) -> Client:
         """A new such connection, whose first request goes to this broker."""
+        ...
 
 
 def known_broker(target: FaultTarget, broker: int) -> int:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from pabal import real_time
+from pabal._requests import Client
 from pabal._requests.offsets import Span, spans
 from pabal.descriptions import TopicPartition
 from pabal.health.layout import Layout, monitor
@@ -13,7 +15,7 @@ from pabal.health.layout import Layout, monitor
 if TYPE_CHECKING:
     from pabal.admin import Admin
 
-__all__ = ["Offsets", "Span", "read_offsets"]
+__all__ = ["Offsets", "Span", "offsets_at", "read_offsets"]
 
 
 @dataclass(frozen=True)
@@ -46,6 +48,11 @@ def read_offsets(admin: Admin, layout: Layout, timeout: float) -> Offsets:
     >>> read_offsets(admin, read_layout(admin, 5), 5).spans["orders", 0]
     Span(start=0, end=2)
     """
-    results = spans(monitor(admin, timeout), layout.leaders, layout.leaders)
+    return offsets_at(monitor(admin, timeout), layout.leaders)
+
+
+def offsets_at(client: Client, leaders: Mapping[TopicPartition, int]) -> Offsets:
+    """Ask these leaders."""
+    results = spans(client, leaders, leaders)
     unknown = {place: str(error) for place, error in results.errors.items()}
     return Offsets(results.found, unknown, real_time.since_1970())

@@ -11,9 +11,9 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
+from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError
-from pabal.group_offsets import read_offsets
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.survey import Survey, name_of, survey
@@ -105,7 +105,7 @@ def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, 
 
 def rewinds(
     session: Session, cuts: Mapping[TopicPartition, Cut], again: Collection[str]
-) -> dict[str, list[tuple[str, int, int]]]:
+) -> dict[str, dict[TopicPartition, int]]:
     """The offsets that groups must go back to, since later ones will mean other records.
 
     Raises
@@ -114,26 +114,24 @@ def rewinds(
         If a group with members reads these partitions, or the topics to be copied ``again``.
     """
     starts = {partition: cut.start for partition, cut in cuts.items() if cut.start < cut.end}
-    found: dict[str, list[tuple[str, int, int]]] = {}
+    found: dict[str, dict[TopicPartition, int]] = {}
     running = []
-    for group, kind, _, state in session.admin.list_groups(session.left) if starts or again else ():
+    for listing in _requests.groups.list_all(session.admin) if starts or again else ():
+        group, is_empty = listing.id, listing.state == "Empty"
         try:
-            committed = read_offsets(session.admin, group, session.left)
-            members = (
-                [] if state == "Empty" else session.admin.describe_group(group, session.left)[-1]
-            )
+            offsets = _requests.group_offsets.read(session.admin, group)
+            members = () if is_empty else _requests.groups.describe(session.admin, group).members
         except GroupIdNotFoundError:
             continue
-        offsets = {TopicPartition(topic, index): at for topic, index, at in committed}
-        assigned = {TopicPartition(*one) for member in members for one in member[-1]}
+        assigned = {TopicPartition(*one) for member in members for one in member.assignment}
         if members and any(one in starts or one.topic in again for one in {*offsets, *assigned}):
             running.append(group)
         # A share group also remembers finished records after its start offset, until it is reset.
-        if ahead := [
-            (one.topic, one.partition, min(at, starts[one]))
+        if ahead := {
+            one: min(at, starts[one])
             for one, at in offsets.items()
-            if one in starts and (at > starts[one] or kind == "share")
-        ]:
+            if one in starts and (at > starts[one] or listing.type == "share")
+        }:
             found[group] = ahead
     if running:
         raise LinkError(

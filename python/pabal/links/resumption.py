@@ -8,9 +8,9 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
+from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, UnknownTopicOrPartitionError
-from pabal.group_offsets import read_offsets, write_offsets
 from pabal.links.cutting import Cut, lost_by, rewinds, save, settle
 from pabal.links.lag import why_stopped
 from pabal.links.reports import LostRecords
@@ -110,7 +110,7 @@ def _give_up(
     tails = {one: lost_by(session, one, cut, entries[one]["stable"]) for one, cut in cuts.items()}
     lost = save(tails, save_to)
     for group, offsets in back.items():
-        write_offsets(session.admin, group, offsets, session.left)
+        _requests.group_offsets.write(session.admin, group, offsets)
     notes = [
         f"from offset {entry['stable']} on, {name_of(one)} also counts unfinished transactions"
         for one, entry in entries.items()
@@ -125,11 +125,13 @@ def _renew(session: Session, link: str, topics: Collection[str]) -> LostRecords:
         return LostRecords()
     settings = {topic: session.topic_settings(topic) for topic in topics}
     groups = []
-    for group, kind, _, state in session.admin.list_groups(session.left):
+    for listing in _requests.groups.list_all(session.admin):
+        if listing.state != "Empty":
+            continue
         with suppress(GroupIdNotFoundError):
-            offsets = read_offsets(session.admin, group, session.left) if state == "Empty" else []
-            if offsets := [one for one in offsets if one[0] in topics]:
-                groups.append((group, kind, offsets))
+            stored = _requests.group_offsets.read(session.admin, listing.id)
+            if offsets := {one: at for one, at in stored.items() if one.topic in topics}:
+                groups.append((listing.id, listing.type, offsets))
     copy_again(session, link, topics)
     await_state(session, topics, "copying", is_idle=False)
     for topic, before in settings.items():
@@ -137,7 +139,7 @@ def _renew(session: Session, link: str, topics: Collection[str]) -> LostRecords:
         if own := {key: before[key] for key in _OWN_SETTINGS if now[key] != before[key]}:
             session.alter_topics({topic: own}, {})
     for group, kind, offsets in groups:
-        write_offsets(session.admin, group, offsets, session.left, share=kind == "share")
+        _requests.group_offsets.write(session.admin, group, offsets, share=kind == "share")
     return LostRecords(notes=tuple(f"topic {topic} is copied anew" for topic in topics))
 
 
@@ -146,13 +148,14 @@ def copy_again(session: Session, link: str, topics: Collection[str]) -> None:
     check_all_run(session)
     for topic in topics:
         with suppress(UnknownTopicOrPartitionError):
-            session.admin.delete_topic(topic, session.left)
+            _requests.topics.delete(session.admin, topic)
 
     def remaining() -> list[str]:
         return [
             f"broker {broker} still has {topic}-{index}"
-            for broker, *_, replicas in session.admin.describe_log_dirs(timeout=session.left)
-            for topic, index, *_ in replicas
+            for broker, directories in _requests.replicas.log_dirs(session.admin).items()
+            for directory in directories
+            for topic, index in directory.replicas
             if topic in topics
         ]
 
@@ -162,8 +165,8 @@ def copy_again(session: Session, link: str, topics: Collection[str]) -> None:
 
 def check_all_run(session: Session) -> None:
     """Raise an error unless topics can be copied anew."""
-    brokers = session.admin.describe_cluster(fenced=True, timeout=session.left)[2]
-    if down := [str(broker) for broker, *_, is_fenced in brokers if is_fenced]:
+    brokers = _requests.cluster.describe(session.admin, fenced=True).brokers
+    if down := [str(one.id) for one in brokers if one.is_fenced]:
         raise LinkError(
             f"a topic cannot be copied anew while broker {down[0]} is down, which may have the old "
             "copy under the same id: start or unregister it"

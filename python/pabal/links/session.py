@@ -8,12 +8,13 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from pabal import _core
+from pabal import _requests
+from pabal._requests import Client
 from pabal.arguments import mapping_of
 from pabal.client_config import SECURITY, bootstrap_protocol, bootstrap_text, resolve
 from pabal.client_security import ClientSecurity
 from pabal.errors import PabalError
-from pabal.properties import CONFIG_RESOURCES, ConfigOperation
+from pabal.properties import ConfigOperation
 from pabal.real_time import attempts, monotonic, time_until
 
 if TYPE_CHECKING:
@@ -93,13 +94,15 @@ class Session:
             if name in SECURITY or name in {"bootstrap_servers", "client_id"}
         }
         servers = settings["bootstrap_servers"]
-        self._security = stack.enter_context(closing(ClientSecurity(servers, settings)))
-        self.admin = stack.enter_context(closing(self.connect(bootstrap_text(servers))))
-
-    def connect(self, servers: str) -> _core.Admin:
-        """Another admin client, whose first request goes to ``servers``."""
+        security = stack.enter_context(closing(ClientSecurity(servers, settings)))
         client_id = self._settings.get("client_id", "pabal-admin")
-        return _core.Admin(servers, client_id, credentials=self._security.credentials)
+        client = Client(bootstrap_text(servers), client_id, credentials=security.credentials)
+        self._client = stack.enter_context(closing(client))
+
+    @property
+    def admin(self) -> Client:
+        """The admin client, with the time for one request."""
+        return self._client.within(self.left)
 
     @cached_property
     def consumer(self) -> Consumer:
@@ -123,7 +126,7 @@ class Session:
     @cached_property
     def cluster_id(self) -> str:
         """The id of the cluster."""
-        return self.admin.describe_cluster(timeout=self.left)[0]
+        return _requests.cluster.describe(self.admin).cluster_id
 
     def fence(self, transactional_id: str) -> None:
         """Abort the transaction of this id, as the first one of a new producer does."""
@@ -149,12 +152,10 @@ class Session:
     def links(self) -> dict[str, dict[str, str | None]]:
         """The settings of each link, without their prefix. Secrets are None."""
         links: dict[str, dict[str, str | None]] = {}
-        for name, value, *_ in self.admin.describe_configs(
-            CONFIG_RESOURCES["broker"], "", self.left
-        ):
+        for name, entry in _requests.configs.describe(self.admin, "broker", "").items():
             if name.startswith("pabal.link."):
                 link, _, key = name.removeprefix("pabal.link.").partition(".")
-                links.setdefault(link, {})[key] = value
+                links.setdefault(link, {})[key] = entry.value
         return links
 
     def link(self, name: str) -> dict[str, str | None]:
@@ -167,35 +168,25 @@ class Session:
 
     def topic_settings(self, topic: str) -> dict[str, str]:
         """The settings of a topic, including the defaults."""
-        described = self.admin.describe_configs(CONFIG_RESOURCES["topic"], topic, self.left)
-        return {name: value for name, value, *_ in described if value is not None}
+        return _requests.configs.values(self.admin, "topic", [topic]).one()
 
     def alter_link(self, name: str, changes: Changes) -> None:
         """Change settings of a link, all or none."""
         altered = [
             ConfigOperation.change(f"pabal.link.{name}.{key}", changes[key]) for key in changes
         ]
-        self.admin.alter_configs(CONFIG_RESOURCES["broker"], "", altered, self.left)
+        _requests.configs.alter(self.admin, "broker", "", altered)
 
     def alter_topics(self, changes: Mapping[str, Changes], sizes: Mapping[str, int]) -> None:
         """Change the settings of topics with these numbers of partitions, in few requests."""
-        from pabal import admin_requests  # Slow to import.
-
-        requests: list[list[dict[str, Any]]] = []
+        requests: list[dict[str, Changes]] = []
         room = 0
         for topic, settings in changes.items():
             needed = sizes.get(topic, 0) + 10
             if needed > room:
-                requests.append([])
+                requests.append({})
                 room = _MOST_RECORDS
             room -= needed
-            configs = [
-                dict(zip(("name", "configOperation", "value"), change, strict=True))
-                for change in map(ConfigOperation.change, settings, settings.values())
-            ]
-            kind = CONFIG_RESOURCES["topic"]
-            requests[-1].append({"resourceType": kind, "resourceName": topic, "configs": configs})
-        for resources in requests:
-            admin_requests.send(
-                self.admin, "IncrementalAlterConfigs", {"resources": resources}, self.left
-            )
+            requests[-1][topic] = settings
+        for request in requests:
+            _requests.configs.alter_each(self.admin, "topic", request).all()

@@ -10,10 +10,10 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import BrokerNotAvailableError, RetriableError
 from pabal.links.session import Session
-from pabal.properties import CONFIG_RESOURCES
 from pabal.real_time import monotonic
 
 __all__ = [
@@ -154,17 +154,11 @@ class Survey:
 
 def survey(session: Session) -> Survey:
     """Ask all brokers that answer."""
-    answers = []
-    for broker, *_ in session.admin.describe_cluster(timeout=session.left)[2]:
-        asked_at = monotonic()
-        try:
-            described = session.admin.describe_configs(
-                CONFIG_RESOURCES["broker"], str(broker), _BROKER_SECONDS, ["pabal.link.status"]
-            )
-        except (RetriableError, BrokerNotAvailableError):
-            continue
-        answers.append(({name: value for name, value, *_ in described}, asked_at))
-    return survey_of(answers)
+    brokers = list(map(str, _requests.cluster.running_brokers(session.admin)))
+    asked_at, client = monotonic(), session.admin.without_retries(_BROKER_SECONDS)
+    results = _requests.configs.values(client, "broker", brokers, [_requests.configs.LINK_STATUS])
+    statuses = results.all(RetriableError, BrokerNotAvailableError)
+    return survey_of((one, asked_at) for one in statuses.values())
 
 
 def survey_of(statuses: Iterable[tuple[Mapping[str, str | None], float]]) -> Survey:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 
+from pabal import _requests
 from pabal.errors import PabalError
 from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
 from pabal.links.reports import AbortedTransaction, FailOver, Lag
@@ -53,7 +54,9 @@ def _programs(session: Session, topics: Collection[str]) -> tuple[str, ...]:
     groups: list[str] = []
     with suppress(PabalError):
         groups = (
-            [group for group, *_ in session.admin.list_groups(_LEADER_SECONDS)] if internal else []
+            [one.id for one in _requests.groups.list_all(session.admin.within(_LEADER_SECONDS))]
+            if internal
+            else []
         )
     owners = (
         max(

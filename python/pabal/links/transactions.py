@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from pabal import admin_requests
+from pabal import _requests
 from pabal.descriptions import TopicPartition
-from pabal.errors import OffsetOutOfRangeError, RetriableError, error_class
-from pabal.files.batches import Batch, batches_in
+from pabal.errors import OffsetOutOfRangeError, RetriableError
+from pabal.files.batches import Batch
 from pabal.links.session import Session
 from pabal.links.survey import name_of
 from pabal.real_time import attempts, monotonic
@@ -62,20 +62,10 @@ def _transactional(
 
 def _fetch(session: Session, partition: TopicPartition, offset: int) -> tuple[list[Batch], int]:
     """The next batches, and the offset to go on from. A consumer would hide their producers."""
-    name, index = partition
-    asked = {"partition": index, "fetchOffset": offset, "partitionMaxBytes": _FETCH_BYTES}
     for _ in attempts(monotonic() + session.timeout):
         with suppress(RetriableError, OffsetOutOfRangeError):
             if offset < (log_start := session.consumer.beginning_offsets(partition)[partition]):
                 return [], log_start
-            topic = session.admin.describe_topic(name, session.left)
-            leader = next(leader for one, leader, *_ in topic.partitions if one == index)
-            request = {"topics": [{"topic": name, "topicId": topic.id, "partitions": [asked]}]}
-            sent = admin_requests.send(session.admin, "Fetch", request, session.left, broker=leader)
-            # A throttled response has no topics.
-            for answer in (one for each in sent["responses"] for one in each["partitions"]):
-                if answer["errorCode"]:
-                    raise error_class(answer["errorCode"])(f"{name_of(partition)} cannot be read")
-                if batches := list(batches_in(answer["records"] or b"")):
-                    return batches, batches[-1].last_offset + 1
+            if batches := _requests.batches.fetch(session.admin, partition, offset, _FETCH_BYTES):
+                return batches, batches[-1].last_offset + 1
     raise TimeoutError(f"{name_of(partition)} cannot be read beyond offset {offset}")

@@ -5,16 +5,13 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Collection, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
-from functools import partial
 
-from pabal import _core
-from pabal.admin_cluster import address_text
+from pabal import _core, _requests
 from pabal.arguments import LOG_END, LOG_START
 from pabal.descriptions import TopicPartition
-from pabal.errors import RetriableError, UnknownTopicOrPartitionError
-from pabal.group_offsets import write_offsets
+from pabal.errors import UnknownTopicOrPartitionError
 from pabal.links.creation import change_link, either, new_link
 from pabal.links.cutting import Cut, lost_by, read, rewinds, save, settle
 from pabal.links.reports import LostRecords
@@ -59,11 +56,11 @@ class WayBack:
 
     def _never_copied(self) -> list[str]:
         """The old source's topics that the link would have copied, had it gone on."""
-        here = {topic_id for _, topic_id in self.home.admin.list_topics(self.home.left)}
+        here = set(self.home.admin.topic_ids().values())
         pattern = self._settings.get("topics") or ""
         return [
             name
-            for name, topic_id in (self.old.admin.list_topics(self.old.left) if self.is_all else ())
+            for name, topic_id in (self.old.admin.topic_ids().items() if self.is_all else ())
             if topic_id not in here
             and f"deleted.{name}" not in self._settings
             and _core.matches_topic_pattern(pattern, name)
@@ -71,11 +68,11 @@ class WayBack:
 
     def _is_original(self, topic: str) -> bool:
         try:
-            there = self.old.admin.describe_topic(topic, self.old.left)
+            there = _requests.topics.describe(self.old.admin, topic)
         except UnknownTopicOrPartitionError:
             return False
         here = self._at_home.topics[topic]
-        if there.id != self.home.admin.describe_topic(topic, self.home.left).id:
+        if there.id != _requests.topics.describe(self.home.admin, topic).id:
             raise LinkError(f"the old source has another topic {topic} now: delete it there")
         if len(there.partitions) > here.partitions:
             raise LinkError(
@@ -88,7 +85,7 @@ class WayBack:
         return {
             TopicPartition(topic, index): offset
             for topic in topics
-            for index, offset in self.old.admin.list_offsets(topic, which, self.old.left)
+            for index, offset in _requests.offsets.of_topic(self.old.admin, topic, which).items()
         }
 
     def _cuts(self, ends: dict[TopicPartition, int]) -> dict[TopicPartition, Cut]:
@@ -172,7 +169,7 @@ class WayBack:
                 _refuse_loss(lost)
         # From here on the old source stays sealed or becomes a copy, whatever happens.
         for group, offsets in back.items():
-            write_offsets(self.old.admin, group, offsets, self.old.left)
+            _requests.group_offsets.write(self.old.admin, group, offsets)
         allowed = Allowed(
             cutting=may_lose, copying_again=True, skipping=True, keeping_deleted_keys=False
         )
@@ -214,7 +211,7 @@ class WayBack:
         if retention < 0 or "delete" not in settings["cleanup.policy"]:
             return True
         oldest = max(int(time.time() * 1000) - retention, 0)
-        needed = self.home.admin.list_offsets(topic, oldest, self.home.left)
+        needed = _requests.offsets.of_topic(self.home.admin, topic, oldest).items()
         return any(0 <= offset < starts.get(index, 0) for index, offset in needed)
 
     def _turn(
@@ -246,7 +243,8 @@ class WayBack:
         """Replicas tell the two histories apart by their leader epochs."""
         for topic in self._kept:
             epochs = [
-                one[2] for one in self.old.admin.describe_topic(topic, self.old.left).partitions
+                one.leader_epoch
+                for one in _requests.topics.describe(self.old.admin, topic).partitions
             ]
             if max(epochs) >= (self._at_home.topics[topic].epoch or 0):
                 raise LinkError(
@@ -269,29 +267,12 @@ class WayBack:
 
     def _abort_transactions(self, found: Survey) -> None:
         """Fence their producers, which would otherwise block the reading until they time out."""
-        from pabal import admin_requests  # Slow to import.
-
         open_ones = [entry.below("open.") for _, entry in found.of(self._kept) if entry]
         if not (producers := sorted({int(one) for each in open_ones for one in each})):
             return
-        request = {
-            "stateFilters": ["Ongoing"],
-            "producerIdFilters": producers,
-            "durationFilter": -1,
-        }
-
-        def fence(admin: _core.Admin) -> list[str]:
-            try:
-                response = admin_requests.send(admin, "ListTransactions", request, self.old.left)
-            except RetriableError as error:
-                return [str(error)]
-            for transaction in response["transactionStates"]:
-                self.old.fence(transaction["transactionalId"])
-            return []
-
-        for _, host, port, *_ in self.old.admin.describe_cluster(timeout=self.old.left)[2]:
-            with closing(self.old.connect(address_text(host, port))) as admin:
-                self.old.wait("the open transactions were not listed", partial(fence, admin))
+        for transaction in _requests.transactions.list_all(self.old.admin, ["Ongoing"]):
+            if transaction.producer_id in producers:
+                self.old.fence(transaction.id)
 
 
 def _has_deleted_fail_over(entry: Entry) -> bool:

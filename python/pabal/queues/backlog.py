@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import logging
 
-from pabal import errors
+from pabal import _requests, errors
+from pabal.admin import client_of
 from pabal.internal_topics.clients import Clients
 from pabal.queues.client import QueueClient
 from pabal.queues.group_settings import START
@@ -51,10 +52,12 @@ class Backlog:
             for partition, ends in _ranges(clients, topic).items()
         }
         try:
-            offsets = clients.admin._core.share_offsets(self._queue.group, clients.timeout)
+            offsets = _requests.group_offsets.starts(
+                client_of(clients.admin).within(clients.timeout), self._queue.group
+            )
         except errors.GroupIdNotFoundError:
-            offsets = []
-        lags = {(topic, partition): lag for topic, partition, _, _, lag in offsets}
+            offsets = {}
+        lags = {(topic, index): one.unfinished for (topic, index), one in offsets.items()}
         if any(lags.get(partition, -1) > 0 for partition in ranges):
             return False
         # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka

@@ -13,8 +13,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from pabal import errors
-from pabal.admin_cluster import address_text
-from pabal.arguments import INT32, text, topic_name, whole
+from pabal.arguments import INT32, address_text, text, topic_name, whole
 from pabal.client_config import CONSUMER, bootstrap_protocol, checked_value
 from pabal.descriptions import ConfigEntry
 from pabal.duration import Duration, seconds

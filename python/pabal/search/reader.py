@@ -7,7 +7,8 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
-from pabal.admin import Admin
+from pabal import _requests
+from pabal.admin import Admin, client_of
 from pabal.arguments import LOG_END, LOG_START
 from pabal.consumer import Consumer, poller_of
 from pabal.errors import (
@@ -89,8 +90,8 @@ class Reader(ExitStack):
 
     def partitions(self) -> list[int]:
         """Return the topic's partitions, and note their leaders."""
-        described = self._admin._core.describe_topic(self._topic, self._timeout)
-        self._leaders = {index: leader for index, leader, *_ in described.partitions}
+        described = self._admin.describe_topic(self._topic, timeout=self._timeout)
+        self._leaders = {one.index: one.leader for one in described.partitions}
         return sorted(self._leaders)
 
     def partitions_if_known(self) -> list[int]:
@@ -131,7 +132,8 @@ class Reader(ExitStack):
         """Look up the offsets after the last readable records."""
         ends = self.offsets(partitions, LOG_END)
         if self._isolation_level == "read_committed" and ends:
-            marks = self._admin._core.list_offsets(self._topic, LOG_END, self._timeout, list(ends))
+            client = client_of(self._admin).within(self._timeout)
+            marks = _requests.offsets.of_topic(client, self._topic, LOG_END, ends).items()
             stable = self.offsets(ends, LOG_END)  # Again, or new records would count as hidden.
             self._hidden_count = sum(max(0, mark - stable.get(one, mark)) for one, mark in marks)
         return ends

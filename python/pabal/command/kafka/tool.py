@@ -23,7 +23,7 @@ from pabal.command.connection import (
 from pabal.command.parser import CommandParser, milliseconds
 from pabal.command.terminal import discard_output, printable
 from pabal.descriptions import TopicPartition
-from pabal.errors import BrokerNotAvailableError, PabalError, RequestTimedOutError
+from pabal.errors import BrokerNotAvailableError, NetworkError, PabalError, RequestTimedOutError
 
 if TYPE_CHECKING:
     from pabal.admin import Admin, ClusterDescription
@@ -82,7 +82,7 @@ _INSTEAD = {
 }
 _TIMEOUT_MS = 30_000
 # Errors that end a tool with status 1, although it reports other errors and goes on.
-UNREACHABLE = (BrokerNotAvailableError, RequestTimedOutError)
+UNREACHABLE = (BrokerNotAvailableError, NetworkError, RequestTimedOutError)
 
 _Class = TypeVar("_Class")
 

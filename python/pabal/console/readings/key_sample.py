@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
+from pabal import _requests
 from pabal.console.source import Source
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.errors import PabalError
-from pabal.health.layout import brokers_of
+from pabal.health.layout import monitor
 from pabal.health.offsets import Offsets, offsets_at
 from pabal.records import Record
 from pabal.search import Report, Search
@@ -65,9 +66,9 @@ def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
     }
     since = min(one.timestamp for one in records)
     with source.new_admin() as admin:
-        brokers = brokers_of(admin, _PATIENCE)
-        offsets = offsets_at(brokers, leaders)
-        firsts, _ = brokers.offsets(leaders, max(since, 0))
+        client = monitor(admin, _PATIENCE)
+        offsets = offsets_at(client, leaders)
+        firsts = _requests.offsets.at(client, leaders, max(since, 0), leaders=leaders).found
     if since >= 0 and _covers_period(report, offsets, firsts):
         return sample
     return _by_offsets(source, topic.name, offsets, sample)

@@ -1,0 +1,25 @@
+"""Fetches batches as they are stored, with the producers and markers that a consumer hides."""
+
+from __future__ import annotations
+
+from pabal._requests import topics
+from pabal._requests.client import Client
+from pabal._requests.counting import FETCH
+from pabal._requests.sending import send
+from pabal.descriptions import TopicPartition
+from pabal.files.batches import Batch, batches_in
+
+__all__ = ["fetch"]
+
+
+def fetch(client: Client, partition: TopicPartition, offset: int, max_bytes: int) -> list[Batch]:
+    """Return the next batches from an offset on; none at the end, or if the fetch is throttled."""
+    topic = topics.describe(client, partition.topic)
+    part = {"partition": partition.partition, "fetchOffset": offset, "partitionMaxBytes": max_bytes}
+    request = {"topics": [{"topic": topic.name, "topicId": topic.id, "partitions": [part]}]}
+    return [
+        batch
+        for each in send(client, FETCH, request, partition)["responses"]
+        for one in each["partitions"]
+        for batch in batches_in(one["records"] or b"")
+    ]

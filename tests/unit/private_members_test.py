@@ -1,0 +1,117 @@
+"""No private name crosses the border of a subpackage or of a top-level module.
+
+The check knows no types. A member crosses a border if the part that uses it does not define it, and
+either imports a part that does, or asks for it in a Protocol.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections import defaultdict, namedtuple
+from collections.abc import Iterator
+from pathlib import Path
+
+PACKAGE = Path(__file__).parents[2] / "python" / "pabal"
+PYTHONS_OWN = set(dir(namedtuple("Row", ())))
+
+
+def is_private(name: str) -> bool:
+    return name.startswith("_") and not name.endswith("_") and name not in PYTHONS_OWN
+
+
+def defined_in(body: list[ast.stmt]) -> Iterator[str]:
+    for node in body:
+        match node:
+            case (
+                ast.ClassDef(name)
+                | ast.FunctionDef(name)
+                | ast.AsyncFunctionDef(name)
+                | ast.Assign([ast.Name(name)])
+                | ast.AnnAssign(ast.Name(name))
+            ):
+                yield name
+
+
+class Part:
+    """The names that a subpackage or a top-level module defines and uses."""
+
+    def __init__(self) -> None:
+        self.members: set[str] = set()
+        self.globals: set[str] = set()
+        self.in_protocols: set[str] = set()
+        self.imported_parts: set[str] = set()
+        # Place, name, and the part that it is taken from, if an import tells that.
+        self.uses: list[tuple[str, str, str | None]] = []
+
+    def add(self, path: Path, tree: ast.Module) -> None:
+        self.globals.update(defined_in(tree.body))
+        origins: dict[str, str] = {}
+        for node in ast.walk(tree):
+            if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("pabal"):
+                for one in node.names:
+                    origin = f"{node.module}.{one.name}".split(".")[1]
+                    origins[one.asname or one.name] = origin
+                    self.uses.append((f"{path}:{node.lineno}", one.name, origin))
+        self.imported_parts.update(origins.values())
+        for node in ast.walk(tree):
+            match node:
+                case ast.ClassDef(bases=bases, body=body):
+                    is_protocol = any(ast.unparse(one).startswith("Protocol") for one in bases)
+                    (self.in_protocols if is_protocol else self.members).update(defined_in(body))
+                case ast.Attribute(ast.Name("self" | "cls"), name, ast.Store()):
+                    self.members.add(name)
+                case ast.Attribute(owner, name):
+                    source = origins.get(owner.id) if isinstance(owner, ast.Name) else None
+                    self.uses.append((f"{path}:{node.lineno}", name, source))
+
+    def crossings(self, others: dict[str, Part]) -> Iterator[str]:
+        foreign = self.in_protocols.union(
+            *(others[name].members for name in self.imported_parts & others.keys())
+        )
+        foreign -= self.members
+        for place, name, origin in self.uses:
+            if not is_private(name):
+                continue
+            if origin is None:
+                crosses = name in foreign
+            else:
+                other = others.get(origin, Part())
+                crosses = name in other.globals or name in other.members
+            if crosses:
+                yield f"{place} uses {name}"
+
+
+def crossings(sources: dict[Path, str]) -> list[str]:
+    parts: dict[str, Part] = defaultdict(Part)
+    for path, source in sources.items():
+        parts[path.with_suffix("").parts[0]].add(path, ast.parse(source))
+    return [
+        crossing
+        for part in parts.values()
+        for crossing in part.crossings({name: one for name, one in parts.items() if one != part})
+    ]
+
+
+def test_no_private_name_crosses_a_border() -> None:
+    paths = sorted(PACKAGE.rglob("*.py"))
+    assert paths
+    found = crossings({path.relative_to(PACKAGE): path.read_text() for path in paths})
+    assert not found, "\n".join(found)
+
+
+def test_the_check_finds_each_kind_of_crossing() -> None:
+    sources = {
+        "shop/till.py": "class Till:\n def _open(self): self._cash = 0\n_LIMIT = 1",
+        "shop/clerk.py": "till._open()",
+        "unrelated.py": "from pabal import _core; library._cash",
+        "reads.py": "from pabal.shop import Till; till._cash; row._replace()",
+        "writes.py": "from pabal.shop import Till; till._cash = 1",
+        "imports.py": "from pabal.shop.till import _LIMIT",
+        "declares.py": "class Till(Protocol):\n _cash: int\ntill._cash",
+    }
+    assert crossings({Path(name): source for name, source in sources.items()}) == [
+        "reads.py:1 uses _cash",
+        "writes.py:1 uses _cash",
+        "imports.py:1 uses _LIMIT",
+        "declares.py:3 uses _cash",
+    ]
