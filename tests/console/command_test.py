@@ -10,13 +10,13 @@ from contextlib import contextmanager
 from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
-from pabal.errors import PabalError
 
 from console.viewer import Viewer, rows_of
 from pabal.command import demo
 from pabal.command.cli import main
 from pabal.command.console_demo import airport
 from pabal.console.desktop import open_in_browser
+from pabal.errors import PabalError
 
 
 @contextmanager

@@ -4,10 +4,10 @@ import re
 
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
-from pabal.errors import PolicyViolationError
 
 import pabal
 from links.looking import COMPACTED, commit, committed, records, send, setting, stored, values
+from pabal.errors import PolicyViolationError
 from pabal.links import LinkError
 from pabal.records import OffsetAndMetadata
 

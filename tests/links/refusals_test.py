@@ -3,10 +3,10 @@
 import socket
 
 import pytest
-from pabal.errors import InvalidConfigError
 
 import pabal
 from links.looking import send, values
+from pabal.errors import InvalidConfigError
 from pabal.links import LinkError
 
 

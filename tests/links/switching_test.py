@@ -5,7 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
-from pabal.errors import KafkaError, PolicyViolationError
 
 import pabal
 from links.looking import (
@@ -20,6 +19,7 @@ from links.looking import (
     stored,
     values,
 )
+from pabal.errors import KafkaError, PolicyViolationError
 from pabal.links import LinkError
 from pabal.registry_client import RegistryClient
 from pabal.serializers import RegistryUnavailableError

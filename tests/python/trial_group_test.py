@@ -6,9 +6,9 @@ from collections import Counter
 
 import pytest
 from matplotlib.figure import Figure
-from pabal.errors import PabalError
 
 import pabal
+from pabal.errors import PabalError
 from pabal.explore import TrialGroup
 
 pytestmark = pytest.mark.pabal_topic(partitions=4)

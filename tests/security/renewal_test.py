@@ -13,7 +13,6 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
-from pabal.errors import SaslAuthenticationFailedError
 
 import pabal
 from clients_world import eventually
@@ -21,6 +20,7 @@ from conformance.kafka import CLUSTER_ID, free_ports
 from conformance.logins import log_in_plain
 from conformance.wire import Wire
 from pabal.cluster.process import ServerProcess
+from pabal.errors import SaslAuthenticationFailedError
 from security.listeners import Serve, Server, certificate_in, issue, key_in, serving
 from security.tls_clients import AUTHORITY, BROKER, MUTUAL, TRUSTED, principal, shown_name
 

@@ -9,11 +9,11 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from pabal.errors import PolicyViolationError
 
 import pabal
 from links.looking import COMPACTED, QUICK_CLEANER, clean, committed, saved, send, table, values
 from pabal.data_files import read_batches
+from pabal.errors import PolicyViolationError
 from upgrade.listing import KEPT
 from upgrade.write import pack
 
