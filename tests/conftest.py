@@ -8,6 +8,7 @@ from collections.abc import Generator, Iterator
 
 import pytest
 
+import pabal
 from conformance.kafka import QUICK_START, KafkaBroker, KafkaMissing, KafkaReference
 from conformance.old_kafka import OldKafka, started
 
@@ -49,6 +50,21 @@ def pytest_collection() -> Generator[None, object, object]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[pabal.Cluster]:
+    """One broker for the tests of a file; a file or folder may have its own fixture instead."""
+    with pabal.Cluster(config={"num.partitions": 3}) as running:
+        yield running
+
+
+@pytest.fixture(params=["pabal", pytest.param("kafka", marks=pytest.mark.reference)])
+def servers(request: pytest.FixtureRequest, cluster: pabal.Cluster) -> str:
+    """The address of pabal's broker, then that of Apache Kafka's."""
+    if request.param == "pabal":
+        return cluster.bootstrap_servers
+    return str(request.getfixturevalue("kafka_broker").bootstrap_servers)
 
 
 @pytest.fixture(scope="session")

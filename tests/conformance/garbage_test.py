@@ -19,8 +19,8 @@ import pytest
 import pabal
 from conformance.batches import crc32c, record_batch, unsigned_varint, varint
 from conformance.messages import API_NAMES
-from conformance.scripts import create
 from conformance.wire import Closed, Plain, Wire
+from support.wire_requests import create
 
 MIB = 1 << 20
 NOW = 1_700_000_000_000

@@ -17,9 +17,9 @@ from confluent_kafka import (
 from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewTopic
 
 from conformance.kafka import KafkaReference
-from conformance.scripts import settled
 from conformance.streams_member import StreamsMember, counting
 from conformance.wire import Plain, Wire
+from support.wire_requests import settled
 
 PARTITIONS = 4
 COUNT = 40

@@ -15,9 +15,9 @@ from clients_world import eventually, read
 from conformance.answers import as_json, differing, keep, kept, normal
 from conformance.kafka import KafkaReference
 from conformance.propagation import await_applied
-from conformance.scripts import create
 from conformance.wire import Plain, Wire
 from pabal.command.cli import main
+from support.wire_requests import create
 
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
 REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 from clients_world import eventually
-from conformance.scripts.security import quota
 from conformance.wire import Wire
+from support.wire_requests import quota
 
 
 def await_applied(*brokers: Wire) -> None:

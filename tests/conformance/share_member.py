@@ -9,8 +9,8 @@ import uuid
 from clients_world import eventually
 from conformance.batches import record_batch
 from conformance.propagation import await_applied
-from conformance.scripts import NOW, create, settled
 from conformance.wire import Wire
+from support.wire_requests import NOW, create, settled
 
 GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
 STATES = ("available", "acquired", "acknowledged", "archiving", "archived")

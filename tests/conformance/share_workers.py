@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pabal
 from clients_world import fresh
-from conformance.scripts import settled
 from conformance.share_member import ACCEPT, RECORD_LIMIT, RELEASE, ShareMember
 from conformance.wire import Wire
+from support.wire_requests import settled
 
 
 @contextmanager

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from conformance.scripts import settled
 from conformance.wire import Plain, Wire
+from support.wire_requests import settled
 
 ROLES = ("active_tasks", "standby_tasks", "warmup_tasks")
 

@@ -10,8 +10,8 @@ import pytest
 
 import pabal
 from clients_world import eventually, fresh
-from conformance.scripts import settled
 from conformance.wire import Wire
+from support.wire_requests import settled
 
 WITHIN_SESSION = 40  # Seconds; a session lasts 45.
 

@@ -12,14 +12,6 @@ def cluster():
         yield running
 
 
-@pytest.fixture(params=["pabal", pytest.param("kafka", marks=pytest.mark.reference)])
-def servers(request, cluster):
-    """The address of pabal's broker, then that of Apache Kafka's."""
-    if request.param == "pabal":
-        return cluster.bootstrap_servers
-    return request.getfixturevalue("kafka_broker").bootstrap_servers
-
-
 @pytest.fixture
 def office(servers):
     """A new topic and group, on each of the two."""

@@ -14,6 +14,7 @@ import pytest
 
 import pabal
 from conformance.answers import as_json, differing, kept, normal
+from conformance.kafka import free_ports
 from conformance.logins import log_in_plain, log_in_scram
 from conformance.record_security import DIRECTORIES
 from conformance.scripts.security import (
@@ -29,13 +30,12 @@ from conformance.scripts.security import (
     credential,
     log_in_token,
     principals,
-    quota,
     secured,
     security_state,
 )
-from conformance.kafka import free_ports
 from conformance.wire import Plain, Wire
 from pabal.cluster.process import ServerProcess
+from support.wire_requests import quota
 
 
 @contextlib.contextmanager

@@ -6,8 +6,9 @@ import uuid
 from collections.abc import Iterator
 from functools import partial
 
-from conformance.scripts import create, script, settled
+from conformance.scripts import script
 from conformance.wire import Plain, Wire
+from support.wire_requests import create, settled
 
 
 @script

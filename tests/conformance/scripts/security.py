@@ -15,6 +15,7 @@ from contextlib import ExitStack
 from conformance.logins import log_in_plain, log_in_scram
 from conformance.scripts import script
 from conformance.wire import Plain, Wire
+from support.wire_requests import quota
 
 Answers = Iterator[tuple[str, Plain]]
 
@@ -103,16 +104,6 @@ def credential(name: str, password: str = PASSWORD, **changes: Plain) -> Plain:
         "salt": b"salt",
         "salted_password": hashlib.pbkdf2_hmac("sha256", password.encode(), b"salt", 4096),
     } | changes
-
-
-def quota(entity: dict[str, str | None], **rates: float | None) -> Plain:
-    return {
-        "entity": [{"entity_type": type_, "entity_name": name} for type_, name in entity.items()],
-        "ops": [
-            {"key": key, "value": rate or 0.0, "remove": rate is None}
-            for key, rate in rates.items()
-        ],
-    }
 
 
 def principals(*names: str, type_: str = "User") -> Plain:

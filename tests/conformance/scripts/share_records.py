@@ -8,7 +8,7 @@ import uuid
 import pabal
 from clients_world import eventually, read
 from conformance.batches import record_batch
-from conformance.scripts import NOW, create, script, settled
+from conformance.scripts import script
 from conformance.share_member import (
     ACCEPT,
     GAP,
@@ -18,6 +18,7 @@ from conformance.share_member import (
     RENEW,
     ShareGroup,
 )
+from support.wire_requests import NOW, create, settled
 
 LIMIT = "share.delivery.count.limit"
 RENEWAL = {"is_renew_ack": True, "max_wait": 0, "min_bytes": 0, "max_bytes": 0, "max_records": 0}

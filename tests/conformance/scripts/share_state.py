@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import uuid
 
-from conformance.scripts import create, script, settled
+from conformance.scripts import script
 from conformance.share_member import stored_runs
+from support.wire_requests import create, settled
 
 SHARE = 2
 ABSENT = str(uuid.UUID(int=66))

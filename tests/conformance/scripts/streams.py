@@ -6,9 +6,10 @@ import contextlib
 from collections.abc import Iterator
 from functools import partial
 
-from conformance.scripts import create, script, settled
+from conformance.scripts import script
 from conformance.streams_member import StreamsMember, counting, subtopology
 from conformance.wire import Plain, Wire
+from support.wire_requests import create, settled
 
 MISSING_SOURCES, MISSING_INTERNAL_TOPICS = 1, 3
 SETTINGS = {

@@ -5,8 +5,9 @@ from __future__ import annotations
 import uuid
 from collections.abc import Iterator
 
-from conformance.scripts import create, script
+from conformance.scripts import script
 from conformance.wire import Plain, Wire
+from support.wire_requests import create
 
 
 @script
