@@ -52,7 +52,7 @@ class Selection:
 
 
 def select(root: Path, changed: list[str]) -> Selection:
-    found = Selection(paths={"tests/unit/tidy_test.py"})
+    found = Selection(paths={"tests/repo/tidy_test.py"})
 
     def add(*names: str) -> None:
         paths = (path for name in names for path in (name, f"python/{name}_test.py"))
@@ -65,7 +65,7 @@ def select(root: Path, changed: list[str]) -> Selection:
             case ("cpp", folder, _, *_) if path.suffix != ".md":
                 found.programs.add(folder)
                 found.simulations = True
-                add(*USED_BY.get(folder, BASICS), "unit/cold_code_test.py")
+                add(*USED_BY.get(folder, BASICS), "repo/cold_code_test.py")
             case ("tests", "unit" | "scenario", folder, _, *_) if path.suffix != ".py":
                 found.programs.add(folder)
             case ("tests", "sim", *_):
@@ -77,7 +77,7 @@ def select(root: Path, changed: list[str]) -> Selection:
             case ("notebooks" | "benchmarks" as folder, *_):
                 add(folder)
             case (".ci" | ".clang-tidy", *_):
-                add("unit/lint_test.py", "unit/quick_test.py")
+                add("repo/lint_test.py", "repo/quick_test.py")
             case _ if path.suffix == ".md":
                 add("docs", "pages")
             case _:

@@ -9,7 +9,7 @@ from typing import Protocol
 
 import pabal
 from benchmarks.servers import makers
-from conformance.kafka import FULL_SPEED, KafkaNode, KafkaReference, free_ports
+from support.kafka import FULL_SPEED, KafkaNode, KafkaReference, free_ports
 
 BROKERS = 3
 PATIENCE = 120.0

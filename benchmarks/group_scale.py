@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from benchmarks.report import Report
 from benchmarks.servers import Make, Server, makers
 from benchmarks.wire import CREATE_TOPICS, Connection, text
-from conformance.batches import unsigned_varint
+from support.batches import unsigned_varint
 
 OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, CONSUMER_GROUP_HEARTBEAT = 8, 9, 10, 68
 MEMBERS = 1_000

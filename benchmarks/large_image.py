@@ -18,7 +18,7 @@ from benchmarks.options import Options
 from benchmarks.report import Report
 from benchmarks.servers import Server, makers, resident_bytes
 from benchmarks.wire import CREATE_TOPICS, Connection, record_batch, text
-from conformance.wire import Wire
+from support.wire import Wire
 
 PARTITIONS = 200_000
 PER_TOPIC = 100

@@ -19,7 +19,7 @@ from pathlib import Path
 import pabal
 from benchmarks.options import Options
 from benchmarks.raw import CORES
-from conformance.kafka import VERSION
+from support.kafka import VERSION
 
 SHORT_SECTIONS = ("matrix", "shards", "request_cost", "soak")
 SECTIONS = (*SHORT_SECTIONS, "offsets", "large_image")

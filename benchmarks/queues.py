@@ -28,7 +28,7 @@ from benchmarks.options import Options
 from benchmarks.report import Report
 from benchmarks.servers import Pabal, Server, compiler_seconds, cpu_seconds, makers, peak_megabytes
 from benchmarks.wire import Connection, record_batch
-from conformance.propagation import await_applied_at
+from support.propagation import await_applied_at
 
 VALUE = b"x" * 100
 FETCH_SIZES = (500, 10)  # Records of a fetch, and of a batch. The first is the clients' default.

@@ -28,8 +28,8 @@ from benchmarks.report import Report, progress
 from benchmarks.secure_wire import MECHANISM, PASSWORD, SecureConnection, connect
 from benchmarks.servers import Make, Server, compiler_seconds, cpu_seconds, makers, resident_bytes
 from benchmarks.wire import METADATA, PRODUCE, Connection, frame, produce_body, record_batch, text
-from conformance.kafka import free_ports
 from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
+from support.kafka import free_ports
 
 SUITE = "TLS_AES_256_GCM_SHA384"
 SECONDS = 0.5  # Of one measurement.

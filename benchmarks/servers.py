@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from conformance.kafka import FULL_SPEED, KafkaBroker, KafkaMissing, KafkaReference, with_listeners
 from pabal.cluster.process import ServerProcess
+from support.kafka import FULL_SPEED, KafkaBroker, KafkaMissing, KafkaReference, with_listeners
 
 
 class Server(Protocol):

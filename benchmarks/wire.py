@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from typing_extensions import Self
 
-from conformance import batches
+from support import batches
 
 PRODUCE, METADATA, CREATE_TOPICS = 0, 3, 19
 OFFSET_COMMIT, FIND_COORDINATOR, DELETE_TOPICS = 8, 10, 20

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import pyarrow
 
-from conformance import batches
+from support import batches
 
 CODECS = {"none": 0, "lz4": 3, "zstd": 4}
 # Positions in a record batch.

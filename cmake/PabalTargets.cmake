@@ -1,5 +1,5 @@
 # One target per folder of cpp/. What a folder links is what it may include: the layering of
-# cpp/README.md, checked here by the linker and in tests/unit/tidy_test.py by reading the includes.
+# cpp/README.md, checked here by the linker and in tests/repo/tidy_test.py by reading the includes.
 
 add_library(pabal_flags INTERFACE)
 target_compile_options(pabal_flags INTERFACE
@@ -95,7 +95,7 @@ function(pabal_cold name list)
 endfunction()
 
 # pabal_link_map(TARGET): lets the linker write where each function came from into TARGET.map, which
-# tests/unit/cold_code_test.py reads.
+# tests/repo/cold_code_test.py reads.
 function(pabal_link_map target)
     if(NOT APPLE)
         target_link_options(${target} PRIVATE LINKER:-Map=${CMAKE_CURRENT_BINARY_DIR}/${target}.map)

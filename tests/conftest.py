@@ -9,8 +9,8 @@ from collections.abc import Generator, Iterator
 import pytest
 
 import pabal
-from conformance.kafka import QUICK_START, KafkaBroker, KafkaMissing, KafkaReference
-from conformance.old_kafka import OldKafka, started
+from support.kafka import QUICK_START, KafkaBroker, KafkaMissing, KafkaReference
+from support.old_kafka import OldKafka, started
 
 # The files that use one of these fixtures run on one worker, which pays for the fixture once.
 SHARED_FIXTURES = {

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing_extensions import Self
 
 from benchmarks.servers import compiler_seconds, cpu_seconds
-from conformance.kafka import FULL_SPEED, KafkaMissing
 from ecosystem.programs import kafka_streams_command
 from pabal import watchdog
+from support.kafka import FULL_SPEED, KafkaMissing
 
 PABAL, KAFKA, QUIX, BYTEWAX = "pabal", "Kafka Streams", "Quix Streams", "Bytewax"
 APPLICATIONS = Path(__file__).with_name("applications")

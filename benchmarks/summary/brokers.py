@@ -17,8 +17,8 @@ from benchmarks.java_producer import produce_by_java
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import Brokers
 from benchmarks.workload import Workload
-from conformance.kafka import FULL_SPEED, KafkaReference, free_ports
 from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
+from support.kafka import FULL_SPEED, KafkaReference, free_ports
 
 KAFKA = "Kafka"
 RECORD_BYTES = 1024

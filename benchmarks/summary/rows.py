@@ -32,8 +32,8 @@ from benchmarks.summary.brokers import (
     three_brokers,
 )
 from benchmarks.summary.turns import Run, Sides, Stage, compare
-from conformance.kafka import VERSION
 from ecosystem.kafka_connect import DEBEZIUM_VERSION
+from support.kafka import VERSION
 
 BACKLOG_COUNT = 2_000_000
 

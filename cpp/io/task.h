@@ -1,7 +1,7 @@
 // Task<T>: a coroutine that starts when it is awaited and resumes its awaiter when it ends. Used in
 // the shell only. It runs on one shard at a time (mailbox.h), so nothing here is atomic.
 //
-// Rule (g++ 12 miscompiles other forms; tests/unit/tidy_test.py checks it): a co_await is a whole
+// Rule (g++ 12 miscompiles other forms; tests/repo/tidy_test.py checks it): a co_await is a whole
 // statement, `auto x = co_await f(named, arguments);`, or stands in a `co_return`. Coroutines take
 // their arguments by value, or as pointers to objects that outlive them.
 #pragma once

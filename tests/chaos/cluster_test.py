@@ -21,7 +21,7 @@ import pytest
 from chaos.history import History
 from chaos.network import Network, NetworkMissing
 from chaos.servers import PORT, Server
-from seed import SEED
+from support.seed import SEED
 
 pytestmark = pytest.mark.slow
 

@@ -17,9 +17,9 @@ from pathlib import Path
 import pytest
 
 import pabal
-from clients_world import eventually
 from pabal import watchdog
-from seed import SEED
+from support.clients_world import eventually
+from support.seed import SEED
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from conformance.scripts import Script
-from conformance.wire import Plain
+from support.wire import Plain
 
 ANSWERS = Path(__file__).parent / "kafka_answers"
 

@@ -32,7 +32,7 @@ from conformance.scripts import (
     telemetry,
     topics,
 )
-from conformance.wire import Plain, Wire
+from support.wire import Plain, Wire
 
 # Importing them registers their scripts.
 FAMILIES = (metadata, topics, settings, records, groups, streams, security, telemetry)

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 import pabal
-from clients_world import eventually
-from conformance.kafka import KafkaReference
-from conformance.propagation import await_applied_at
-from conformance.wire import Wire
+from support.clients_world import eventually
+from support.kafka import KafkaReference
+from support.propagation import await_applied_at
+from support.wire import Wire
 
 TOOLS = "org.apache.kafka.tools."
 TOPICS = TOOLS + "TopicCommand"

@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 
 PATIENCE = 60.0
 DUMP = "org.apache.kafka.tools.DumpLogSegments"

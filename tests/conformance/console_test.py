@@ -17,7 +17,7 @@ import pytest
 from conformance.console import clusters
 from conformance.console.tools import kafkas_tools, pabals_tool
 from conformance.console.transcript import Tool, replayed
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 
 FOLDER = Path(__file__).with_name("console")
 CLUSTERS = {

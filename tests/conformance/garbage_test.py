@@ -17,9 +17,9 @@ import psutil
 import pytest
 
 import pabal
-from conformance.batches import crc32c, record_batch, unsigned_varint, varint
-from conformance.messages import API_NAMES
-from conformance.wire import Closed, Plain, Wire
+from support.batches import crc32c, record_batch, unsigned_varint, varint
+from support.messages import API_NAMES
+from support.wire import Closed, Plain, Wire
 from support.wire_requests import create
 
 MIB = 1 << 20

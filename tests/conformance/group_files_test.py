@@ -16,9 +16,9 @@ from confluent_kafka import (
 )
 from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewTopic
 
-from conformance.kafka import KafkaReference
-from conformance.streams_member import StreamsMember, counting
-from conformance.wire import Plain, Wire
+from support.kafka import KafkaReference
+from support.streams_member import StreamsMember, counting
+from support.wire import Plain, Wire
 from support.wire_requests import settled
 
 PARTITIONS = 4

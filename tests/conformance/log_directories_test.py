@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 import pabal
-from clients_world import eventually, read
 from conformance.answers import as_json, differing, keep, kept, normal
-from conformance.kafka import KafkaReference
-from conformance.propagation import await_applied
-from conformance.wire import Plain, Wire
 from pabal.command.cli import main
+from support.clients_world import eventually, read
+from support.kafka import KafkaReference
+from support.propagation import await_applied
+from support.wire import Plain, Wire
 from support.wire_requests import create
 
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from built import BUILD
-from conformance.kafka import KafkaReference
+from support.built import BUILD
+from support.kafka import KafkaReference
 
 pytestmark = pytest.mark.reference
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from built import BUILD
-from conformance.kafka import KafkaBroker, KafkaReference
-from conformance.propagation import await_applied_at
+from support.built import BUILD
+from support.kafka import KafkaBroker, KafkaReference
+from support.propagation import await_applied_at
 
 pytestmark = pytest.mark.reference
 

@@ -14,13 +14,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pabal.errors import PabalError
 
 import pabal
-from clients_world import eventually
-from conformance.kafka import KafkaNode, KafkaReference, free_ports
-from conformance.wire import Closed, Wire
 from pabal.cluster.process import ServerProcess
+from pabal.errors import PabalError
+from support.clients_world import eventually
+from support.kafka import KafkaNode, KafkaReference, free_ports
+from support.wire import Closed, Wire
 
 CLUSTER_ID = "PfFqbXW2TlyfGmj5mHU5Og"
 QUORUM_TOOL = "org.apache.kafka.tools.MetadataQuorumCommand"

@@ -8,8 +8,6 @@ import shutil
 from pathlib import Path
 
 from conformance.answers import as_json, keep, normal
-from conformance.kafka import QUICK_START, KafkaNode, KafkaReference, free_ports
-from conformance.propagation import await_applied
 from conformance.scripts.security import (
     FOUNDER,
     SECURED_SCRIPTS,
@@ -17,7 +15,9 @@ from conformance.scripts.security import (
     secured,
     security_state,
 )
-from conformance.wire import Plain, Wire
+from support.kafka import QUICK_START, KafkaNode, KafkaReference, free_ports
+from support.propagation import await_applied
+from support.wire import Plain, Wire
 
 DIRECTORIES = Path(__file__).parent / "kafka_directories"
 METADATA_FILES = ("meta.properties", "bootstrap.checkpoint", "__*/*.checkpoint", "__*/*.log")

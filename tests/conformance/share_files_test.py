@@ -5,8 +5,8 @@ from contextlib import ExitStack
 import pytest
 
 from conformance.answers import normal
-from conformance.share_member import ACCEPT, REJECT, RELEASE, ShareGroup
-from conformance.wire import Wire
+from support.share_member import ACCEPT, REJECT, RELEASE, ShareGroup
+from support.wire import Wire
 from support.wire_requests import settled
 
 # Both brokers write snapshots and updates, and no member's session ends during a restart.

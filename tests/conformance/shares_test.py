@@ -6,10 +6,10 @@ from contextlib import ExitStack
 import pytest
 
 import pabal
-from clients_world import eventually, read
-from conformance.propagation import await_applied
-from conformance.share_member import ACCEPT, REJECT, RELEASE, RENEW, ShareGroup, alter_group
-from conformance.wire import Wire
+from support.clients_world import eventually, read
+from support.propagation import await_applied
+from support.share_member import ACCEPT, REJECT, RELEASE, RENEW, ShareGroup, alter_group
+from support.wire import Wire
 
 CONFIG = {
     "offsets.topic.num.partitions": 1,

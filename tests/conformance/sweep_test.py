@@ -21,9 +21,9 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.batches import record_batch
-from conformance.messages import API_NAMES, layouts
-from conformance.wire import Closed, Plain, Wire, alternatives
+from support.batches import record_batch
+from support.messages import API_NAMES, layouts
+from support.wire import Closed, Plain, Wire, alternatives
 
 # The versions that a broker of Apache Kafka 4.4.0 advertises on its client listener, 71 and 72
 # only with a plug-in.

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.kafka import KafkaBroker, KafkaReference
-from conformance.propagation import await_applied_at
+from support.kafka import KafkaBroker, KafkaReference
+from support.propagation import await_applied_at
 
 TOOLS = "org.apache.kafka.tools."
 TOPICS = TOOLS + "TopicCommand"

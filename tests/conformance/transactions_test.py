@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import pabal
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 
 PATIENCE = 30.0
 TRANSACTIONS = "org.apache.kafka.tools.TransactionsCommand"
@@ -215,7 +215,7 @@ def test_a_transaction_continues_after_its_coordinator_was_killed(cluster: pabal
 
 
 def coordinator_of(servers: str, name: str) -> int:
-    from conformance.wire import Wire
+    from support.wire import Wire
 
     host, port = servers.split(",")[0].rsplit(":", 1)
     with Wire(int(port), host) as wire:

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.kafka import KafkaMissing
 from ecosystem.programs import TIMEOUT, java_command
 from pabal.registry import Registry
 from pabal.schemas import AvroDeserializer, AvroSerializer
 from registry.samples import record
+from support.kafka import KafkaMissing
 
 pytestmark = [pytest.mark.reference, pytest.mark.timeout(900)]
 

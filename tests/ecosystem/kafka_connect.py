@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from conformance.kafka import LOG4J_VERSION, LOGGING, QUICK_START, free_ports
 from ecosystem.programs import Service, java_command
+from support.kafka import LOG4J_VERSION, LOGGING, QUICK_START, free_ports
 
 VERSION = "4.3.0"
 DEBEZIUM_VERSION = "3.6.3.Final"

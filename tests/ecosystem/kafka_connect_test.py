@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.kafka import KafkaMissing
 from connect.databases import DatabaseMissing, Postgres
 from ecosystem.kafka_connect import KafkaConnect, debezium_config, started
+from support.kafka import KafkaMissing
 
 pytestmark = [pytest.mark.reference, pytest.mark.slow, pytest.mark.timeout(900)]
 

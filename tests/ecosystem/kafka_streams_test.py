@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 import pabal
-from clients_world import eventually
 from conformance.console.tools import kafkas_tools, pabals_tool
-from conformance.kafka import KafkaReference
 from ecosystem.programs import kafka_streams_command
 from pabal import watchdog
+from support.clients_world import eventually
+from support.kafka import KafkaReference
 
 pytestmark = pytest.mark.reference
 

@@ -18,11 +18,11 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.kafka import free_ports
 from ecosystem.programs import Service
 from pabal.registry import Registry
 from pabal.registry_client import RegistryClient
 from registry.samples import closed, record, refused
+from support.kafka import free_ports
 
 PYTHON = os.environ.get("PABAL_KARAPACE_PYTHON")
 needs_karapace = pytest.mark.skipif(

@@ -13,9 +13,9 @@ from typing import Any
 
 from typing_extensions import Self
 
-from conformance.kafka import QUICK_START, VERSION, KafkaMissing, _java_version, install_jars
 from pabal import watchdog
 from pabal.real_time import is_true_by, monotonic
+from support.kafka import QUICK_START, VERSION, KafkaMissing, _java_version, install_jars
 
 TIMEOUT = 200  # Seconds.
 

@@ -8,8 +8,8 @@ import pytest
 from confluent_kafka import AcknowledgeType, KafkaError, KafkaException, ShareConsumer
 
 import pabal
-from clients_world import eventually
 from ecosystem.programs import TIMEOUT, kafka_streams_command
+from support.clients_world import eventually
 
 CONFIG = {
     "offsets.topic.num.partitions": 1,

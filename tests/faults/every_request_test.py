@@ -12,10 +12,10 @@ import pytest
 from kio.schema.errors import ErrorCode
 
 import pabal
-from conformance.batches import record_batch
-from conformance.messages import API_NAMES, layouts
-from conformance.wire import Wire, alternatives
 from pabal.faults.catalog import REQUESTS, error_of
+from support.batches import record_batch
+from support.messages import API_NAMES, layouts
+from support.wire import Wire, alternatives
 
 MESSAGES = Path(__file__).parents[2] / "cpp" / "schema" / "messages"
 SERVED = {

@@ -3,8 +3,8 @@
 import pytest
 
 import pabal
-from conformance.wire import Closed
 from faults.raw import batches, ends, wire_to
+from support.wire import Closed
 
 
 def test_disconnect_resets_only_the_selected_connections(three):

@@ -8,10 +8,10 @@ import kafka
 import pytest
 
 import pabal
-from conformance.wire import Closed
 from faults.raw import batches, ends, produce, wire_to
 from pabal import errors
 from pabal.faults import NeverFiredError
+from support.wire import Closed
 
 
 def test_only_the_selected_partition_fails_and_is_not_written(cluster):

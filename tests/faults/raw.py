@@ -2,8 +2,8 @@
 
 import time
 
-from conformance.batches import record_batch
-from conformance.wire import Wire
+from support.batches import record_batch
+from support.wire import Wire
 
 
 def wire_to(cluster, broker=0):

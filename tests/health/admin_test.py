@@ -3,11 +3,11 @@
 import pytest
 
 import pabal
-from clients_world import eventually
 from health.looking import WAIT, findings, groups_of, write_transactions
 from pabal import errors
 from pabal.health.layout import read_layout
 from pabal.health.transactions import read_transactions
+from support.clients_world import eventually
 
 
 def test_offsets_of_many_groups_take_one_request(cluster, admin):

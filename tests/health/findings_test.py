@@ -8,7 +8,6 @@ from datetime import timedelta
 import pytest
 
 import pabal
-from clients_world import eventually
 from health.looking import WAIT, findings, groups_of, layout_of
 from pabal import errors
 from pabal._requests.transactions import describe_each
@@ -20,6 +19,7 @@ from pabal.health.groups import read_groups
 from pabal.health.layout import read_layout
 from pabal.health.offsets import read_offsets
 from pabal.health.transactions import read_transactions
+from support.clients_world import eventually
 
 GIB = 1 << 30
 

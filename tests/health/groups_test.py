@@ -5,14 +5,14 @@ import time
 import pytest
 
 import pabal
-from clients_world import eventually
-from conformance.streams_member import StreamsMember, counting
-from conformance.wire import Wire
 from health.looking import WAIT, groups_of, lag_of, write_transactions
 from pabal.health.groups import read_groups
 from pabal.health.history import LagHistory
 from pabal.health.lag import Lag
 from pabal.health.layout import read_layout
+from support.clients_world import eventually
+from support.streams_member import StreamsMember, counting
+from support.wire import Wire
 
 
 def fill(cluster, count, size=3, **settings):

@@ -17,10 +17,10 @@ import pytest
 from confluent_kafka import KafkaError, TopicPartition
 
 import pabal
-from clients_world import eventually, read
-from conformance.kafka import KafkaBroker, KafkaReference
-from conformance.propagation import await_applied_at
 from pabal.links import Link, LinkError
+from support.clients_world import eventually, read
+from support.kafka import KafkaBroker, KafkaReference
+from support.propagation import await_applied_at
 
 pytestmark = [pytest.mark.reference, pytest.mark.slow]
 

@@ -11,7 +11,7 @@ from links.looking import commit, committed, records, send, stored, values
 from pabal.connect import SqliteSink
 from pabal.links import LinkError
 from pabal.streams import col
-from servers_world import Servers, start
+from support.server_processes import Servers, start
 
 RESTLESS_SHARDS = {
     "pabal.shards": 3,

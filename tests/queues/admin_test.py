@@ -6,10 +6,10 @@ import pytest
 
 import pabal
 import pabal.aio
-from clients_world import eventually, fresh
-from conformance.share_workers import busy_group, take, worker
 from pabal import errors
 from pabal.reset import Shift
+from support.clients_world import eventually, fresh
+from support.share_workers import busy_group, take, worker
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ import contextlib
 
 import pytest
 
-from clients_world import PATIENCE
 from pabal import aio, errors
 from queues.office import drain, tried
+from support.clients_world import PATIENCE
 
 
 def queue_of(office, **arguments):

@@ -8,10 +8,10 @@ import re
 import pytest
 
 import pabal
-from clients_world import fresh
-from conformance.kafka import free_ports
-from conformance.share_workers import busy_group
 from pabal.command.cli import main
+from support.clients_world import fresh
+from support.kafka import free_ports
+from support.share_workers import busy_group
 
 
 @pytest.fixture

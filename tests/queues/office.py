@@ -6,7 +6,7 @@ from concurrent.futures import Future
 from contextlib import ExitStack
 
 import pabal
-from clients_world import PATIENCE, fresh, read
+from support.clients_world import PATIENCE, fresh, read
 
 QUICK_ASSIGNMENT = "share.assignment.interval.ms"  # Kafka would let each worker wait for a second.
 

@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from clients_world import PATIENCE
 from queues.office import drain
+from support.clients_world import PATIENCE
 
 SCRIPT = """
 read -r mail

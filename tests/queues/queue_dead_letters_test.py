@@ -5,9 +5,9 @@ import threading
 import pytest
 
 import pabal
-from clients_world import PATIENCE, eventually, fresh
 from pabal.serializers import RegistryUnavailableError
 from queues.office import drain, in_thread, take, tried
+from support.clients_world import PATIENCE, eventually, fresh
 
 
 def test_each_kind_of_bad_job_becomes_a_dead_letter_with_its_reason(office):

@@ -7,9 +7,9 @@ from concurrent.futures import wait
 import pytest
 
 import pabal
-from clients_world import PATIENCE, eventually, fresh
 from pabal.serializers import json_deserializer
 from queues.office import drain, in_thread, take, tried
+from support.clients_world import PATIENCE, eventually, fresh
 
 
 def test_a_job_has_the_fields_of_its_record(office):

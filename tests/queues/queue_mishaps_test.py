@@ -8,10 +8,10 @@ import threading
 import pytest
 
 import pabal
-from clients_world import PATIENCE, eventually
 from pabal import aio
 from pabal.serializers import RegistryUnavailableError
 from queues.office import drain, in_thread, take, tried
+from support.clients_world import PATIENCE, eventually
 
 # Dies in the job "bad". The others take a moment, so that they would run beside it.
 POISONED = """

@@ -3,9 +3,9 @@
 import pytest
 
 import pabal
-from clients_world import eventually
 from pabal import errors
 from queues.office import Office, drain, take
+from support.clients_world import eventually
 
 
 def test_a_new_group_gets_its_settings(office):

@@ -5,8 +5,8 @@ from concurrent.futures import wait
 import pytest
 
 import pabal
-from clients_world import PATIENCE, eventually
 from queues.office import Office, drain, in_thread, take
+from support.clients_world import PATIENCE, eventually
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,8 @@ from concurrent.futures import wait
 import pytest
 
 import pabal
-from clients_world import PATIENCE, eventually
 from queues.office import Office, drain, in_thread, take
+from support.clients_world import PATIENCE, eventually
 
 # Prints each job, and finishes it when a line arrives.
 WORKER = """

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 import pabal
-from clients_world import fresh
 from pabal.registry import Registry
 from pabal.registry_client import RegistryClient
+from support.clients_world import fresh
 
 
 @pytest.fixture(scope="module")

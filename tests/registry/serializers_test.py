@@ -15,7 +15,6 @@ from confluent_kafka.serialization import SerializationContext
 from google.protobuf.message_factory import GetMessageClass
 
 import pabal
-from clients_world import fresh
 from pabal import schemas
 from pabal.http.server import HttpServer, Response, Route
 from pabal.registry import Registry
@@ -23,6 +22,7 @@ from pabal.registry.protobuf import ProtobufSchema
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from pabal.serializers import SerializationError
 from registry.samples import closed, record, refused
+from support.clients_world import fresh
 
 ORDER = {"item": {"name": "green tea"}}
 ITEM_PROTO = 'syntax = "proto3"; message Item { string name = 1; }'

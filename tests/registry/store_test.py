@@ -11,14 +11,14 @@ from contextlib import closing, contextmanager
 from signal import SIGKILL, SIGTERM
 
 import pytest
-from pabal.errors import PabalError
 
 import pabal
-from conformance.kafka import KafkaBroker
+from pabal.errors import PabalError
 from pabal.registry import Registry, changes, store
 from pabal.registry.catalog import Catalog, Schema
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from registry.samples import record
+from support.kafka import KafkaBroker
 
 COMPACT = {"cleanup.policy": "compact"}
 

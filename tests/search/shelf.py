@@ -3,8 +3,8 @@
 from contextlib import ExitStack
 
 import pabal
-from clients_world import fresh
 from pabal.search import Found, Search
+from support.clients_world import fresh
 
 
 class Shelf(ExitStack):

@@ -8,16 +8,15 @@ from datetime import timedelta
 from unittest import mock
 
 import pytest
-from pabal.record_layouts import APIS
 
 import pabal
-from clients_world import eventually
 from pabal import _requests, aio, errors
-from pabal.admin import client_of
 from pabal.acls import Acl, AclFilter, rules
-from pabal.admin import Quota
+from pabal.admin import Quota, client_of
 from pabal.client_security import with_defaults
 from pabal.record_codec import encode
+from pabal.record_layouts import APIS
+from support.clients_world import eventually
 
 NAMES = ["a,b=c", " two words ", "Zoë 김", "line\r\nend", "n" * 300]
 Call = Callable[[pabal.Admin], object]

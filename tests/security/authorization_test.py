@@ -10,13 +10,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from clients_world import eventually
-from conformance.messages import API_NAMES, layouts
-from conformance.share_member import ACCEPT, ShareGroup
-from conformance.streams_member import StreamsMember, counting
-from conformance.wire import Closed, Plain, Wire, build, encoded
 from security.guarded import OPERATIONS, Guarded, errors
 from security.rights import CASES, JOIN, ORDERS, UNRESTRICTED, Case
+from support.clients_world import eventually
+from support.messages import API_NAMES, layouts
+from support.share_member import ACCEPT, ShareGroup
+from support.streams_member import StreamsMember, counting
+from support.wire import Closed, Plain, Wire, build, encoded
 
 FAILED = "_authorization_failed"
 Versions = dict[str, range]

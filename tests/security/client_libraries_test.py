@@ -10,8 +10,8 @@ import confluent_kafka
 import kafka as kafka_python
 import pytest
 
-from conformance.kafka import KafkaReference
 from pabal import Cluster, Security, aio
+from support.kafka import KafkaReference
 
 PASSWORD = 'a "b" \\c,=ü;'
 SECURITY = {

@@ -14,11 +14,11 @@ from typing import Any
 import pytest
 
 import pabal
-from conformance.kafka import CLUSTER_ID, KafkaNode, free_ports
 from pabal import errors
 from pabal.cluster.certificates import CertificateAuthority
 from pabal.cluster.process import ServerProcess
 from pabal.real_time import is_true_by, monotonic
+from support.kafka import CLUSTER_ID, KafkaNode, free_ports
 
 PASSWORD = "open-sesame"
 ALICE = {"username": "alice", "password": PASSWORD}

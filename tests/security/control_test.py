@@ -14,8 +14,6 @@ import pytest
 
 import pabal
 from conformance.answers import as_json, differing, kept, normal
-from conformance.kafka import free_ports
-from conformance.logins import log_in_plain, log_in_scram
 from conformance.record_security import DIRECTORIES
 from conformance.scripts.security import (
     ANY,
@@ -33,8 +31,10 @@ from conformance.scripts.security import (
     secured,
     security_state,
 )
-from conformance.wire import Plain, Wire
 from pabal.cluster.process import ServerProcess
+from support.kafka import free_ports
+from support.logins import log_in_plain, log_in_scram
+from support.wire import Plain, Wire
 from support.wire_requests import quota
 
 

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from clients_world import eventually
-from conformance.kafka import free_ports
-from conformance.logins import log_in_plain
-from conformance.wire import Plain, Wire
 from pabal.cluster.process import ServerProcess
 from security.rights import IDLE, JOIN, NUMBERED, ORDERS_ID, SHARE_JOIN, STREAMS_JOIN, USUAL_FIELDS
+from support.clients_world import eventually
+from support.kafka import free_ports
+from support.logins import log_in_plain
+from support.wire import Plain, Wire
 
 OPERATIONS = {
     "all": 2,

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pabal
-from clients_world import eventually
-from conformance.kafka import free_ports
 from pabal import _core
 from pabal.cluster.process import ServerProcess
+from support.clients_world import eventually
+from support.kafka import free_ports
 
 DAY = 86400
 

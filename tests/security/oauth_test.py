@@ -16,12 +16,12 @@ from typing import Any
 import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from pabal.errors import PabalError
 
 import pabal
-from clients_world import eventually
-from conformance.wire import Wire
+from pabal.errors import PabalError
 from security.listeners import Serve, Server, issue, serving
+from support.clients_world import eventually
+from support.wire import Wire
 
 KEY_SET = "listener.name.client.oauthbearer.sasl.oauthbearer.jwks.endpoint.url"
 CONFIG = {

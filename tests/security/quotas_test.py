@@ -8,10 +8,10 @@ from contextlib import ExitStack
 import pytest
 
 import pabal
-from clients_world import eventually, read
-from conformance.share_member import ShareGroup
-from conformance.wire import Closed, Plain, Wire
 from security.listeners import Serve, Server
+from support.clients_world import eventually, read
+from support.share_member import ShareGroup
+from support.wire import Closed, Plain, Wire
 
 ONE_SECOND = {"quota.window.num": 2}
 CLIENT = {"client-id": "conformance"}  # That of a Wire.

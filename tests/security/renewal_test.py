@@ -15,14 +15,14 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
 import pabal
-from clients_world import eventually
-from conformance.kafka import CLUSTER_ID, free_ports
-from conformance.logins import log_in_plain
-from conformance.wire import Wire
 from pabal.cluster.process import ServerProcess
 from pabal.errors import SaslAuthenticationFailedError
 from security.listeners import Serve, Server, certificate_in, issue, key_in, serving
 from security.tls_clients import AUTHORITY, BROKER, MUTUAL, TRUSTED, principal, shown_name
+from support.clients_world import eventually
+from support.kafka import CLUSTER_ID, free_ports
+from support.logins import log_in_plain
+from support.wire import Wire
 
 OTHER_AUTHORITY = issue("other authority", None)
 KEPT = "keeping the previous security settings"

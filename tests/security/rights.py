@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from conformance.batches import record_batch
-from conformance.wire import Plain
+from support.batches import record_batch
+from support.wire import Plain
 
 # Stands for the id of the topic `orders`.
 ORDERS_ID = "id of orders"

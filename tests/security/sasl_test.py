@@ -8,18 +8,18 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from pabal.errors import PabalError
 
 import pabal
-from clients_world import eventually
-from conformance.kafka import free_ports
-from conformance.logins import log_in_plain, log_in_scram
-from conformance.messages import API_NAMES
-from conformance.wire import Closed, Plain, Wire
 from pabal.cluster.process import ServerProcess
+from pabal.errors import PabalError
 from security.guarded import errors, with_id
 from security.listeners import Serve, Server, certificate_in, issue, serving
 from security.rights import CASES, USUAL_FIELDS
+from support.clients_world import eventually
+from support.kafka import free_ports
+from support.logins import log_in_plain, log_in_scram
+from support.messages import API_NAMES
+from support.wire import Closed, Plain, Wire
 
 JAAS = "listener.name.client.plain.sasl.jaas.config"
 USERS = (

@@ -12,12 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from pabal.errors import PabalError
 
 import pabal
-from clients_world import eventually, read
-from conformance.wire import Wire
 from pabal import _core
+from pabal.errors import PabalError
 from security.listeners import Serve, certificate_in, issue, key_in
 from security.tls_clients import (
     AUTHORITY,
@@ -30,6 +28,8 @@ from security.tls_clients import (
     principal,
     shown_name,
 )
+from support.clients_world import eventually, read
+from support.wire import Wire
 
 PASSWORD = "store-secret"
 

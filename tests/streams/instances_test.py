@@ -15,9 +15,9 @@ import pytest
 
 import pabal
 from pabal.streams import Running, StreamsError
-from seed import SEED
 from streams.live import BROKERS, PROGRAMS, Instance, Topics, command, eventually, http, metric
 from streams.live_programs import Entry, balances, entries, new_ledger
+from support.seed import SEED
 
 Spawn = Callable[..., Instance]
 Rows = list[dict[str, Any]]

@@ -24,11 +24,11 @@ from typing import Any
 import pytest
 
 import pabal
-from conformance.kafka import KafkaMissing
 from ecosystem.programs import kafka_streams_command
 from pabal import watchdog
 from streams.live import BROKERS, Topics, eventually
 from streams.shop import shop
+from support.kafka import KafkaMissing
 
 pytestmark = pytest.mark.reference
 

@@ -14,9 +14,9 @@ import polars
 import pytest
 
 import pabal
-from conformance.kafka import KafkaReference
 from streams.live import MINUTE, START, Topics
 from streams.live_programs import eight_programs
+from support.kafka import KafkaReference
 
 Rows = list[dict[str, Any]]
 

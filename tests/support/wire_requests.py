@@ -3,7 +3,7 @@
 import re
 import time
 
-from conformance.wire import Plain, Wire
+from support.wire import Plain, Wire
 
 NOW = 1_700_000_000_000
 PASSING_ERRORS = "coordinator_(load_in_progress|not_available)|not_coordinator|unstable_offset"

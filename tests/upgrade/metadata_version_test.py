@@ -5,7 +5,7 @@ from __future__ import annotations
 import tarfile
 from pathlib import Path
 
-from conformance.wire import Wire
+from support.wire import Wire
 from upgrade.listing import listing, opened
 
 FORMAT_1 = Path(__file__).parent / "format_1"

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 
 import pabal
-from clients_world import eventually
-from conformance.share_member import ACCEPT, ShareMember
-from conformance.share_workers import take, worker
-from conformance.streams_member import StreamsMember, counting
-from conformance.wire import Wire
 from pabal.records import OffsetAndMetadata
+from support.clients_world import eventually
+from support.share_member import ACCEPT, ShareMember
+from support.share_workers import take, worker
+from support.streams_member import StreamsMember, counting
+from support.wire import Wire
 
 KEPT = {"retention.ms": -1}
 NUMBERS = (0.0, -0.0, 1.0, 0.1, -1234.5, 1e-3, 1e-4, 9999999.0, 1e7, 1.5e30, math.inf, math.nan)

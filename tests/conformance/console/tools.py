@@ -9,9 +9,9 @@ from contextlib import closing, contextmanager, redirect_stdout
 from unittest import mock
 
 from conformance.console.transcript import Tool
-from conformance.kafka import QUICK_START, KafkaReference
-from conformance.tool_runner import ToolRunner
 from pabal.command.cli import main
+from support.kafka import QUICK_START, KafkaReference
+from support.tool_runner import ToolRunner
 
 CLASSES = {
     "kafka-acls": "AclCommand",

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pabal
-from clients_world import read
+from support.clients_world import read
 
 # From the words of a command and its input to its exit status and output.
 Tool = Callable[[list[str], bytes], tuple[int, bytes]]

@@ -10,7 +10,7 @@ import struct
 import tempfile
 from pathlib import Path
 
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 from upgrade.legacy_logs import FOLDER, unpack
 
 RECORDED = Path(__file__).with_name("recorded")

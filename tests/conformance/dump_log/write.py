@@ -10,7 +10,7 @@ import tarfile
 from pathlib import Path
 
 import pabal
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 
 SETTINGS = {
     "offsets.topic.num.partitions": "1",

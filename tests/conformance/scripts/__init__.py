@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from conformance.wire import Plain, Wire
+from support.wire import Plain, Wire
 
 Script = Callable[[Wire], Iterator[tuple[str, Plain]]]
 

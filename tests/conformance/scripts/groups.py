@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from conformance.scripts import script
-from conformance.wire import Plain, Wire
+from support.wire import Plain, Wire
 from support.wire_requests import create, settled
 
 

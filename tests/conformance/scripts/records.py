@@ -6,9 +6,9 @@ import uuid
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from conformance.batches import record_batch
 from conformance.scripts import script
-from conformance.wire import Closed, Plain, Wire
+from support.batches import record_batch
+from support.wire import Closed, Plain, Wire
 from support.wire_requests import NOW, create, settled
 
 KEPT = {"retention.ms": "-1"}  # The records are old, and retention may be checked at any time.

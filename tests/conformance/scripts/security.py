@@ -12,9 +12,9 @@ from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 
-from conformance.logins import log_in_plain, log_in_scram
 from conformance.scripts import script
-from conformance.wire import Plain, Wire
+from support.logins import log_in_plain, log_in_scram
+from support.wire import Plain, Wire
 from support.wire_requests import quota
 
 Answers = Iterator[tuple[str, Plain]]

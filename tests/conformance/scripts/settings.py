@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from conformance.propagation import await_applied
 from conformance.scripts import script
-from conformance.wire import Plain, Wire
+from support.propagation import await_applied
+from support.wire import Plain, Wire
 from support.wire_requests import create
 
 TOPIC, BROKER, LOGGER, METRICS, GROUP = 2, 4, 8, 16, 32

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from clients_world import eventually
-from conformance.propagation import await_applied
 from conformance.scripts import script
-from conformance.share_member import ACCEPT, DELETE, GROUP, RELEASE, ShareGroup, alter_group
-from conformance.streams_member import StreamsMember, subtopology
+from support.clients_world import eventually
+from support.propagation import await_applied
+from support.share_member import ACCEPT, DELETE, GROUP, RELEASE, ShareGroup, alter_group
+from support.streams_member import StreamsMember, subtopology
 from support.wire_requests import create, settled
 
 # The number of steps to an assignment is the coordinator's choice.

@@ -6,10 +6,10 @@ import time
 import uuid
 
 import pabal
-from clients_world import eventually, read
-from conformance.batches import record_batch
 from conformance.scripts import script
-from conformance.share_member import (
+from support.batches import record_batch
+from support.clients_world import eventually, read
+from support.share_member import (
     ACCEPT,
     GAP,
     RECORD_LIMIT,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import uuid
 
 from conformance.scripts import script
-from conformance.share_member import stored_runs
+from support.share_member import stored_runs
 from support.wire_requests import create, settled
 
 SHARE = 2

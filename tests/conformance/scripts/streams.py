@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from functools import partial
 
 from conformance.scripts import script
-from conformance.streams_member import StreamsMember, counting, subtopology
-from conformance.wire import Plain, Wire
+from support.streams_member import StreamsMember, counting, subtopology
+from support.wire import Plain, Wire
 from support.wire_requests import create, settled
 
 MISSING_SOURCES, MISSING_INTERNAL_TOPICS = 1, 3

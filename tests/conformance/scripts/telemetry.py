@@ -7,9 +7,9 @@ from __future__ import annotations
 import uuid
 from collections.abc import Iterator
 
-from conformance.propagation import await_applied
 from conformance.scripts import script
-from conformance.wire import Plain, Wire
+from support.propagation import await_applied
+from support.wire import Plain, Wire
 
 METRICS = 16
 SET, DELETE, APPEND, SUBTRACT = range(4)

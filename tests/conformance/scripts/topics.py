@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Iterator
 
 from conformance.scripts import script
-from conformance.wire import Plain, Wire
+from support.wire import Plain, Wire
 from support.wire_requests import create
 
 

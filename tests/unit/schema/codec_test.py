@@ -19,7 +19,7 @@ from kio.schema.index import schema_name_map
 from kio.static.constants import EntityType
 from text import snake
 
-from conformance.kafka import QUICK_START, KafkaReference
+from support.kafka import QUICK_START, KafkaReference
 
 HERE = Path(__file__).parent
 

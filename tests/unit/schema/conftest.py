@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from built import BUILD
+from support.built import BUILD
 
 ROOT = Path(__file__).parents[3]
 SCHEMA = ROOT / "cpp" / "schema"

@@ -12,7 +12,7 @@ import grammar
 import pytest
 from text import snake
 
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 
 pytestmark = pytest.mark.reference
 

@@ -10,7 +10,7 @@ import configs
 import errors
 import pytest
 
-from conformance.kafka import QUICK_START, KafkaReference
+from support.kafka import QUICK_START, KafkaReference
 
 pytestmark = pytest.mark.reference
 

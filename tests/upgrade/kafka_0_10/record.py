@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from conformance.kafka import KafkaReference
+from support.kafka import KafkaReference
 from upgrade import legacy_logs
 from upgrade.legacy_logs import FOLDER, OFFSETS, SETTINGS
 

@@ -1,0 +1,74 @@
+"""A server whose disk was filled by a topic can be started, and the topic can be deleted."""
+
+from __future__ import annotations
+
+import functools
+import subprocess
+import time
+from contextlib import suppress
+
+import pytest
+
+import pabal
+from support.batches import record_batch
+from support.clients_world import eventually
+from support.server_processes import Servers, start
+from support.wire import Wire
+
+
+@pytest.fixture
+def volume(tmp_path):
+    command = ["mount", "-t", "tmpfs", "-o", "size=16m", "tmpfs", str(tmp_path)]
+    mounted = subprocess.run(command, capture_output=True, text=True, check=False)
+    if mounted.returncode:
+        pytest.skip(f"NO FULL DISK: {mounted.stderr.strip()}")
+    yield tmp_path
+    subprocess.run(["umount", "--lazy", str(tmp_path)], check=False)
+
+
+@functools.cache
+def batch_of(size):
+    return record_batch([bytes(size)], int(time.time() * 1000))
+
+
+def is_accepted(server, topic, size):
+    data = [{"name": topic, "partition_data": [{"index": 0, "records": batch_of(size)}]}]
+    with Wire(server.process.port) as wire:
+        answer = wire.ask("produce", 9, acks=-1, timeout=10_000, topic_data=data)
+    error = answer["responses"][0]["partition_responses"][0]["error_code"]
+    assert error in ("none", "kafka_storage_error")
+    return error == "none"
+
+
+def take_the_last_bytes(path):
+    with path.open("wb", buffering=0) as file, suppress(OSError):
+        while True:
+            file.write(bytes(4096))
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+@pytest.mark.parametrize("ending", ["stop", "kill"])
+def test_a_topic_that_filled_the_disk_is_deleted_after_a_restart(volume, ending, is_shared):
+    with Servers(volume) as world:
+        settings = {"log.segment.delete.delay.ms": "0"}
+        (server,) = world.cluster("broker,controller", settings=settings)
+        start(server)
+        with pabal.Admin(server.address) as admin:
+            admin.create_topic("noise")
+            admin.create_topic("orders")
+        assert is_accepted(server, "orders", 10)
+        for size in (500_000, 20_000, 500):
+            while is_accepted(server, "noise", size):
+                pass
+        assert "you can delete a topic" in server.process.log_tail()
+        assert server.metric("pabal_log_directory_free_bytes") <= (2 << 20) + 4096
+
+        getattr(server, ending)()
+        if is_shared:
+            take_the_last_bytes(volume / "of another program")
+        start(server)
+        assert not is_accepted(server, "noise", 500_000)
+        with pabal.Admin(server.address) as admin:
+            admin.delete_topic("noise")
+            eventually(lambda: is_accepted(server, "orders", 500_000))
+        assert server.metric("pabal_log_storage_errors_total") > 0

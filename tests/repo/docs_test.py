@@ -1,0 +1,155 @@
+"""Runs the examples of the README, of pages whose examples stand alone, and of the docstrings."""
+
+from __future__ import annotations
+
+import doctest
+import importlib
+import os
+import pkgutil
+import re
+import shlex
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+import pytest
+
+import pabal
+from support.kafka import free_ports
+
+ROOT = Path(__file__).parents[2]
+README = (ROOT / "README.md").read_text(encoding="utf-8")
+MODULES = [
+    module.name
+    for module in pkgutil.walk_packages(pabal.__path__, "pabal.")
+    if module.name not in ("pabal._core", "pabal.__main__")
+]
+
+
+@pytest.mark.parametrize("name", ["pabal", *MODULES])
+def test_docstring_examples_run(name: str) -> None:
+    # The docstring of `pabal` says how these are made.
+    at_hand = re.compile(r"\b(cluster|admin|producer)\.")
+    runner = doctest.DocTestRunner(optionflags=doctest.ELLIPSIS)
+    for example in doctest.DocTestFinder().find(importlib.import_module(name)):
+        if not at_hand.search(example.docstring or ""):
+            runner.run(example)
+            continue
+        is_secured = re.search(r"\.Admin\.\w+_(acl|user|quota|token)s?$", example.name)
+        security = pabal.Security(users=["alice"]) if is_secured else None
+        with (
+            pabal.Cluster(security=security) as cluster,
+            cluster.admin() as admin,
+            cluster.producer() as producer,
+        ):
+            example.globs.update(cluster=cluster, admin=admin, producer=producer)
+            runner.run(example)
+    assert runner.summarize(verbose=False).failed == 0
+
+
+@pytest.mark.parametrize("name", ["pabal", *MODULES])
+def test_every_public_name_is_documented(name: str) -> None:
+    module = importlib.import_module(name)
+    assert module.__doc__
+    undocumented = [
+        public
+        for public in getattr(module, "__all__", ())
+        if callable(getattr(module, public)) and not getattr(module, public).__doc__
+    ]
+    assert undocumented == []
+
+
+PAGES = "".join(
+    (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
+    for name in ("clients", "clusters", "data-centres", "formats", "queues", "search")
+)
+EXAMPLES = re.findall(r"```python\n(.*?)```", README + PAGES, re.DOTALL)
+
+
+@pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" not in each])
+def test_examples_run(example: str) -> None:
+    subprocess.run([sys.executable, "-W", "error", "-c", example], check=True, timeout=120)
+
+
+@pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" in each])
+def test_examples_of_tests_pass(example: str, tmp_path: Path) -> None:
+    (tmp_path / "test_example.py").write_text(example, encoding="utf-8")
+    command = [sys.executable, "-m", "pytest", "-q", "-c", os.devnull, "--rootdir", "."]
+    subprocess.run(command, cwd=tmp_path, check=True, timeout=120)
+
+
+def test_readme_commands_run(tmp_path: Path) -> None:
+    (session,) = re.findall(r"```sh\n(pabal cluster up .*?)```", README, re.DOTALL)
+    (port,) = free_ports(1)
+    scripts = sysconfig.get_path("scripts")
+    done = subprocess.run(
+        ["bash", "-ec", "trap 'pabal cluster down' ERR\n" + session.replace("9092", str(port))],
+        cwd=tmp_path,
+        env={
+            **os.environ,
+            "PATH": f"{scripts}{os.pathsep}{os.environ['PATH']}",
+            "PABAL_BOOTSTRAP_SERVER": f"127.0.0.1:{port}",
+            "XDG_STATE_HOME": str(tmp_path),
+        },
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=120,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "one coffee" in done.stdout
+
+
+@pytest.mark.parametrize("target", re.findall(r"^make (\w+)", README, re.MULTILINE))
+def test_readme_targets_exist(target: str) -> None:
+    makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
+    assert re.search(rf"^{target}:", makefile, re.MULTILINE)
+
+
+def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
+    # Callers never see pybind11's metaclass, nor constructors that only raise errors.
+    allowed = tmp_path / "allowed"
+    allowed.write_text(
+        "pabal._core.(Admin|Broker|Credentials|JsonForm|JsonWriter|World)\n"
+        "pabal._core.(FilteringSieve|KeyPartitioner|RecordSieve)\n"
+        "pabal._core.(ArrowBatch|BulkDelivery|Consumer|DeliveryLog|Producer|RecordMetadata)\n"
+        "pabal._core.(ArrowBatch|BulkDelivery).__init__\n"
+        "pabal._core.(Application|Driver|Failure|Frame|Layout|Plan[A-Za-z]*|RowCodec|Shape)\n"
+        "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
+        "pabal._core.(LogMark|Outages|PolicyTime)(.__init__)?\n"
+        "pabal._core.FaultFile\n"
+        "pabal._core.(Receipt|Receipt.__init__|ShareConsumer)\n"
+        "pabal._core.RecordMetadata\\..*\n"
+    )
+    done = subprocess.run(
+        [
+            *(sys.executable, "-m", "mypy.stubtest", "pabal._core"),
+            *("--allowlist", str(allowed), "--ignore-unused-allowlist"),
+        ],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=300,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_package_is_typed(tmp_path: Path, mypy: list[str]) -> None:
+    done = subprocess.run(
+        [*mypy, "-p", "pabal"],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=300,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_command_line_answers() -> None:
+    program = Path(sysconfig.get_path("scripts")) / "pabal"
+    done = subprocess.run(
+        shlex.split(f"{program} --version"), capture_output=True, text=True, check=True, timeout=60
+    )
+    assert done.stdout == f"pabal {pabal.__version__}\n"

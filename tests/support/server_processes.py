@@ -1,0 +1,93 @@
+"""`pabal-server` processes on this host, with the settings that the manual's examples give them."""
+
+from __future__ import annotations
+
+import re
+import urllib.error
+import urllib.request
+from contextlib import ExitStack
+
+from pabal.cluster.process import ServerProcess
+from support.kafka import free_ports
+
+CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
+PATIENCE = 60.0
+
+
+class Server:
+    def __init__(self, properties, ports):
+        self.properties = properties
+        self.address = f"127.0.0.1:{ports[0]}"
+        self._metrics_port = ports[2]
+        self.process = None
+
+    def begin(self):
+        """Start the process without waiting for it."""
+        self.process = ServerProcess(self.properties, CLUSTER_ID)
+
+    def stop(self):
+        self.process.stop(PATIENCE)
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+
+    def get(self, path):
+        """The status and text of a page; status 0 while nothing listens."""
+        url = f"http://127.0.0.1:{self._metrics_port}{path}"
+        try:
+            with urllib.request.urlopen(url, timeout=PATIENCE) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code, error.read().decode()
+        except OSError:
+            return 0, ""
+
+    def metric(self, name):
+        return int(re.search(rf"^{name}\S* (\d+)", self.get("/metrics")[1], re.MULTILINE)[1])
+
+
+class Servers(ExitStack):
+    """Makes servers, and kills them at its end."""
+
+    def __init__(self, directory):
+        super().__init__()
+        self._directory = directory
+
+    def cluster(self, *roles, settings=None):
+        """A server for each entry of `roles`, none of them started."""
+        free = free_ports(3 * len(roles))
+        ports = [free[3 * node : 3 * node + 3] for node in range(len(roles))]
+        voters = [
+            f"{node}@127.0.0.1:{ports[node][1]}"
+            for node, role in enumerate(roles)
+            if "controller" in role
+        ]
+        servers = []
+        for node, role in enumerate(roles):
+            listeners = {
+                "broker": f"PLAINTEXT://127.0.0.1:{ports[node][0]}",
+                "controller": f"CONTROLLER://127.0.0.1:{ports[node][1]}",
+            }
+            properties = {
+                "process.roles": role,
+                "node.id": str(node),
+                "listeners": ",".join(listeners[each] for each in role.split(",")),
+                "controller.listener.names": "CONTROLLER",
+                "controller.quorum.voters": ",".join(voters),
+                "log.dirs": str(self._directory / str(node)),
+                "pabal.metrics.listener": f"127.0.0.1:{ports[node][2]}",
+                "pabal.shards": "1",
+                **(settings or {}),
+            }
+            servers.append(Server(properties, ports[node]))
+            self.callback(servers[-1].kill)
+        return servers
+
+
+def start(*servers):
+    for server in servers:
+        server.begin()
+    for server in servers:
+        server.process.wait(PATIENCE)
