@@ -42,6 +42,9 @@ endif()
 set(generated ${CMAKE_BINARY_DIR}/generated/python/pabal)
 install(FILES ${generated}/config.py ${generated}/errors.py ${generated}/record_layouts.py
     DESTINATION pabal COMPONENT python)
+install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
+    COMMAND [[${Python3_EXECUTABLE}]] [[${CMAKE_SOURCE_DIR}/cmake/earlier_paths.py]]
+        \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}\")" COMPONENT python)
 
 # `make wheels` adds the extensions for other versions of Python, which share the compiled core.
 # Each entry is a tag such as cp314, the folder of the headers, and the suffix.

@@ -119,17 +119,16 @@ _ORIGINS = {
     "TopicPartition": "pabal.records",
     "__version__": "pabal.version",
 }
-_MODULES = frozenset(name for name in (*__all__, "broker", "topic") if name not in _ORIGINS)
 
 
 def __getattr__(name: str) -> object:
-    import importlib
+    import importlib.util
 
-    if name in _MODULES:
-        return importlib.import_module(f"pabal.{name}")
     if name in _ORIGINS:
         value = globals()[name] = getattr(importlib.import_module(_ORIGINS[name]), name)
         return value
+    if name.isidentifier() and name != "__main__" and importlib.util.find_spec(f"pabal.{name}"):
+        return importlib.import_module(f"pabal.{name}")
     raise AttributeError(f"module 'pabal' has no attribute {name!r}")
 
 

@@ -17,13 +17,14 @@ import pytest
 
 import pabal
 from support.kafka import free_ports
+from support.package import EARLIER_PATHS
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 MODULES = [
     module.name
     for module in pkgutil.walk_packages(pabal.__path__, "pabal.")
-    if module.name not in ("pabal._core", "pabal.__main__")
+    if module.name not in ("pabal._core", "pabal.__main__", *EARLIER_PATHS)
 ]
 
 

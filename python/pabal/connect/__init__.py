@@ -86,12 +86,16 @@ __all__ = [
 
 
 def __getattr__(name: str) -> object:
-    """Import a built-in connector when it is first used."""
+    """Import a built-in connector, or a module, when it is first used."""
+    import importlib.util
+
     from pabal.connect.catalog import BUILT_IN, find
 
     for short_name, location in BUILT_IN.items():
         if location.endswith(f":{name}"):
             return find(short_name)
+    if name.isidentifier() and importlib.util.find_spec(f"pabal.connect.{name}"):
+        return importlib.import_module(f"pabal.connect.{name}")
     raise AttributeError(f"module 'pabal.connect' has no attribute {name!r}")
 
 
