@@ -25,6 +25,6 @@ endif()
 
 set_target_properties(${programs} PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin INSTALL_RPATH "${PABAL_ORIGIN}/../lib")
-# The programs are part of the Python package, next to the library that they load. pabal.programs
+# The programs are part of the Python package, next to the library that they load. pabal._base.programs
 # locates them.
 install(TARGETS ${programs} DESTINATION pabal/bin COMPONENT python)

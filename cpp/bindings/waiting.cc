@@ -82,7 +82,7 @@ double seconds_argument(PyObject* given, const char* name) {
     if (PyFloat_CheckExact(given) && PyFloat_AS_DOUBLE(given) >= 0) {
         return PyFloat_AS_DOUBLE(given);
     }
-    return py::module_::import("pabal.duration")
+    return py::module_::import("pabal._base.duration")
         .attr("seconds")(py::handle(given), name)
         .cast<double>();
 }
@@ -93,7 +93,7 @@ std::int64_t integer_argument(PyObject* given, const char* name) {
         const long long value = PyLong_AsLongLongAndOverflow(given, &overflow);
         if (overflow == 0 && value >= 0) return value;
     }
-    return py::module_::import("pabal.arguments")
+    return py::module_::import("pabal._base.arguments")
         .attr("whole")(py::handle(given), name)
         .cast<std::int64_t>();
 }

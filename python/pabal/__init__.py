@@ -31,6 +31,7 @@ if TYPE_CHECKING:
         simulation,
         streams,
     )
+    from pabal._base.version import __version__
     from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Rack, Security, Topic
@@ -44,7 +45,6 @@ if TYPE_CHECKING:
     from pabal.records import Record, TopicPartition
     from pabal.simulation import InvariantViolated, Simulation, SimulationResult
     from pabal.streams import Streams
-    from pabal.version import __version__
 
 __all__ = [
     "Acl",
@@ -117,7 +117,7 @@ _ORIGINS = {
     "Streams": "pabal.streams",
     "Topic": "pabal.cluster",
     "TopicPartition": "pabal.records",
-    "__version__": "pabal.version",
+    "__version__": "pabal._base.version",
 }
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass
 
-from pabal.arguments import flag, items, text
+from pabal._base.arguments import flag, items, text
 
 __all__ = ["Acl", "AclFilter", "rules"]
 

@@ -16,10 +16,9 @@ from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
-from pabal import _requests, ending
-from pabal._requests import Client
-from pabal.acls import Acl, AclFilter
-from pabal.arguments import (
+from pabal import _requests
+from pabal._base import ending
+from pabal._base.arguments import (
     INT32,
     LOG_END,
     LOG_START,
@@ -38,7 +37,11 @@ from pabal.arguments import (
     topic_partitions,
     whole,
 )
-from pabal.client_config import bootstrap_text
+from pabal._base.duration import Duration, seconds
+from pabal._base.properties import CONFIG_RESOURCES, ConfigOperation, property_texts
+from pabal._client.client_config import bootstrap_text
+from pabal._requests import Client
+from pabal.acls import Acl, AclFilter
 from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
@@ -59,10 +62,8 @@ from pabal.descriptions import (
     TransactionDescription,
     TransactionListing,
 )
-from pabal.duration import Duration, seconds
 from pabal.errors import ElectionNotNeededError
 from pabal.group import Group
-from pabal.properties import CONFIG_RESOURCES, ConfigOperation, property_texts
 from pabal.reset import Place
 
 if TYPE_CHECKING:

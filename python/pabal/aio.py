@@ -38,22 +38,22 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from pabal import admin as blocking_admin
 from pabal import consumer as blocking_consumer
-from pabal import ending
 from pabal import producer as blocking_producer
+from pabal._base import ending
+from pabal._base.arguments import Connected
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import monotonic, time_until
+from pabal._client.poller import LONGEST_END, Batch, Poller
+from pabal._client.ranges import RangeReader, Ranges
 from pabal._core import ArrowBatch, DeliveryFuture, Record, RecordMetadata
-from pabal.arguments import Connected
 from pabal.descriptions import OffsetAndMetadata
 from pabal.display import without_examples
-from pabal.duration import Duration, seconds
-from pabal.poller import LONGEST_END, Batch, Poller
 from pabal.producer import Headers
 from pabal.queues import client as queue_client
 from pabal.queues import queue as blocking_queue
 from pabal.queues.job import Job
 from pabal.queues.tasks import Poll, check_awaited, run_in_tasks
 from pabal.queues.threads import check_run
-from pabal.ranges import RangeReader, Ranges
-from pabal.real_time import monotonic, time_until
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack

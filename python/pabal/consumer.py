@@ -10,9 +10,9 @@ from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING
 
-from pabal import _core, ending
-from pabal._core import ArrowBatch, Record
-from pabal.arguments import (
+from pabal import _core
+from pabal._base import ending
+from pabal._base.arguments import (
     LOG_END,
     LOG_START,
     Connected,
@@ -25,21 +25,22 @@ from pabal.arguments import (
     topic_partitions,
     whole,
 )
-from pabal.client_config import (
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._client.client_config import (
     CONSUMER,
     bootstrap_text,
     check_callable,
     group_options,
     resolve,
 )
-from pabal.client_security import ClientSecurity
+from pabal._client.client_security import ClientSecurity
+from pabal._client.offset_commits import positions_of
+from pabal._client.poller import LONGEST_END, Partition, Poller, first_offsets, list_offsets
+from pabal._client.ranges import RangeReader, Ranges
+from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
-from pabal.duration import Duration, seconds
-from pabal.offset_commits import positions_of
-from pabal.plurals import counted
-from pabal.poller import LONGEST_END, Partition, Poller, first_offsets, list_offsets
-from pabal.ranges import RangeReader, Ranges
-from pabal.real_time import attempts, monotonic, time_until
 from pabal.serializers import Deserializer, record_deserializer
 from pabal.settings import RebalanceListener
 

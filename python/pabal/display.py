@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from pabal.real_time import monotonic
+from pabal._base.real_time import monotonic
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -6,8 +6,10 @@ import html
 from collections.abc import Callable, Iterable
 
 from pabal import _requests
+from pabal._base.arguments import INT32, Connected, flag, items, text, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
 from pabal._requests import Client
-from pabal.arguments import INT32, Connected, flag, items, text, whole
 from pabal.descriptions import (
     GroupDescription,
     GroupMember,
@@ -16,9 +18,7 @@ from pabal.descriptions import (
     TopicPartition,
 )
 from pabal.display import html_table
-from pabal.duration import Duration, seconds
 from pabal.errors import PabalError
-from pabal.plurals import counted
 from pabal.reset import Place, new_offsets
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]

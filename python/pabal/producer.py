@@ -10,26 +10,27 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Protocol
 
-from pabal import _core, ending
+from pabal import _core
+from pabal._base import ending
+from pabal._base.arguments import Connected, items, text
+from pabal._base.duration import Duration, seconds
+from pabal._base.frame_values import column_items
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic, time_until
+from pabal._client.callbacks import CallbackThread
+from pabal._client.client_config import PRODUCER, bootstrap_text, check_callable, resolve
+from pabal._client.client_security import ClientSecurity
+from pabal._client.partitioners import key_partitioner, serialized_keys
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
-from pabal.arguments import Connected, items, text
-from pabal.callbacks import CallbackThread
-from pabal.client_config import PRODUCER, bootstrap_text, check_callable, resolve
-from pabal.client_security import ClientSecurity
-from pabal.duration import Duration, seconds
-from pabal.frame_values import column_items
-from pabal.partitioners import key_partitioner, serialized_keys
-from pabal.plurals import counted
-from pabal.real_time import monotonic, time_until
 from pabal.serializers import Serializer, serialized
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
+    from pabal._client.poller import Partition
     from pabal.consumer import Consumer
     from pabal.descriptions import OffsetAndMetadata
-    from pabal.poller import Partition
     from pabal.settings import ProducerSettings
 
 __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Transaction"]

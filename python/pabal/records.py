@@ -5,10 +5,10 @@ from __future__ import annotations
 import base64
 from typing import Any
 
+from pabal._base.plurals import counted
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.display import html_table
-from pabal.plurals import counted
 
 __all__ = [
     "ArrowBatch",

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 from urllib.parse import SplitResult, quote, urlsplit
 
-from pabal.arguments import items, text, whole
-from pabal.duration import Duration, seconds
+from pabal._base.arguments import items, text, whole
+from pabal._base.duration import Duration, seconds
 from pabal.errors import PabalError
 from pabal.http.client import HttpClient
 from pabal.http.settings import HttpSettings, checked

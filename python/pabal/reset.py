@@ -9,9 +9,9 @@ from datetime import datetime, timedelta, timezone, tzinfo
 from typing import Literal
 
 from pabal import _requests
+from pabal._base.arguments import INT64, LOG_END, LOG_START, timestamp, whole
+from pabal._base.duration import parse_duration
 from pabal._requests import Client
-from pabal.arguments import INT64, LOG_END, LOG_START, timestamp, whole
-from pabal.duration import parse_duration
 
 __all__ = ["Shift", "new_offsets", "parse_place", "parse_time"]
 

@@ -20,7 +20,7 @@ from datetime import date, time
 from types import MethodType
 from typing import TYPE_CHECKING, Any
 
-from pabal.frame_values import is_missing, python_value
+from pabal._base.frame_values import is_missing, python_value
 
 if TYPE_CHECKING:
     import uuid

@@ -22,12 +22,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAlias
 
-from pabal import watchdog
-from pabal.duration import Duration, seconds
+from pabal._base import watchdog
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._base.programs import native_program
+from pabal._base.real_time import is_readable_by, monotonic
 from pabal.errors import PabalError
-from pabal.plurals import counted
-from pabal.programs import native_program
-from pabal.real_time import is_readable_by, monotonic
 
 if TYPE_CHECKING:
     from rich.table import Table

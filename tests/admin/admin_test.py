@@ -13,7 +13,7 @@ import pytest
 
 import pabal
 from pabal import aio, errors
-from pabal.client_config import ADMIN
+from pabal._client.client_config import ADMIN
 from support.clients_world import eventually, fresh, read
 
 

@@ -6,8 +6,8 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from pabal.arguments import timestamp
-from pabal.duration import parse_duration
+from pabal._base.arguments import timestamp
+from pabal._base.duration import parse_duration
 from pabal.reset import parse_place, parse_time
 
 NOON = datetime(2026, 1, 5, 12, tzinfo=timezone.utc)

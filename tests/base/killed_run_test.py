@@ -16,7 +16,7 @@ import psutil
 import pytest
 
 import pabal
-from pabal.real_time import is_true_by, monotonic
+from pabal._base.real_time import is_true_by, monotonic
 
 PRELUDE = """
 import os, sys, pabal

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pabal import real_time
-from pabal.real_time import attempts, backoff, retry
+from pabal._base import real_time
+from pabal._base.real_time import attempts, backoff, retry
 
 
 @pytest.fixture

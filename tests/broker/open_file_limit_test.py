@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pabal
+from pabal._base.real_time import is_true_by, monotonic
 from pabal.cluster.process import ServerProcess
-from pabal.real_time import is_true_by, monotonic
 
 LIMIT = 256
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, -1)

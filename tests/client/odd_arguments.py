@@ -22,8 +22,9 @@ from pathlib import Path
 from typing import Any
 
 import pabal
-from pabal import _core, data_files, record_codec, serializers
-from pabal.client_config import ADMIN, CONSUMER, PRODUCER
+from pabal import _core, data_files, serializers
+from pabal._base import record_codec
+from pabal._client.client_config import ADMIN, CONSUMER, PRODUCER
 
 # Short timeouts for calls that wait.
 QUICK = {"request_timeout_ms": 200, "default_api_timeout_ms": 300}

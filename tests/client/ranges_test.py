@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal import aio, errors, ranges
-from pabal.real_time import monotonic
+from pabal import aio, errors
+from pabal._base.real_time import monotonic
+from pabal._client import ranges
 from pabal.serializers import SerializationError
 from support.clients_world import eventually, fresh
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from pabal import client_config, settings
+from pabal import settings
+from pabal._client import client_config
 
 CPP = Path(__file__).parents[2] / "cpp"
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.client_config import PRODUCER
+from pabal._client.client_config import PRODUCER
 from pabal.command.cli import main
 from pabal.command.kafka.tool import is_true, settings_of
 

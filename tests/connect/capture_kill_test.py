@@ -22,7 +22,7 @@ import pytest
 import pabal
 from connect.databases import Mariadb, Postgres, Server
 from connect.samples import QUICK_BROKERS
-from pabal import real_time, watchdog
+from pabal._base import real_time, watchdog
 
 CHANGES = int(os.environ.get("PABAL_CAPTURE_CHANGES", "12000"))
 VICTIMS = ["worker", "database", "broker"] * min(5, 1 + CHANGES // 100_000)

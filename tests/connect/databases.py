@@ -23,7 +23,7 @@ import psycopg
 import pymysql
 from typing_extensions import Self
 
-from pabal import real_time, watchdog
+from pabal._base import real_time, watchdog
 
 PASSWORD = "open-sesame"
 START_TIMEOUT = 120  # Seconds.

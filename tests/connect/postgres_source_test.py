@@ -13,9 +13,9 @@ import pabal
 from connect.databases import PASSWORD, Postgres
 from connect.reading import TIMEOUT, Reader, summary
 from connect.samples import values_of
+from pabal._base.real_time import is_true_by, monotonic
 from pabal.connect import ConfigError, PostgresSource
 from pabal.connect.sources.postgres import snapshot
-from pabal.real_time import is_true_by, monotonic
 from pabal.schemas import AvroDeserializer
 
 ORDERS = "create table orders (id int primary key, item text); insert into orders values (1, 'tea')"

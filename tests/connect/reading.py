@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect import Context, Source, SourceBatch, SourceRecord
 
 TIMEOUT = 120  # Seconds.

@@ -6,7 +6,7 @@ import pytest
 
 import pabal
 from console.viewer import Viewer, text_of, with_class
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.markup.elements import tag
 from pabal.console.pages.picture import picture
 from pabal.console.readings.changes import Changes, differences

@@ -3,7 +3,7 @@
 import json
 from xml.etree.ElementTree import fromstring
 
-from pabal import real_time
+from pabal._base import real_time
 
 
 def text_of(element):

@@ -13,8 +13,8 @@ from typing import Any
 
 from typing_extensions import Self
 
-from pabal import watchdog
-from pabal.real_time import is_true_by, monotonic
+from pabal._base import watchdog
+from pabal._base.real_time import is_true_by, monotonic
 from support.kafka import QUICK_START, VERSION, KafkaMissing, _java_version, install_jars
 
 TIMEOUT = 200  # Seconds.

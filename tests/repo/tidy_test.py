@@ -541,7 +541,7 @@ def test_no_import_cycle_hides_behind_type_checking() -> None:
 
 
 def test_time_outs_of_the_package_count_real_time() -> None:
-    """Tests may freeze the clocks of `time`, but not those of `pabal.real_time`.
+    """Tests may freeze the clocks of `time`, but not those of `pabal._base.real_time`.
 
     Commands are programs of their own, which no test freezes.
     """

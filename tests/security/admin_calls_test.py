@@ -11,10 +11,10 @@ import pytest
 
 import pabal
 from pabal import _requests, aio, errors
+from pabal._base.record_codec import encode
+from pabal._client.client_security import with_defaults
 from pabal.acls import Acl, AclFilter, rules
 from pabal.admin import Quota, client_of
-from pabal.client_security import with_defaults
-from pabal.record_codec import encode
 from pabal.record_layouts import APIS
 from support.clients_world import eventually
 

@@ -15,9 +15,9 @@ import pytest
 
 import pabal
 from pabal import errors
+from pabal._base.real_time import is_true_by, monotonic
 from pabal.cluster.certificates import CertificateAuthority
 from pabal.cluster.process import ServerProcess
-from pabal.real_time import is_true_by, monotonic
 from support.kafka import CLUSTER_ID, KafkaNode, free_ports
 
 PASSWORD = "open-sesame"

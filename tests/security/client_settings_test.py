@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal import client_tokens, errors
+from pabal import errors
+from pabal._client import client_tokens
 
 PASSWORD = "20417736"
 

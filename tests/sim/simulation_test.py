@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 
 import pytest
-from pabal.errors import InvalidConfigError
 
 import pabal
 from pabal import simulation
-from pabal.programs import native_program
+from pabal._base.programs import native_program
+from pabal.errors import InvalidConfigError
 
 ROOT = Path(__file__).parents[2]
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from pabal.real_time import is_true_by, monotonic
-from pabal.watchdog import start_time
+from pabal._base.real_time import is_true_by, monotonic
+from pabal._base.watchdog import start_time
 from streams.orders import Run, die_of_13, exit_once, orders, place
 from streams.tables import doubled
 

@@ -25,7 +25,7 @@ import pytest
 
 import pabal
 from ecosystem.programs import kafka_streams_command
-from pabal import watchdog
+from pabal._base import watchdog
 from streams.live import BROKERS, Topics, eventually
 from streams.shop import shop
 from support.kafka import KafkaMissing

@@ -15,7 +15,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 import confluent_kafka
 
 import pabal
-from pabal.real_time import is_true_by, monotonic, since_1970
+from pabal._base.real_time import is_true_by, monotonic, since_1970
 
 T = TypeVar("T")
 

@@ -10,7 +10,7 @@ from base64 import b64encode
 from collections.abc import Sequence
 from pathlib import Path
 
-from pabal.real_time import is_readable_by, monotonic
+from pabal._base.real_time import is_readable_by, monotonic
 
 SOURCE = Path(__file__).with_name("ToolRunner.java")
 

@@ -7,10 +7,10 @@ from copy import copy
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.real_time import monotonic, time_until
+from pabal._base.real_time import monotonic, time_until
 
 if TYPE_CHECKING:
-    from pabal.client_security import ClientSecurity
+    from pabal._client.client_security import ClientSecurity
     from pabal.errors import KafkaError
 
 __all__ = ["Client", "Refusals"]
@@ -53,8 +53,8 @@ class Client:
     @classmethod
     def configured(cls, servers: str | Sequence[str], settings: Mapping[str, Any]) -> Client:
         """Return a client with the settings of `pabal.Admin`, and the environment's login."""
-        from pabal.client_config import ADMIN, bootstrap_text, resolve  # Slow to import.
-        from pabal.client_security import ClientSecurity
+        from pabal._client.client_config import ADMIN, bootstrap_text, resolve  # Slow to import.
+        from pabal._client.client_security import ClientSecurity
 
         options = resolve("Admin", ADMIN, settings)
         addresses = bootstrap_text(servers)

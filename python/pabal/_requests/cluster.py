@@ -66,7 +66,7 @@ def unregister_broker(client: Client, broker: int) -> None:
 
 def describe_features(client: Client) -> FeatureDescription:
     """Return the cluster's feature levels, and those that the answering broker supports."""
-    from pabal.version import __version__  # Slow to import.
+    from pabal._base.version import __version__  # Slow to import.
 
     request = {"clientSoftwareName": "pabal", "clientSoftwareVersion": __version__}
     response = send(client, _FEATURES, request)

@@ -1,6 +1,6 @@
 """Reads and changes settings.
 
-``kind`` is a key of `pabal.properties.CONFIG_RESOURCES`. The name of a broker is its id, or empty
+``kind`` is a key of `pabal._base.properties.CONFIG_RESOURCES`. The name of a broker is its id, or empty
 for the defaults of all brokers.
 """
 
@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from pabal._base.arguments import INT32
+from pabal._base.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
 from pabal._requests.routes import BROKER
 from pabal._requests.sending import Api, ask, require, send
 from pabal._requests.topics import setting
-from pabal.arguments import INT32
 from pabal.descriptions import ConfigEntry
-from pabal.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation
 
 __all__ = ["LINK_STATUS", "Changes", "alter", "alter_each", "describe", "names", "values"]
 

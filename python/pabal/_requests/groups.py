@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from pabal import errors
+from pabal._base.record_codec import Cursor, Malformed, decode
 from pabal._requests import cluster, topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
@@ -13,7 +14,6 @@ from pabal._requests.routes import BROKER, GROUP_COORDINATOR, of_broker, of_grou
 from pabal._requests.sending import Api, ask, send
 from pabal.descriptions import GroupDescription, GroupListing, GroupMember
 from pabal.errors import KafkaError
-from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import DATA
 
 __all__ = [

@@ -10,7 +10,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from pabal import errors, real_time
+from pabal import errors
+from pabal._base import real_time
+from pabal._base.plurals import counted
 from pabal._requests import group_offsets, offsets, shares, topics
 from pabal._requests.client import Client
 from pabal._requests.counting import Mark, Tally, count_thoroughly
@@ -24,7 +26,6 @@ from pabal.descriptions import (
     TopicDescription,
     TopicPartition,
 )
-from pabal.plurals import counted
 
 __all__ = ["Lag", "Position", "Unread", "has_any_records", "of_group", "total_lag"]
 

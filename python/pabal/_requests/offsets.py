@@ -7,12 +7,12 @@ from functools import cache
 from operator import itemgetter
 from typing import NamedTuple
 
+from pabal._base.arguments import LOG_END, LOG_START, MAX_TIMESTAMP
 from pabal._requests import topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
 from pabal._requests.routes import LEADER, ask_leaders, of_partition
 from pabal._requests.sending import Api
-from pabal.arguments import LOG_END, LOG_START, MAX_TIMESTAMP
 from pabal.descriptions import TopicPartition
 
 __all__ = ["Span", "at", "delete_records", "of_topic", "spans"]

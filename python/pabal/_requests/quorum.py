@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterable
 
 from pabal import errors
+from pabal._base.arguments import address_text
 from pabal._requests.client import Client
 from pabal._requests.results import Message, time_of
 from pabal._requests.sending import Api, send
 from pabal._requests.topics import NO_ID
-from pabal.arguments import address_text
 from pabal.descriptions import QuorumDescription, QuorumReplica
 
 __all__ = ["add_voter", "describe", "remove_voter"]

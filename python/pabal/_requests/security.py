@@ -7,13 +7,13 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 
+from pabal._base.arguments import INT64, flag, items, mapping_of, secret, text, whole
+from pabal._base.duration import Duration, seconds
 from pabal._requests.client import Client
 from pabal._requests.results import Message
 from pabal._requests.sending import Api, send
 from pabal.acls import UNKNOWN, WORDS, Acl, AclFilter, principal_of
-from pabal.arguments import INT64, flag, items, mapping_of, secret, text, whole
 from pabal.descriptions import DelegationToken, Quota
-from pabal.duration import Duration, seconds
 from pabal.errors import ResourceNotFoundError
 
 # The number of each mechanism in the protocol, and its hash function.

@@ -10,12 +10,12 @@ from itertools import count
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from pabal import errors
+from pabal._base.arguments import INT32
+from pabal._base.real_time import backoff
+from pabal._base.record_codec import Cursor, Malformed, decode, encode
 from pabal._requests.client import Client
 from pabal._requests.results import REFUSALS, Message, Results, error_in, failed_parts
-from pabal.arguments import INT32
 from pabal.errors import KafkaError
-from pabal.real_time import backoff
-from pabal.record_codec import Cursor, Malformed, decode, encode
 from pabal.record_layouts import APIS
 
 __all__ = ["ANY_BROKER", "UNREACHABLE", "Api", "Route", "ask", "attempts", "require", "send"]

@@ -9,12 +9,12 @@ from itertools import starmap
 from typing import NamedTuple
 
 from pabal import errors
+from pabal._base.record_codec import MAX_STRING_BYTES
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in
 from pabal._requests.sending import Api, attempts, send
 from pabal.descriptions import PartitionState, TopicDescription
 from pabal.errors import KafkaError
-from pabal.record_codec import MAX_STRING_BYTES
 
 __all__ = [
     "NO_ID",

@@ -10,13 +10,13 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pabal import _requests, errors
+from pabal._base.plurals import counted
+from pabal._base.real_time import attempts, backoff, is_true_by, monotonic
 from pabal._requests import Client
 from pabal.balancing.state import replica_sizes
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import Reassignment, TopicPartition
 from pabal.display import size_text
-from pabal.plurals import counted
-from pabal.real_time import attempts, backoff, is_true_by, monotonic
 
 __all__ = ["Move", "Mover", "Progress", "cancel_running", "elect_preferred"]
 

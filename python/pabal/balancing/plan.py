@@ -10,18 +10,18 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _requests
+from pabal._base.arguments import broker_ids, mapping_of, topic_name, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
-from pabal.arguments import broker_ids, mapping_of, topic_name, whole
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
 from pabal.balancing.state import CORDON, ClusterState, read_state
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table, progress_line, size_text, text_table
-from pabal.duration import Duration, seconds
 from pabal.errors import PabalError
-from pabal.plurals import counted
-from pabal.real_time import attempts, monotonic
 
 if TYPE_CHECKING:
     from pabal.admin import Admin

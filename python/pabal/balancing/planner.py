@@ -13,11 +13,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import permutations
 from typing import NamedTuple
 
+from pabal._base.plurals import counted
 from pabal.balancing.evening import Evening
 from pabal.balancing.placement import FULLEST, Placement, Tally
 from pabal.balancing.state import ClusterState
 from pabal.descriptions import TopicPartition
-from pabal.plurals import counted
 
 __all__ = ["Target", "plan_replicas"]
 

@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from pabal import _requests, errors
+from pabal._base.arguments import INT32
 from pabal._requests import Client
-from pabal.arguments import INT32
 from pabal.descriptions import Reassignment, TopicPartition
 
 __all__ = ["LISTS", "RATES", "Throttles"]

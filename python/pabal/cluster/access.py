@@ -10,12 +10,12 @@ import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypedDict
 
-from pabal.arguments import items, text
+from pabal._base.arguments import items, text
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import since_1970
 from pabal.cluster.certificates import NEVER
 from pabal.cluster.security import OWN_USER
 from pabal.cluster.waiting import wait_for_brokers
-from pabal.duration import Duration, seconds
-from pabal.real_time import since_1970
 
 if TYPE_CHECKING:
     from pabal.acls import Acl

@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from pabal import _requests
+from pabal._base.plurals import counted
 from pabal.cluster.cluster import Cluster, parts_of
 from pabal.errors import PabalError
 from pabal.faults.requests import Request, Requests, read_requests
 from pabal.faults.target import OWN_CLIENT_ID
-from pabal.plurals import counted
 
 if TYPE_CHECKING:
     from pabal.cluster.broker import Broker

@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Literal, Protocol
 
 from pabal import _core
-from pabal.arguments import Connected, whole
+from pabal._base.arguments import Connected, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import monotonic, since_1970, time_until
 from pabal.cluster.listeners import LOOPBACK_HOSTS, Listeners
 from pabal.cluster.process import ServerProcess
-from pabal.duration import Duration, seconds
-from pabal.real_time import monotonic, since_1970, time_until
 
 __all__ = ["Broker", "BrokerRun", "start_brokers"]
 

@@ -6,12 +6,12 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from pabal import _core
-from pabal.arguments import Connected
+from pabal._base.arguments import Connected
+from pabal._base.duration import Duration
+from pabal._base.duration import seconds as seconds_of
+from pabal._base.local_clusters import open_queues
+from pabal._base.real_time import since_1970
 from pabal.cluster.broker import Broker
-from pabal.duration import Duration
-from pabal.duration import seconds as seconds_of
-from pabal.local_clusters import open_queues
-from pabal.real_time import since_1970
 
 __all__ = ["Clock"]
 

@@ -11,7 +11,10 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _requests
-from pabal.arguments import Connected, items, text, topic_count
+from pabal._base.arguments import Connected, items, text, topic_count
+from pabal._base.duration import Duration, seconds
+from pabal._base.properties import property_texts
+from pabal._base.real_time import monotonic
 from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
 from pabal.cluster import access, resizing
 from pabal.cluster.access import Resources
@@ -26,15 +29,12 @@ from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
-from pabal.duration import Duration, seconds
 from pabal.faults import Fault, on_coordinators, on_lines, on_requests
 from pabal.faults.catalog import ErrorChoice
 from pabal.faults.on_requests import Selection
 from pabal.faults.requests import Requests, select_requests
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.group import Group
-from pabal.properties import property_texts
-from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
     from pathlib import Path

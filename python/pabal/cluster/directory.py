@@ -8,8 +8,8 @@ import os
 import uuid
 from pathlib import Path
 
-from pabal import watchdog
-from pabal.properties import read_properties
+from pabal._base import watchdog
+from pabal._base.properties import read_properties
 
 __all__ = ["ClusterDirectory", "new_cluster_id"]
 

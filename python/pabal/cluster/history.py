@@ -13,11 +13,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pabal._base.record_codec import Malformed
 from pabal.cluster.events import BrokerEvent, GroupEvent, PartitionEvent
 from pabal.files.batches import Batch, CorruptFileError, read_batches
 from pabal.files.internal_records import DECODERS, Decoded, type_name
 from pabal.group import GroupMember
-from pabal.record_codec import Malformed
 
 __all__ = ["group_history", "metadata_history"]
 

@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from pabal.arguments import whole
+from pabal._base.arguments import whole
 from pabal.cluster.listeners import LOOPBACK_HOSTS, Endpoint, Listeners
 from pabal.cluster.security import PROTOCOLS, Security
 

@@ -6,8 +6,8 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pabal import watchdog
-from pabal.arguments import text
+from pabal._base import watchdog
+from pabal._base.arguments import text
 from pabal.cluster.certificates import write_private
 from pabal.cluster.client_settings import Library, Login, java_properties_text, settings_for
 from pabal.cluster.layout import protocol_of
@@ -66,8 +66,8 @@ class Logins:
         self, user: str | None, config: Mapping[str, object], listener: str | None = None
     ) -> dict[str, Any]:
         """All arguments of one of pabal's clients."""
-        from pabal.client_config import SECURITY
-        from pabal.client_security import with_defaults
+        from pabal._client.client_config import SECURITY
+        from pabal._client.client_security import with_defaults
 
         has_own_login = bool(config.keys() & SECURITY.keys())
         if user is not None or self._keyring is None or (listener and not has_own_login):

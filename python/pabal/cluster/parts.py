@@ -9,9 +9,13 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-from pabal import _core, ending
+from pabal import _core
+from pabal._base import ending
+from pabal._base.arguments import INT32, mapping_of
+from pabal._base.local_clusters import open_clusters, start_watchers
+from pabal._base.properties import broker_properties
+from pabal._base.real_time import time_until
 from pabal._requests import Client
-from pabal.arguments import INT32, mapping_of
 from pabal.cluster.broker import Broker, BrokerRun, Isolation, start_brokers
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
@@ -29,9 +33,6 @@ from pabal.cluster.timeline import Timeline
 from pabal.faults.fault import Fault
 from pabal.faults.table import FaultTable, nameless_file
 from pabal.faults.target import OWN_CLIENT_ID, known_broker
-from pabal.local_clusters import open_clusters, start_watchers
-from pabal.properties import broker_properties
-from pabal.real_time import time_until
 
 if TYPE_CHECKING:
     from pathlib import Path

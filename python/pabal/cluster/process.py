@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import IO
 
-from pabal import watchdog
+from pabal._base import watchdog
+from pabal._base.programs import native_program
+from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal.errors import PabalError
-from pabal.programs import native_program
-from pabal.real_time import is_readable_by, is_true_by, monotonic
 
 __all__ = ["ServerProcess", "properties_text", "server_program", "start_server"]
 

@@ -7,9 +7,9 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pabal import _requests
+from pabal._base.real_time import attempts, time_until
 from pabal._requests import Client
 from pabal.cluster.broker import Broker
-from pabal.real_time import attempts, time_until
 
 __all__ = ["MetadataQuorum", "QuorumState"]
 

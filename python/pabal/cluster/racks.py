@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
-from pabal.arguments import Connected, items, text
+from pabal._base.arguments import Connected, items, text
+from pabal._base.duration import Duration, seconds
 from pabal.cluster.broker import Broker, start_brokers
-from pabal.duration import Duration, seconds
 
 if TYPE_CHECKING:
     from pabal.faults import Fault

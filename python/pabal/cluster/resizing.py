@@ -7,15 +7,15 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from pabal import _requests
-from pabal.arguments import flag
+from pabal._base.arguments import flag
+from pabal._base.duration import Duration
+from pabal._base.real_time import monotonic, time_until
 from pabal.balancing.plan import Plan
 from pabal.cluster.broker import Broker
 from pabal.cluster.defaults import REPLICATION_FACTORS
 from pabal.cluster.parts import Parts
 from pabal.cluster.waiting import wait_until
-from pabal.duration import Duration
 from pabal.errors import DuplicateVoterError, InvalidUpdateVersionError, VoterNotFoundError
-from pabal.real_time import monotonic, time_until
 
 _TIMEOUT = 30.0
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Literal, NamedTuple, get_args
 
-from pabal.arguments import flag, items, secret, text
+from pabal._base.arguments import flag, items, secret, text
 
 __all__ = ["MECHANISMS", "OWN_USER", "PROTOCOLS", "Security"]
 

@@ -18,7 +18,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.arguments import Connected
+from pabal._base.arguments import Connected
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic, since_1970
 from pabal.cluster.broker import Broker
 from pabal.cluster.clock import Clock
 from pabal.cluster.events import (
@@ -31,8 +33,6 @@ from pabal.cluster.events import (
 )
 from pabal.cluster.timeline_text import described, lanes
 from pabal.display import html_table
-from pabal.plurals import counted
-from pabal.real_time import monotonic, since_1970
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from pabal._base.plurals import counted
 from pabal.cluster.events import (
     Acknowledgement,
     BrokerEvent,
@@ -13,7 +14,6 @@ from pabal.cluster.events import (
     PartitionSpan,
 )
 from pabal.display import COLORS, WARNING_COLOR, plot_axes
-from pabal.plurals import counted
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

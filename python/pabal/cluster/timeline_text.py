@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from pabal._base.plurals import counted
 from pabal.cluster.events import BrokerEvent, Event, GroupEvent, PartitionEvent, PartitionSpan
-from pabal.plurals import counted
 
 __all__ = ["described", "lanes"]
 

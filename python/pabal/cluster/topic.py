@@ -7,11 +7,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
+from pabal._base.arguments import INT32, LOG_END, LOG_START, Connected, whole
+from pabal._base.duration import Duration, seconds
 from pabal._requests import Client
-from pabal.arguments import INT32, LOG_END, LOG_START, Connected, whole
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
-from pabal.duration import Duration, seconds
 
 if TYPE_CHECKING:
     from pabal.cluster.broker import Broker

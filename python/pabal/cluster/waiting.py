@@ -8,9 +8,9 @@ from contextlib import closing
 from typing import TypeVar
 
 from pabal import _requests
+from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 from pabal.cluster.broker import Broker
-from pabal.real_time import attempts, monotonic, time_until
 
 __all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 

@@ -18,9 +18,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+from pabal._base.real_time import is_readable_by, is_true_by, monotonic
+from pabal._base.watchdog import start_time
 from pabal.errors import PabalError
-from pabal.real_time import is_readable_by, is_true_by, monotonic
-from pabal.watchdog import start_time
 
 __all__ = ["BackgroundBroker", "BackgroundCluster", "clusters", "locked", "state_directory"]
 

@@ -9,13 +9,13 @@ from argparse import Namespace
 from contextlib import ExitStack
 from typing import Any
 
+from pabal._base.plurals import counted
 from pabal.balancing import Plan, cancel_moves, plan_balance
 from pabal.balancing.plan import DEFAULT_THROTTLE
 from pabal.command.connection import administrator, user_errors
 from pabal.command.parser import CommandParser, byte_rate, node_id, replication_factor
 from pabal.command.terminal import print_json
 from pabal.errors import PabalError
-from pabal.plurals import counted
 
 __all__ = ["add_options"]
 

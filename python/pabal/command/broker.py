@@ -6,8 +6,8 @@ import os
 import sys
 from argparse import Namespace
 
+from pabal._base.programs import native_program
 from pabal.command.parser import CommandParser
-from pabal.programs import native_program
 
 __all__ = ["add_options"]
 

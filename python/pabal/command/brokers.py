@@ -8,8 +8,9 @@ from collections import Counter
 from typing import Any
 
 from pabal import _requests
+from pabal._base.arguments import address_text
+from pabal._base.plurals import counted
 from pabal._requests import Client
-from pabal.arguments import address_text
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import CommandParser, topic_partitions
 from pabal.command.terminal import (
@@ -27,7 +28,6 @@ from pabal.errors import (
     PabalError,
     UnsupportedVersionError,
 )
-from pabal.plurals import counted
 
 __all__ = ["add_broker_commands"]
 

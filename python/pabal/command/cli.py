@@ -81,7 +81,7 @@ def _run(words: list[str]) -> int:
     command = next((word for word in words if not word.startswith("-")), "")
     options = _parser(command).parse_args(words)
     if options.version:
-        from pabal.version import __version__
+        from pabal._base.version import __version__
 
         print(f"pabal {__version__}")
         return 0

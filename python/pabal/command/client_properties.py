@@ -6,8 +6,8 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from pabal.client_config import SECURITY
-from pabal.properties import read_properties
+from pabal._base.properties import read_properties
+from pabal._client.client_config import SECURITY
 from pabal.settings import Setting
 
 __all__ = ["client_settings", "properties_of", "settings_of"]
@@ -59,7 +59,7 @@ def client_settings(
 
     Examples
     --------
-    >>> from pabal.client_config import PRODUCER
+    >>> from pabal._client.client_config import PRODUCER
     >>> given = {"linger.ms": "5", "client.id": "7", "enable.idempotence": "false"}
     >>> client_settings(given.items(), PRODUCER)
     {'linger_ms': 5, 'client_id': '7', 'enable_idempotence': False}

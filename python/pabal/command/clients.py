@@ -8,8 +8,8 @@ from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
 from pabal import _requests
-from pabal.arguments import INT32
-from pabal.client_config import CONSUMER, PRODUCER, SECURITY
+from pabal._base.arguments import INT32
+from pabal._client.client_config import CONSUMER, PRODUCER, SECURITY
 from pabal.command.client_properties import client_settings
 from pabal.command.connection import (
     connected,

@@ -8,6 +8,7 @@ from __future__ import annotations
 from argparse import Namespace
 from typing import Any
 
+from pabal._base.properties import broker_properties
 from pabal.command.background import BackgroundCluster, clusters, locked
 from pabal.command.brokers import add_broker_commands
 from pabal.command.check import add_check_command
@@ -15,7 +16,6 @@ from pabal.command.log_dirs import add_log_dirs_command
 from pabal.command.parser import CommandParser, broker_count, name_value_pairs, port
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
-from pabal.properties import broker_properties
 
 __all__ = ["add_options"]
 

@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
 from pabal import _requests
+from pabal._base.properties import ConfigOperation
 from pabal._requests import Client
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import CommandParser, did_you_mean, name_value_pairs
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import InvalidConfigError, PabalError
-from pabal.properties import ConfigOperation
 
 __all__ = ["add_options", "with_nearest_setting"]
 

@@ -12,7 +12,9 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from pabal.client_config import SECURITY
+from pabal._base.ending import interrupted_by_sigterm
+from pabal._base.plurals import counted
+from pabal._client.client_config import SECURITY
 from pabal.command.connect_verify import add_verify_options, verify
 from pabal.command.connection import command_properties, security_settings, servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
@@ -29,9 +31,7 @@ from pabal.connect.secrets import Secrets
 from pabal.connect.status import ConnectorStatus
 from pabal.connect.worker import Worker
 from pabal.connect.worker_properties import rest_properties, rest_settings
-from pabal.ending import interrupted_by_sigterm
 from pabal.errors import PabalError
-from pabal.plurals import counted
 
 __all__ = ["add_options"]
 

@@ -9,11 +9,11 @@ from argparse import Namespace
 from collections.abc import Mapping
 from typing import Any
 
+from pabal._base.real_time import monotonic
 from pabal.command.parser import CommandParser, whole
 from pabal.command.terminal import print_error, print_json, printable
 from pabal.connect.control import Connectors
 from pabal.errors import PabalError
-from pabal.real_time import monotonic
 
 _EXIT_STATUS = {"equal": 0, "different": 1, "unknown": 2}
 _PROGRESS_SECONDS = 0.2

@@ -12,8 +12,9 @@ from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
+from pabal._base.arguments import INT32, address_text
+from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
-from pabal.arguments import INT32, address_text
 from pabal.command.parser import did_you_mean, name_value_pairs
 from pabal.errors import (
     GroupIdNotFoundError,
@@ -21,7 +22,6 @@ from pabal.errors import (
     PabalError,
     UnknownTopicOrPartitionError,
 )
-from pabal.real_time import attempts, monotonic
 
 if TYPE_CHECKING:
     from pabal.admin import Admin, ClusterDescription
@@ -68,7 +68,7 @@ def connection_settings(options: Namespace) -> dict[str, Any]:
 
 def security_settings(options: Namespace) -> dict[str, Any]:
     """Those of them that are for TLS and SASL, which every client takes."""
-    from pabal.client_config import SECURITY
+    from pabal._client.client_config import SECURITY
 
     return {name: value for name, value in _configured(options).items() if name in SECURITY}
 
@@ -89,8 +89,8 @@ def _configured(options: Namespace) -> dict[str, Any]:
     if not words and options.command_config is None:
         return {}
     if "configured" not in options:
-        from pabal.client_config import ADMIN
-        from pabal.client_security import with_defaults
+        from pabal._client.client_config import ADMIN
+        from pabal._client.client_security import with_defaults
         from pabal.command.client_properties import client_settings, settings_of
 
         with user_errors():

@@ -8,6 +8,8 @@ import sys
 from argparse import Namespace
 from collections.abc import Callable
 
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
 from pabal.command.clients import add_consumer_options, open_consumer
 from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
@@ -15,8 +17,6 @@ from pabal.command.records import json_of_record
 from pabal.command.terminal import Progress
 from pabal.consumer import poller_of
 from pabal.errors import PabalError
-from pabal.plurals import counted
-from pabal.real_time import monotonic
 from pabal.records import Record
 from pabal.search.sieve import Sieve
 

@@ -23,10 +23,10 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any, Protocol
 
+from pabal._base.plurals import counted
 from pabal.cluster import Cluster, Topic
 from pabal.command.parser import CommandParser
 from pabal.errors import PabalError
-from pabal.plurals import counted
 
 __all__ = ["add_options"]
 

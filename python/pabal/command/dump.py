@@ -11,6 +11,9 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
 
+from pabal._base.plurals import counted
+from pabal._base.properties import read_properties
+from pabal._base.record_codec import Malformed
 from pabal.command.parser import CommandParser
 from pabal.command.records import json_of_bytes
 from pabal.command.terminal import coloured, print_error
@@ -18,9 +21,6 @@ from pabal.errors import PabalError
 from pabal.files.batches import Batch, CorruptFileError, StoredRecord, read_batches, timestamp_type
 from pabal.files.indexes import offset_index, producer_snapshot, time_index, transaction_index
 from pabal.files.internal_records import DECODERS, Decoded, decoder_of, plain, type_name
-from pabal.plurals import counted
-from pabal.properties import read_properties
-from pabal.record_codec import Malformed
 
 __all__ = ["add_options", "documents"]
 

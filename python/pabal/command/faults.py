@@ -8,6 +8,7 @@ from contextlib import nullcontext
 from functools import cached_property
 from typing import Any
 
+from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal.command.background import BackgroundCluster, locked
 from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
@@ -18,7 +19,6 @@ from pabal.faults.catalog import short_name
 from pabal.faults.requests import select_requests
 from pabal.faults.table import FaultTable
 from pabal.faults.target import OWN_CLIENT_ID
-from pabal.plurals import counted
 
 __all__ = ["add_options"]
 

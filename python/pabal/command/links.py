@@ -11,8 +11,9 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from pabal._base.plurals import counted
+from pabal._client.client_config import SECURITY
 from pabal.admin import Admin
-from pabal.client_config import SECURITY
 from pabal.command.client_properties import settings_of
 from pabal.command.connection import administrator
 from pabal.command.parser import CommandParser, byte_rate, did_you_mean
@@ -20,7 +21,6 @@ from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 from pabal.links import Link
 from pabal.links.session import Site
-from pabal.plurals import counted
 
 __all__ = ["add_options"]
 

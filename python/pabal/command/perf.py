@@ -13,6 +13,7 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
+from pabal._base.plurals import counted
 from pabal.command.clients import (
     add_consumer_options,
     add_producer_options,
@@ -22,7 +23,6 @@ from pabal.command.clients import (
 from pabal.command.parser import CommandParser, count, rate, record_size
 from pabal.command.terminal import Progress, print_json
 from pabal.errors import PabalError
-from pabal.plurals import counted
 
 __all__ = ["CONSUMER_COLUMNS", "MEGABYTE", "Latencies", "add_options", "consumer_row", "data_bytes"]
 

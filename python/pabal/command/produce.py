@@ -12,19 +12,19 @@ from io import BufferedReader
 from itertools import groupby
 from typing import Any, cast
 
+from pabal._base.plurals import counted
+from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 from pabal.command.clients import add_producer_options, open_producer
 from pabal.command.line_sender import LineSender
 from pabal.command.parser import CommandParser, partition
 from pabal.command.records import record_of
 from pabal.command.terminal import Progress, print_json
 from pabal.errors import PabalError
-from pabal.plurals import counted
 from pabal.producer import Producer
 from pabal.rows import changes
 from pabal.rows.csv_cells import Cells
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, Writer, written
-from pabal.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 
 __all__ = ["add_options"]
 

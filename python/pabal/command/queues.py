@@ -9,7 +9,8 @@ from argparse import Namespace
 from contextlib import closing
 
 from pabal import _requests
-from pabal.client_config import QUEUE
+from pabal._base.plurals import counted
+from pabal._client.client_config import QUEUE
 from pabal.command.clients import add_client_config, consumer_timeouts, given_settings
 from pabal.command.connection import (
     connected,
@@ -24,7 +25,6 @@ from pabal.command.parser import CommandParser, seconds, whole
 from pabal.command.terminal import print_json
 from pabal.errors import InvalidConfigError, PabalError
 from pabal.internal_topics.clients import Clients
-from pabal.plurals import counted
 from pabal.queues import Queue
 from pabal.queues.redriving import redrive
 

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 from typing import Any
 
+from pabal._base.arguments import address_text, host_and_port
 from pabal.admin import Admin, QuorumDescription, QuorumReplica
-from pabal.arguments import address_text, host_and_port
 from pabal.command.connection import administrator
 from pabal.command.parser import CommandParser, node_id
 from pabal.command.terminal import coloured, print_json, print_table

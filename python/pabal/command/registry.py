@@ -9,7 +9,7 @@ from argparse import Namespace
 from contextlib import suppress
 from typing import Any
 
-from pabal.client_security import with_defaults
+from pabal._client.client_security import with_defaults
 from pabal.command.client_properties import properties_of
 from pabal.command.connection import (
     command_properties,

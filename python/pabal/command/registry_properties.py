@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
-from pabal.client_config import SECURITY
+from pabal._client.client_config import SECURITY
 from pabal.command.client_properties import client_settings
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.http.properties import PROTECTING

@@ -12,8 +12,9 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
-from pabal.arguments import INT32
-from pabal.client_security import with_defaults
+from pabal._base.arguments import INT32
+from pabal._base.plurals import counted
+from pabal._client.client_security import with_defaults
 from pabal.command.client_properties import client_settings, properties_of, settings_of
 from pabal.command.connection import servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
@@ -21,7 +22,6 @@ from pabal.command.parser import CommandParser, name_value_pairs, whole
 from pabal.command.program_loading import load_program, program_id
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
-from pabal.plurals import counted
 from pabal.streams.changes import require_compatible
 from pabal.streams.drops import DROP_COLUMNS, Drops, drop_rows
 from pabal.streams.live.clients import Clients

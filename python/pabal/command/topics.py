@@ -6,8 +6,9 @@ from argparse import Namespace
 from typing import Any
 
 from pabal import _requests
+from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.plurals import counted
 from pabal._requests import Client
-from pabal.arguments import LOG_END, LOG_START
 from pabal.command.configs import with_nearest_setting
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import (
@@ -23,7 +24,6 @@ from pabal.command.terminal import (
     print_table,
 )
 from pabal.errors import InvalidConfigError, TopicAlreadyExistsError
-from pabal.plurals import counted
 
 __all__ = ["add_options"]
 

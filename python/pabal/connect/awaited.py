@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
-from pabal.arguments import Connected
+from pabal._base.arguments import Connected
 from pabal.connect import worker as blocking_worker
 from pabal.display import without_examples
 

@@ -6,8 +6,8 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from pabal._base.real_time import backoff, monotonic
 from pabal.connect.config_error import ConfigError
-from pabal.real_time import backoff, monotonic
 from pabal.records import TopicPartition
 
 _FIRST_PAUSE_SECONDS = 0.1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from pabal.client_config import CONSUMER, PRODUCER, resolve
+from pabal._client.client_config import CONSUMER, PRODUCER, resolve
 from pabal.connect.api import ConfigError
 from pabal.connect.kafka_config import suggestion
 from pabal.internal_topics.clients import SETTINGS, settings_of

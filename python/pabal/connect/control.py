@@ -12,7 +12,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
-from pabal.arguments import Connected, offset, topic_partition, whole
+from pabal._base.arguments import Connected, offset, topic_partition, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal.connect.api import ConfigError, Part
 from pabal.connect.claims import Claims
 from pabal.connect.client_settings import check_settings
@@ -32,9 +34,7 @@ from pabal.connect.status import (
 from pabal.connect.storage import STANDALONE, Storage
 from pabal.connect.table_topics import SnapshotRequest
 from pabal.connect.verify.report import Verification
-from pabal.duration import Duration, seconds
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import attempts, monotonic, since_1970
 from pabal.records import OffsetAndMetadata, TopicPartition
 from pabal.rows.json_values import to_json
 

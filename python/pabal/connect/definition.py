@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from pabal import _core
+from pabal._base.properties import property_text
 from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Context, Sink, Source
 from pabal.connect.calls import Caller
@@ -21,7 +22,6 @@ from pabal.connect.options import MAX_TASKS, Options, take_options
 from pabal.connect.permissions import Permissions
 from pabal.connect.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
 from pabal.connect.sources.rows import topic_name
-from pabal.properties import property_text
 
 _LONGEST_SETTING = 50_000
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,199}")

@@ -7,11 +7,11 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
+from pabal._base.properties import property_text
 from pabal.connect.api import ConfigError, Rejected
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.options import UNWRAPS, AddedField, Unwrap, take_route
 from pabal.connect.transforms import ConnectRecord
-from pabal.properties import property_text
 from pabal.rows import changes
 from pabal.rows.changes import Change, Row
 from pabal.rows.counts import iso_time

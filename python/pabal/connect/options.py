@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-from pabal.arguments import topic_name, whole
+from pabal._base.arguments import topic_name, whole
 from pabal.connect.api import ConfigError, require, secret
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.transforms import Transform

@@ -12,6 +12,8 @@ from itertools import compress, groupby
 from operator import attrgetter, itemgetter
 from typing import Any
 
+from pabal._base.plurals import counted
+from pabal._base.real_time import since_1970
 from pabal.connect.api import Offset, SourceBatch
 from pabal.connect.pipeline import Converted, Pipeline, records_of
 from pabal.connect.row_ledger import Ledger, Row
@@ -20,8 +22,6 @@ from pabal.connect.table_topics import Origin, Replacement, SnapshotRequest
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.consumer import read_batches
-from pabal.plurals import counted
-from pabal.real_time import since_1970
 from pabal.rows import changes
 from pabal.rows.json_values import to_json
 

@@ -10,7 +10,9 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from pabal import prometheus
+from pabal._base import prometheus
+from pabal._base.real_time import since_1970
+from pabal._base.version import __version__
 from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.control import Connectors
@@ -20,8 +22,6 @@ from pabal.connect.status import ConnectorExists, ConnectorStatus, TaskStatus, U
 from pabal.connect.worker_properties import with_converters
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.http.server import HttpError, Request, Response, Route
-from pabal.real_time import since_1970
-from pabal.version import __version__
 
 # Log4j's levels, from the highest.
 _LEVELS = {"OFF": 60, "FATAL": 50, "ERROR": 40, "WARN": 30, "INFO": 20, "DEBUG": 10, "TRACE": 1}

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote
 
+from pabal._base.properties import read_properties, read_text
 from pabal.connect.api import ConfigError
-from pabal.properties import read_properties, read_text
 
 HIDDEN = "[hidden]"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import Sink
 from pabal.connect.blocked import Blocked
 from pabal.connect.calls import Caller

@@ -8,6 +8,8 @@ import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
 from pabal.connect.blocked import Blocked, Blocks
 from pabal.connect.calls import Caller
 from pabal.connect.offsets import sink_group
@@ -16,8 +18,6 @@ from pabal.connect.sink_writer import Writer
 from pabal.connect.task import Task
 from pabal.consumer import Consumer
 from pabal.errors import OffsetOutOfRangeError, UnknownTopicOrPartitionError
-from pabal.plurals import counted
-from pabal.real_time import monotonic
 from pabal.records import TopicPartition
 
 _POLL_SECONDS = 0.05

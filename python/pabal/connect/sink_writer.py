@@ -7,6 +7,8 @@ from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from pabal._base.duration import seconds
+from pabal._base.real_time import monotonic
 from pabal.connect.api import ConfigError, RecordOrPlace, Rejected, Sink, require
 from pabal.connect.batches import Batch, Place, RecordBatch, TableBatch, place_of
 from pabal.connect.calls import Caller
@@ -15,9 +17,7 @@ from pabal.connect.pipeline import decoders_of
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.consumer import Consumer
-from pabal.duration import seconds
 from pabal.producer import Producer
-from pabal.real_time import monotonic
 from pabal.records import Record, TopicPartition
 
 _FIRST_POLL_RECORDS = 1000  # Before the size of the records is known.

@@ -10,6 +10,9 @@ from dataclasses import replace
 from typing import Any, NoReturn
 
 from pabal import errors
+from pabal._base.duration import seconds
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic, since_1970
 from pabal._core import total_bytes
 from pabal.connect.api import ConfigError, Offset, Source, SourceBatch, SourceRecord
 from pabal.connect.calls import Caller
@@ -22,9 +25,6 @@ from pabal.connect.options import MAX_TASKS
 from pabal.connect.pipeline import Converted, records_of
 from pabal.connect.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
-from pabal.duration import seconds
-from pabal.plurals import counted
-from pabal.real_time import monotonic, since_1970
 from pabal.rows import announcements
 from pabal.rows.announcements import Announcement
 

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from pabal import prometheus
+from pabal._base import prometheus
+from pabal._base.real_time import since_1970
 from pabal.errors import PabalError
-from pabal.real_time import since_1970
 
 State = Literal["FAILED", "RETRYING", "UNASSIGNED", "RUNNING", "PAUSED", "STOPPED"]
 _BY_URGENCY: list[State] = ["FAILED", "RETRYING", "UNASSIGNED", "RUNNING", "PAUSED", "STOPPED"]

@@ -8,6 +8,7 @@ import json
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from pabal._base.real_time import since_1970
 from pabal.connect.api import Part
 from pabal.connect.entries import Entry, entries_in, records_of
 from pabal.connect.offsets import OwnedPart, compact_json, source_offset
@@ -15,7 +16,6 @@ from pabal.connect.status import TaskStatus
 from pabal.internal_topics.clients import Clients
 from pabal.internal_topics.table import Table, Values, Writes, latest_values
 from pabal.producer import Producer
-from pabal.real_time import since_1970
 
 # Workers without a group keep their state under this name.
 STANDALONE = "standalone"

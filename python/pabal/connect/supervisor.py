@@ -8,6 +8,7 @@ import logging
 import threading
 from collections.abc import Iterable
 
+from pabal._base.real_time import backoff, monotonic, time_until
 from pabal.connect.entries import Entry
 from pabal.connect.sink_task import SinkTask
 from pabal.connect.source_task import PlanningTask, SourceTask
@@ -18,7 +19,6 @@ from pabal.consumer import Consumer
 from pabal.errors import InvalidPartitionsError, KafkaError
 from pabal.internal_topics import creation
 from pabal.producer import Producer
-from pabal.real_time import backoff, monotonic, time_until
 from pabal.records import TopicPartition
 
 _TICK_SECONDS = 0.05

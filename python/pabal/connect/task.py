@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pabal._base.real_time import backoff, monotonic
 from pabal.connect.api import ConfigError, Connector
 from pabal.connect.calls import Caller
 from pabal.connect.definition import Definition
@@ -23,7 +24,6 @@ from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import MAX_RECORD_BYTES
 from pabal.producer import Producer
-from pabal.real_time import backoff, monotonic
 from pabal.records import Record
 
 _FIRST_PAUSE_SECONDS = 0.1

@@ -16,6 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
+from pabal._base.duration import Duration
+from pabal._base.ending import interrupted_by_sigterm
 from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.control import Connectors
@@ -26,8 +28,6 @@ from pabal.connect.permissions import Permissions
 from pabal.connect.status import ConnectorExists, ConnectorFailed, State, TaskStatus
 from pabal.connect.supervisor import Supervisor
 from pabal.connect.task import Host
-from pabal.duration import Duration
-from pabal.ending import interrupted_by_sigterm
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

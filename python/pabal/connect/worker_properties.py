@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
-from pabal.client_config import ADMIN, CONSUMER, PRODUCER, SECURITY
+from pabal._client.client_config import ADMIN, CONSUMER, PRODUCER, SECURITY
 from pabal.connect.api import ConfigError
 from pabal.connect.kafka_config import KafkaConnectConfig, comma_separated
 from pabal.http.properties import PROTECTING, has_https_listener, server_settings

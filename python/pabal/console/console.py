@@ -9,15 +9,15 @@ from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pabal import ending
-from pabal.arguments import Connected, flag, text
+from pabal._base import ending
+from pabal._base.arguments import Connected, flag, text
+from pabal._base.duration import Duration, seconds
 from pabal.console.desktop import open_in_browser
 from pabal.console.notebook import View, Views
 from pabal.console.server import Server
 from pabal.console.site import Site
 from pabal.console.source import Source
 from pabal.console.still import still_file
-from pabal.duration import Duration, seconds
 from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
 

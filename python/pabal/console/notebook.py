@@ -13,14 +13,14 @@ import threading
 import uuid
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
+from pabal._base.libraries import library
 from pabal.console.assets import static_file, style_sheet
 from pabal.console.markup.elements import html_of
 from pabal.console.markup.parts import muted
 from pabal.console.site import Site
 from pabal.console.still import still_html, still_page
 from pabal.errors import PabalError
-from pabal.libraries import library
 
 __all__ = ["View", "Views"]
 

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
+from pabal._base.arguments import address_text
+from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text
 from pabal.admin import Admin
-from pabal.arguments import address_text
-from pabal.client_config import SECURITY, bootstrap_protocol, bootstrap_text
 from pabal.errors import PabalError
 from pabal.health.layout import monitor
 

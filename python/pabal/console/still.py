@@ -6,7 +6,7 @@ import copy
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.assets import style_sheet
 from pabal.console.markup.elements import Element, html_of, tag
 from pabal.console.markup.parts import time_text

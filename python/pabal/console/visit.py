@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import duration_text, notice
 from pabal.console.source import Source

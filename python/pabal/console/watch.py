@@ -17,7 +17,8 @@ from functools import cached_property
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 from weakref import WeakSet
 
-from pabal import errors, real_time
+from pabal import errors
+from pabal._base import real_time
 from pabal.admin import Admin
 from pabal.console.source import TIMEOUT, Source
 from pabal.health.layout import monitor

@@ -26,12 +26,12 @@ These are the partitioners. A *scattered* record gets a partition that does not 
 - ``"random"`` and ``"round_robin"`` scatter all records.
 """
 
+from pabal._client.partitioners import murmur2, partition_for, partitions_for
 from pabal.explore.batches import BatchFill, batch_fill
 from pabal.explore.comparison import Comparison, compare
 from pabal.explore.distribution import Spread, spread
 from pabal.explore.growth import Growth, add_partitions
 from pabal.explore.trial_group import Ownership, Pause, TrialGroup
-from pabal.partitioners import murmur2, partition_for, partitions_for
 
 __all__ = [
     "BatchFill",

@@ -9,11 +9,11 @@ from datetime import timedelta
 from itertools import count, cycle, repeat
 from typing import TYPE_CHECKING
 
-from pabal.arguments import whole
+from pabal._base.arguments import whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._client.partitioners import MAX_COUNT, partition_for
 from pabal.display import html_table, plot_axes, rich_table
-from pabal.duration import Duration, seconds
-from pabal.partitioners import MAX_COUNT, partition_for
-from pabal.plurals import counted
 from pabal.settings import PartitionerName
 
 if TYPE_CHECKING:

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from itertools import cycle
 from typing import TYPE_CHECKING, Any
 
-from pabal.arguments import items, whole
+from pabal._base.arguments import items, whole
+from pabal._base.plurals import counted
+from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, html_table, legend_below, percent, plot_axes, rich_table
 from pabal.explore.distribution import Spread, spread_of
 from pabal.explore.tally import key_text, tally
-from pabal.partitioners import MAX_COUNT
-from pabal.plurals import counted
 from pabal.serializers import Serializer
 from pabal.settings import Partitioner, PartitionerName
 

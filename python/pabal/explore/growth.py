@@ -7,12 +7,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pabal.arguments import whole
+from pabal._base.arguments import whole
+from pabal._base.plurals import counted
+from pabal._client.partitioners import MAX_COUNT
 from pabal.display import html_table, legend_below, percent, plot_axes, rich_table
 from pabal.explore.distribution import Spread, spread_of
 from pabal.explore.tally import tally
-from pabal.partitioners import MAX_COUNT
-from pabal.plurals import counted
 from pabal.serializers import Serializer
 from pabal.settings import Partitioner, PartitionerName
 

@@ -9,8 +9,8 @@ from numbers import Integral
 from typing import Any
 
 from pabal import _core
-from pabal.frame_values import column_items, python_value
-from pabal.partitioners import partitions_for, serialized_keys
+from pabal._base.frame_values import column_items, python_value
+from pabal._client.partitioners import partitions_for, serialized_keys
 from pabal.serializers import Serializer
 from pabal.settings import Partitioner, PartitionerName
 

@@ -8,12 +8,12 @@ from itertools import cycle, pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from pabal.arguments import Connected, text, topic_names
+from pabal._base.arguments import Connected, text, topic_names
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.display import COLORS, legend_below, plot_axes
-from pabal.duration import Duration, seconds
-from pabal.plurals import counted
-from pabal.real_time import monotonic
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

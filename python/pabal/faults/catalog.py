@@ -6,7 +6,7 @@ from difflib import get_close_matches
 from typing import NamedTuple
 
 from pabal import errors
-from pabal.arguments import text
+from pabal._base.arguments import text
 
 __all__ = ["REQUESTS", "ErrorChoice", "RequestKind", "error_of", "request_kind", "short_name"]
 

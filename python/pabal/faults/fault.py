@@ -6,10 +6,10 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, NamedTuple
 
-from pabal.arguments import Connected, whole
-from pabal.duration import Duration, seconds
-from pabal.plurals import counted
-from pabal.real_time import is_true_by, monotonic
+from pabal._base.arguments import Connected, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._base.real_time import is_true_by, monotonic
 
 if TYPE_CHECKING:
     from typing_extensions import Self

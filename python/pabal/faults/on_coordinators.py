@@ -8,12 +8,12 @@ from __future__ import annotations
 from contextlib import closing
 
 from pabal import _requests, errors
-from pabal.arguments import INT32, text, topic_name, whole
+from pabal._base.arguments import INT32, text, topic_name, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import attempts, monotonic, time_until
 from pabal.descriptions import GroupDescription, TopicPartition
-from pabal.duration import Duration, seconds
 from pabal.faults.fault import call_text
 from pabal.faults.target import FaultTarget, is_selected, pattern
-from pabal.real_time import attempts, monotonic, time_until
 
 __all__ = ["expel", "fence", "move_coordinator", "move_leader", "rebalance", "time_out_transaction"]
 

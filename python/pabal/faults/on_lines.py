@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from itertools import product
 
-from pabal.arguments import items
-from pabal.duration import Duration, seconds
+from pabal._base.arguments import items
+from pabal._base.duration import Duration, seconds
 from pabal.faults.fault import Fault, call_text
 from pabal.faults.target import FaultTarget, client_fields, known_broker
 

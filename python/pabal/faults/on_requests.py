@@ -8,13 +8,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from pabal import errors
-from pabal.arguments import INT32, flag, topic_name, whole
-from pabal.duration import Duration, seconds
+from pabal._base.arguments import INT32, flag, topic_name, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import is_true_by
 from pabal.faults.catalog import ErrorChoice, RequestKind, error_of, request_kind, short_name
 from pabal.faults.fault import Fault, call_text
 from pabal.faults.requests import Requests, read_requests
 from pabal.faults.target import FaultTarget, client_fields, pattern
-from pabal.real_time import is_true_by
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

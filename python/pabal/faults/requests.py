@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import errors
+from pabal._base.plurals import counted
+from pabal._base.real_time import since_1970
 from pabal.display import html_table, printable, text_table
 from pabal.faults.catalog import REQUESTS, request_kind, short_name
 from pabal.faults.target import FaultTarget, is_selected, known_broker, pattern
-from pabal.plurals import counted
-from pabal.real_time import since_1970
 
 if TYPE_CHECKING:
     from pabal import _core

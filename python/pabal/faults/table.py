@@ -11,8 +11,8 @@ from contextlib import ExitStack
 from typing import IO, Any, Protocol
 
 from pabal import _core
+from pabal._base.real_time import is_true_by, monotonic
 from pabal.faults.fault import Fault, Row
-from pabal.real_time import is_true_by, monotonic
 
 __all__ = ["FaultBroker", "FaultTable", "nameless_file"]
 

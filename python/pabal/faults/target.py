@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
+from pabal._base.arguments import INT32, text, whole
 from pabal._requests import Client
-from pabal.arguments import INT32, text, whole
 
 if TYPE_CHECKING:
     from pabal.faults.table import FaultBroker, FaultTable

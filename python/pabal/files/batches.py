@@ -10,10 +10,10 @@ from dataclasses import dataclass, field, replace
 from typing import IO, Any, NamedTuple
 
 from pabal import _core
+from pabal._base.plurals import counted
+from pabal._base.record_codec import Cursor, Malformed, decode
 from pabal.errors import PabalError
 from pabal.files.legacy_messages import Message, read_header, read_message, wrapped_messages
-from pabal.plurals import counted
-from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import DATA
 
 __all__ = ["Batch", "CorruptFileError", "StoredRecord", "TruncatedFileError", "read_batches"]
@@ -458,7 +458,7 @@ def timestamp_type(batch: Batch) -> str:
 
 def example_file(name: str, content: bytes) -> str:
     """A file for the examples in docstrings."""
-    from pabal.watchdog import make_directory
+    from pabal._base.watchdog import make_directory
 
     path = os.path.join(make_directory(), name)
     with open(path, "wb") as file:

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from pabal import _core
+from pabal._base.record_codec import Cursor, Malformed, decode
 from pabal.files.batches import CorruptFileError, FilePath, example_file  # noqa: F401
-from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import DATA
 
 __all__ = [

@@ -7,8 +7,8 @@ import re
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from pabal._base.record_codec import Cursor, Malformed, decode
 from pabal.files.batches import StoredRecord
-from pabal.record_codec import Cursor, Malformed, decode
 from pabal.record_layouts import (
     DATA,
     METADATA,

@@ -9,7 +9,7 @@ import struct
 import zlib
 from typing import NamedTuple
 
-from pabal.record_codec import Cursor, Malformed
+from pabal._base.record_codec import Cursor, Malformed
 
 _OFFSET_AND_LENGTH = struct.Struct(">qi")
 

@@ -7,8 +7,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from pabal import _requests, errors
+from pabal._base.arguments import LOG_END
 from pabal._requests import Client
-from pabal.arguments import LOG_END
 from pabal.balancing.state import replica_sizes
 from pabal.descriptions import LogDir, TopicPartition
 from pabal.health.layout import Layout, monitor

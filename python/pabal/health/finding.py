@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import islice
 from typing import Literal, NamedTuple
 
+from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
-from pabal.plurals import counted
 
 __all__ = ["SEVERITIES", "Finding", "named", "partitions_text", "summed", "unchecked"]
 

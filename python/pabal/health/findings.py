@@ -8,7 +8,8 @@ from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING
 
-from pabal import real_time
+from pabal._base import real_time
+from pabal._base.plurals import counted
 from pabal.balancing.throttles import LISTS
 from pabal.descriptions import LogDir, TopicPartition
 from pabal.display import size_text
@@ -20,7 +21,6 @@ from pabal.health.layout import Layout, read_layout
 from pabal.health.reader_findings import of_groups, of_transactions
 from pabal.health.settings import Settings, read_settings
 from pabal.health.transactions import Transactions, read_transactions
-from pabal.plurals import counted
 
 if TYPE_CHECKING:
     from pabal.admin import Admin

@@ -6,7 +6,8 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from pabal import _requests, real_time
+from pabal import _requests
+from pabal._base import real_time
 from pabal._requests import Client
 from pabal._requests.counting import ageless, count_records
 from pabal._requests.group_offsets import GroupOffsets

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from weakref import WeakKeyDictionary
 
-from pabal import _requests, errors, real_time
+from pabal import _requests, errors
+from pabal._base import real_time
 from pabal._requests.client import Client, Refusals
 from pabal.admin import Admin, client_of
 from pabal.descriptions import (

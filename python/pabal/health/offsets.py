@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal._requests import Client
 from pabal._requests.offsets import Span, spans
 from pabal.descriptions import TopicPartition

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pabal._base.plurals import counted
 from pabal.display import duration_text
 from pabal.health.disks import Disks
 from pabal.health.finding import Finding, Severity, named, summed, unchecked
 from pabal.health.lag import Groups, GroupState, Position, Rest
 from pabal.health.settings import Settings
 from pabal.health.transactions import OpenTransaction, Transactions
-from pabal.plurals import counted
 
 __all__ = ["HANGING_SECONDS", "LONG_SECONDS", "of_group", "of_groups", "of_transactions"]
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal._requests import Client, configs
 from pabal.balancing.throttles import LISTS, RATES
 from pabal.errors import UnknownTopicOrPartitionError

@@ -6,7 +6,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
-from pabal import real_time
+from pabal._base import real_time
+from pabal._base.arguments import LOG_END
 from pabal._requests import offsets
 from pabal._requests.transactions import (
     OPEN_STATES,
@@ -15,7 +16,6 @@ from pabal._requests.transactions import (
     list_by_broker,
     producers,
 )
-from pabal.arguments import LOG_END
 from pabal.descriptions import TopicPartition, TransactionDescription
 from pabal.health.layout import Layout, monitor
 

@@ -10,7 +10,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from pabal.properties import read_properties, read_text
+from pabal._base.properties import read_properties, read_text
 
 __all__ = ["Logins", "basic_header"]
 

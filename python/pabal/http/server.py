@@ -22,11 +22,11 @@ from http.server import BaseHTTPRequestHandler
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qs, unquote
 
-from pabal.arguments import items, text, whole
+from pabal._base.arguments import items, text, whole
+from pabal._base.real_time import backoff
 from pabal.errors import PabalError
 from pabal.http.logins import Logins
 from pabal.http.tls import server_tls
-from pabal.real_time import backoff
 
 if TYPE_CHECKING:
     from typing_extensions import Self

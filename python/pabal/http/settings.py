@@ -9,7 +9,7 @@ from difflib import get_close_matches
 from os import PathLike
 from typing import Annotated, Any, Literal, TypedDict
 
-from pabal.client_config import checked_value
+from pabal._client.client_config import checked_value
 from pabal.settings import Setting, table_of
 
 __all__ = ["HTTP", "HttpSettings", "checked", "of_server", "with_environment"]

@@ -13,9 +13,9 @@ import logging
 from collections.abc import Mapping
 
 from pabal import errors
+from pabal._base.real_time import retry
 from pabal.descriptions import TopicDescription
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import retry
 
 _REPLICAS = 3
 

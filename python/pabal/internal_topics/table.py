@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, TypeVar
 
 from pabal import errors
+from pabal._base.real_time import monotonic, retry, time_until
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import monotonic, retry, time_until
 from pabal.records import Record
 
 S = TypeVar("S")

@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
-from pabal.arguments import items, text
-from pabal.client_config import bootstrap_text
-from pabal.client_security import broker_settings
+from pabal._base.arguments import items, text
+from pabal._base.real_time import monotonic
+from pabal._client.client_config import bootstrap_text
+from pabal._client.client_security import broker_settings
 from pabal.errors import InvalidRegularExpressionError
 from pabal.links.session import Changes, LinkError, Session, listed
 from pabal.links.survey import Survey, survey
-from pabal.real_time import monotonic
 
 __all__ = [
     "Patterns",

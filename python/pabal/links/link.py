@@ -10,8 +10,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
-from pabal.arguments import Connected, flag, items, text, whole
-from pabal.duration import Duration, seconds
+from pabal._base.arguments import Connected, flag, items, text, whole
+from pabal._base.duration import Duration, seconds
 from pabal.errors import PabalError
 from pabal.links import switching
 from pabal.links.creation import (

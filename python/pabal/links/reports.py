@@ -11,9 +11,9 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
+from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table, printable, size_text, text_table
-from pabal.plurals import counted
 
 __all__ = ["AbortedTransaction", "FailOver", "Lag", "LinkStatus", "LostRecords", "PartitionLag"]
 

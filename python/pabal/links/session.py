@@ -9,13 +9,13 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
+from pabal._base.arguments import mapping_of
+from pabal._base.properties import ConfigOperation
+from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text, resolve
+from pabal._client.client_security import ClientSecurity
 from pabal._requests import Client
-from pabal.arguments import mapping_of
-from pabal.client_config import SECURITY, bootstrap_protocol, bootstrap_text, resolve
-from pabal.client_security import ClientSecurity
 from pabal.errors import PabalError
-from pabal.properties import ConfigOperation
-from pabal.real_time import attempts, monotonic, time_until
 
 if TYPE_CHECKING:
     from pabal.consumer import Consumer

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pabal import _requests
+from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import BrokerNotAvailableError, RetriableError
 from pabal.links.session import Session
-from pabal.real_time import monotonic
 
 __all__ = [
     "COPY_STATES",

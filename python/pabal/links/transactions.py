@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from pabal import _requests
+from pabal._base.real_time import attempts, monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import OffsetOutOfRangeError, RetriableError
 from pabal.files.batches import Batch
 from pabal.links.session import Session
 from pabal.links.survey import name_of
-from pabal.real_time import attempts, monotonic
 
 __all__ = ["split_by"]
 

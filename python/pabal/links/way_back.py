@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
 from pabal import _core, _requests
-from pabal.arguments import LOG_END, LOG_START
+from pabal._base.arguments import LOG_END, LOG_START
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
 from pabal.links.creation import change_link, either, new_link

@@ -5,11 +5,11 @@ from __future__ import annotations
 import logging
 
 from pabal import _requests, errors
+from pabal._base.real_time import backoff, monotonic
 from pabal.admin import client_of
 from pabal.internal_topics.clients import Clients
 from pabal.queues.client import QueueClient
 from pabal.queues.group_settings import START
-from pabal.real_time import backoff, monotonic
 
 _FIRST_WAIT = 0.005
 _LONGEST_WAIT = 0.5

@@ -14,18 +14,19 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from pabal import _core, ending
-from pabal.arguments import INT32, text, topic_names, whole
-from pabal.client_config import QUEUE, bootstrap_text, check_callable, resolve
-from pabal.client_security import ClientSecurity
-from pabal.duration import Duration, seconds
+from pabal import _core
+from pabal._base import ending
+from pabal._base.arguments import INT32, text, topic_names, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import open_queues
+from pabal._base.real_time import backoff, monotonic, time_until
+from pabal._client.client_config import QUEUE, bootstrap_text, check_callable, resolve
+from pabal._client.client_security import ClientSecurity
 from pabal.internal_topics.clients import Clients
-from pabal.local_clusters import open_queues
 from pabal.queues import group_settings, redriving
 from pabal.queues.dead_letters import DeadLetters
 from pabal.queues.held_jobs import HeldJobs
 from pabal.queues.job import Job
-from pabal.real_time import backoff, monotonic, time_until
 from pabal.serializers import (
     Deserializer,
     RegistryUnavailableError,

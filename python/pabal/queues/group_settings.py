@@ -13,13 +13,13 @@ from contextlib import closing
 from typing import NamedTuple
 
 from pabal import errors
-from pabal.arguments import INT32, address_text, text, topic_name, whole
-from pabal.client_config import CONSUMER, bootstrap_protocol, checked_value
+from pabal._base.arguments import INT32, address_text, text, topic_name, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import retry
+from pabal._client.client_config import CONSUMER, bootstrap_protocol, checked_value
 from pabal.descriptions import ConfigEntry
-from pabal.duration import Duration, seconds
 from pabal.internal_topics.clients import Clients
 from pabal.queues import dead_letters
-from pabal.real_time import retry
 
 TRIES = "share.delivery.count.limit"
 START = "share.auto.offset.reset"

@@ -12,10 +12,10 @@ import threading
 from itertools import takewhile
 
 from pabal import _core
-from pabal.plurals import counted
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
 from pabal.queues.dead_letters import DeadLetters
 from pabal.queues.job import Job, Outcome
-from pabal.real_time import monotonic
 
 _ACKNOWLEDGEMENTS = {"accepted": 1, "released": 2, "rejected": 3}  # As in the protocol.
 _LONGEST_PAUSE = 1.0

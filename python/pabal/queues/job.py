@@ -7,8 +7,8 @@ import traceback
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
-from pabal.arguments import Connected, text
-from pabal.real_time import time_until
+from pabal._base.arguments import Connected, text
+from pabal._base.real_time import time_until
 
 if TYPE_CHECKING:
     from typing_extensions import Self

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING
 
-from pabal import ending
-from pabal.arguments import Connected
-from pabal.duration import Duration
+from pabal._base import ending
+from pabal._base.arguments import Connected
+from pabal._base.duration import Duration
 from pabal.queues.client import BRIEF_END, LONGEST_END, QueueClient
 from pabal.queues.job import Job
 from pabal.queues.threads import POLL_SECONDS, run_in_threads

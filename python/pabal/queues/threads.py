@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 
-from pabal.arguments import INT32, flag, whole
+from pabal._base.arguments import INT32, flag, whole
+from pabal._base.real_time import monotonic, time_until
 from pabal.queues.backlog import Backlog
 from pabal.queues.client import QueueClient
 from pabal.queues.daemon_threads import DaemonThreads
 from pabal.queues.job import Job
 from pabal.queues.schedule import Schedule
-from pabal.real_time import monotonic, time_until
 
 POLL_SECONDS = 1.0
 

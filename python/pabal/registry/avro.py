@@ -8,8 +8,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from pabal.arguments import text, whole
-from pabal.plurals import counted
+from pabal._base.arguments import text, whole
+from pabal._base.plurals import counted
 from pabal.registry.comparison import Comparison, Incompatible
 
 # The primitive types, with the Python types of their defaults.

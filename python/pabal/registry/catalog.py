@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from pabal.arguments import INT32, items, mapping_of, text, whole
+from pabal._base.arguments import INT32, items, mapping_of, text, whole
 from pabal.registry.refusals import Code, Refusal, subject_not_found
 
 LEVELS = (

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from pabal.arguments import INT32
+from pabal._base.arguments import INT32
 from pabal.registry import compatibility
 from pabal.registry.catalog import HIGHEST_ID, LATEST, Catalog, Entry, Schema, Version
 from pabal.registry.refusals import Code, Refusal, subject_not_found

@@ -6,9 +6,9 @@ import json
 from collections.abc import Mapping
 from typing import Any, NoReturn
 
-from pabal.libraries import library
+from pabal._base.libraries import library
 from pabal.registry.json_inclusion import Inclusion
-from pabal.schema_imports import json_dialect, json_resources
+from pabal.schemas.schema_imports import json_dialect, json_resources
 
 # Keywords that validators evaluate as a part of another.
 _MODIFIERS = {"then", "else", "minContains", "maxContains", "exclusiveMinimum", "exclusiveMaximum"}

@@ -20,10 +20,10 @@ from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any
 
-from pabal.libraries import library
+from pabal._base.libraries import library
 from pabal.registry.comparison import Comparison, Incompatible
 from pabal.registry.protobuf_text import file_text, oneof_of, type_of
-from pabal.schema_imports import add_protobuf_file, protobuf_pool, well_known_files
+from pabal.schemas.schema_imports import add_protobuf_file, protobuf_pool, well_known_files
 
 _FILE = "__schema__.proto"
 _COMPILE_SECONDS = 30

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, TypeVar
 
-from pabal.arguments import INT32, whole
+from pabal._base.arguments import INT32, whole
 from pabal.http.server import HttpError, Request, Route
 from pabal.registry import changes, compatibility
 from pabal.registry.catalog import LATEST, LEVELS, MODES, Catalog, Schema, Version

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Any
 
-from pabal.arguments import Connected, text, topic_name
-from pabal.duration import Duration, seconds
+from pabal._base.arguments import Connected, text, topic_name
+from pabal._base.duration import Duration, seconds
 from pabal.http.server import HttpServer
 from pabal.http.settings import of_server
 from pabal.registry.catalog import LEVELS, Catalog

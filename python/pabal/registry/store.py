@@ -10,11 +10,11 @@ from contextlib import ExitStack, suppress
 from typing import Any, TypeVar
 
 from pabal import errors
-from pabal.client_config import ADMIN, resolve
+from pabal._base.real_time import monotonic
+from pabal._client.client_config import ADMIN, resolve
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import Clients
 from pabal.internal_topics.table import Table, Writes
-from pabal.real_time import monotonic
 from pabal.records import Record
 from pabal.registry.catalog import Catalog, Entry
 from pabal.registry.changes import Change

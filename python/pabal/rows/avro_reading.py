@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
-from pabal.libraries import library
+from pabal._base.libraries import library
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
 from pabal.rows.avro import from_avro, own_name
@@ -22,9 +22,9 @@ from pabal.rows.counts import DAY, decimal_text, iso_time
 from pabal.rows.decoding import restore_variants, types_in_header
 from pabal.rows.json_values import spelled, to_text
 from pabal.rows.type_names import FLOATS, INTEGER_DIGITS, is_type, widened
-from pabal.schema_ids import Field as Side
-from pabal.schema_ids import registry_of
 from pabal.schemas import AvroExtension
+from pabal.schemas.schema_ids import Field as Side
+from pabal.schemas.schema_ids import registry_of
 
 __all__ = ["AvroReader", "Reading"]
 

@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat
 from json.encoder import encode_basestring
 
+from pabal._base.text_lines import UnreadableText
 from pabal.rows.json_values import from_json
 from pabal.rows.spellings import INTEGER, LOOSE, PLAIN, SPELLINGS, Spelling, family_of, looks_like
 from pabal.rows.type_names import type_for
-from pabal.text_lines import UnreadableText
 
 __all__ = ["Column"]
 

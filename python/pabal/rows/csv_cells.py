@@ -6,7 +6,7 @@ import csv
 import re
 from collections.abc import Iterable, Iterator
 
-from pabal.text_lines import UnreadableText
+from pabal._base.text_lines import UnreadableText
 
 __all__ = ["Cells", "OpenQuote", "Splitter", "is_blank"]
 

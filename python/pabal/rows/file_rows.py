@@ -13,10 +13,10 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from pabal._base.text_lines import LineReader, UnreadableText
 from pabal.rows.csv_layout import MAX_COLUMNS
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.type_names import inferred_type, is_real, is_type, widened
-from pabal.text_lines import LineReader, UnreadableText
 
 __all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json", "written"]
 

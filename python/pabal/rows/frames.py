@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from pabal import _core
+from pabal._base.libraries import library
+from pabal._base.plurals import counted
 from pabal.display import html_table
-from pabal.libraries import library
-from pabal.plurals import counted
 from pabal.rows.column_types import Type
 from pabal.rows.value_types import of_column, raise_first, structure
 

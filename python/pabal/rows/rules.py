@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
-from pabal.libraries import library
+from pabal._base.libraries import library
 
 __all__ = ["Rule", "Validator", "class_rules", "is_pydantic", "metadata_rules", "pydantic_fields"]
 

@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Callable, Sequence
 from typing import Literal, NamedTuple, Protocol
 
-from pabal.libraries import library
+from pabal._base.libraries import library
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows.json_values import to_json
 

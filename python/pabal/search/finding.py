@@ -9,9 +9,9 @@ from contextlib import closing
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Literal
 
-from pabal.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
-from pabal.duration import Duration, seconds
-from pabal.real_time import monotonic, since_1970
+from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import monotonic, since_1970
 from pabal.records import Record
 from pabal.search.following import follow
 from pabal.search.merging import Merge, Room

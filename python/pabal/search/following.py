@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 
-from pabal.arguments import INT64
-from pabal.real_time import monotonic
+from pabal._base.arguments import INT64
+from pabal._base.real_time import monotonic
 from pabal.records import Record
 from pabal.search.merging import Room, size_of
 from pabal.search.reader import Reader, Window

@@ -9,7 +9,7 @@ import warnings
 from decimal import Decimal
 from itertools import pairwise
 
-from pabal.arguments import timestamp
+from pabal._base.arguments import timestamp
 from pabal.reset import parse_time
 from pabal.search import terms
 from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, call, constant

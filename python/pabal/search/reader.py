@@ -8,8 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal import _requests
+from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
 from pabal.admin import Admin, client_of
-from pabal.arguments import LOG_END, LOG_START
 from pabal.consumer import Consumer, poller_of
 from pabal.errors import (
     BrokerNotAvailableError,
@@ -17,8 +19,6 @@ from pabal.errors import (
     OffsetOutOfRangeError,
     UnknownTopicOrPartitionError,
 )
-from pabal.plurals import counted
-from pabal.real_time import monotonic
 from pabal.search.sieve import Sieve, Sifted
 
 # The consumer fetches about three responses ahead in each partition, so these bound the memory.

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from pabal.plurals import counted
+from pabal._base.plurals import counted
 from pabal.records import Record
 
 __all__ = ["Found", "Report"]

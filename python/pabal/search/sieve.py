@@ -6,8 +6,8 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core
+from pabal._base.plurals import counted
 from pabal.consumer import Consumer, poller_of
-from pabal.plurals import counted
 from pabal.records import Record
 from pabal.search.terms import KEY, FilterError, Term, call, constant
 

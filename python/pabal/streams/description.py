@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from pabal import _core
-from pabal.plurals import counted
+from pabal._base.plurals import counted
 
 LATENCY = "Each repartition adds one commit interval to the latency."
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from pabal.arguments import topic_name
+from pabal._base.arguments import topic_name
 from pabal.streams.expressions.expr import Expr
 from pabal.streams.steps import Step
 

@@ -8,10 +8,10 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Literal, Protocol
 
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
 from pabal._core import Failure
 from pabal.errors import PabalError
-from pabal.plurals import counted
-from pabal.real_time import monotonic
 
 __all__ = ["FailedRecordError", "Failure"]
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
-from pabal.arguments import mapping_of, text, topic_name
-from pabal.duration import Duration
+from pabal._base.arguments import mapping_of, text, topic_name
+from pabal._base.duration import Duration
 from pabal.rows.column_types import Type, hidden
 from pabal.rows.row_types import row_type, typed
 from pabal.serializers import Serializer

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
-from pabal.duration import Duration
+from pabal._base.duration import Duration
 from pabal.streams.expressions.expr import Expr, IntoExpr, column
 from pabal.streams.expressions.outputs import named_expressions, split_aggregates
 from pabal.streams.functions.keyed import fold_call, process_call

@@ -6,8 +6,8 @@ import math
 from dataclasses import dataclass
 from typing import Literal, get_args
 
-from pabal.arguments import text
-from pabal.duration import Duration
+from pabal._base.arguments import text
+from pabal._base.duration import Duration
 from pabal.streams.lineage import Lineage, is_record_key
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.windows import microseconds

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
-from pabal.arguments import text, topic_name
+from pabal._base.arguments import text, topic_name
 from pabal.errors import InvalidTopicError
 from pabal.rows.row_types import RowType, untyped
 from pabal.streams.expressions.expr import Expr, IntoExpr

@@ -8,9 +8,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _core
-from pabal.arguments import flag, topic_name
-from pabal.duration import Duration
-from pabal.plurals import counted
+from pabal._base.arguments import flag, topic_name
+from pabal._base.duration import Duration
+from pabal._base.plurals import counted
 from pabal.rows import topic_types
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer

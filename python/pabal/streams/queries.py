@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from pabal import _core
-from pabal.arguments import text, whole
-from pabal.partitioners import partition_for
+from pabal._base.arguments import text, whole
+from pabal._client.partitioners import partition_for
 from pabal.rows.column_types import Field, Schema
 from pabal.rows.row_types import column_type, untyped
 from pabal.streams.stored_keys import as_texts

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from os import PathLike
 from typing import Annotated, Any, Literal, get_args
 
-from pabal.client_config import resolve
+from pabal._client.client_config import resolve
 from pabal.http.settings import HTTP, HttpSettings, with_environment
 from pabal.settings import ClientSettings, Compression, Milliseconds, OffsetReset, Setting, table_of
 
@@ -104,7 +104,7 @@ STREAMS: Mapping[str, Setting] = table_of(StreamsSettings)
 
 
 def checked_settings(given: Mapping[str, object]) -> dict[str, Any]:
-    """Return the values of all settings, as `pabal.client_config.resolve` does.
+    """Return the values of all settings, as `pabal._client.client_config.resolve` does.
 
     Examples
     --------

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
-from pabal.schema_ids import registry_of
+from pabal.schemas.schema_ids import registry_of
 from pabal.serializers import Deserializer
 from pabal.streams.functions.translation import Translation
 

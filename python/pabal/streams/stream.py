@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from pabal.arguments import text
-from pabal.duration import Duration
+from pabal._base.arguments import text
+from pabal._base.duration import Duration
 from pabal.rows.column_types import Type, hidden
 from pabal.streams.expressions.expr import Expr, IntoExpr, column
 from pabal.streams.expressions.functions import when

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pabal import _core
-from pabal.arguments import text
+from pabal._base.arguments import text
 
 
 def sources_by_node(plan: _core.Plan, *, only_awaited: bool = False) -> list[list[str]]:

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal, NamedTuple
 
-from pabal.arguments import text, whole
-from pabal.duration import Duration
-from pabal.duration import seconds as seconds_of
+from pabal._base.arguments import text, whole
+from pabal._base.duration import Duration
+from pabal._base.duration import seconds as seconds_of
 
 __all__ = ["Window", "hopping", "session", "sliding", "tumbling"]
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from connect.databases import Server
 from connect.seeded.script import Script
 from connect.seeded.trial import DIALECTS, LENGTH, reduced, rehearsed, run, script_of
-from pabal import real_time
+from pabal._base import real_time
 
 SERVERS = {kind.__name__.lower(): kind for kind in DIALECTS}
 

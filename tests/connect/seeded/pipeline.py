@@ -20,7 +20,7 @@ import pabal
 from connect.samples import QUICK_BROKERS
 from connect.seeded.application import Application
 from connect.seeded.script import Fault, Setup
-from pabal import watchdog
+from pabal._base import watchdog
 from pabal.connect import ConfigError, ConnectorFailed, Connectors
 from pabal.registry_client import RegistryClient
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from connect.seeded.application import OBSERVER, Application, Table
 from connect.seeded.author import INTEGERS, Author, Statements, action
 from connect.seeded.script import CATCH_UP, Step
-from pabal import real_time
+from pabal._base import real_time
 
 _PUBLICATION = "pabal_source"
 # The tables, each with the index that is its replica identity.

@@ -15,7 +15,7 @@ from connect.seeded.pipeline import Pipeline
 from connect.seeded.postgres import PostgresApplication, PostgresAuthor
 from connect.seeded.script import CATCH_UP, OPERATOR, Fault, Script, Setup, Step
 from connect.seeded.sqlite import Sqlite, SqliteApplication, SqliteAuthor
-from pabal import real_time
+from pabal._base import real_time
 
 DIALECTS = {
     Postgres: (PostgresApplication, PostgresAuthor),

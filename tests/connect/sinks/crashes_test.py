@@ -22,7 +22,7 @@ from typing_extensions import Self
 import pabal
 from connect.samples import QUICK_BROKERS
 from connect.sinks.targets import COLUMNAR, SQL, TEXT, ServerTarget, Target
-from pabal import real_time, watchdog
+from pabal._base import real_time, watchdog
 
 KILLS = int(os.environ.get("PABAL_SINK_KILLS", "2"))
 PARTITIONS = 2

@@ -9,9 +9,9 @@ import re
 import struct
 from collections.abc import Mapping, Sequence
 
+from pabal._base.arguments import whole
 from pabal._requests.security import MAX_ITERATIONS, MECHANISMS, MIN_ITERATIONS
 from pabal.admin import Admin
-from pabal.arguments import whole
 from pabal.command.kafka import java
 from pabal.command.quotas import limit_of, require_limits
 from pabal.command.terminal import printable

@@ -12,6 +12,7 @@ from contextlib import suppress
 from itertools import zip_longest
 
 from pabal import _requests
+from pabal._base.properties import ConfigOperation
 from pabal._requests import Client
 from pabal.command.client_properties import properties_of
 from pabal.command.kafka import client_entities, java
@@ -23,7 +24,6 @@ from pabal.command.kafka.tool import (
 )
 from pabal.command.terminal import printable
 from pabal.errors import PabalError, UnsupportedVersionError
-from pabal.properties import ConfigOperation
 
 __all__ = ["main"]
 

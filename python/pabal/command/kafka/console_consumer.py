@@ -8,8 +8,9 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from pabal.arguments import INT64
-from pabal.client_config import CONSUMER
+from pabal._base.arguments import INT64
+from pabal._base.real_time import monotonic
+from pabal._client.client_config import CONSUMER
 from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.clients import closed_in_time, consumer_timeouts
 from pabal.command.kafka.formatters import Formatter, formatter_named
@@ -18,7 +19,6 @@ from pabal.command.parser import offset, partition, whole
 from pabal.command.terminal import discard_output
 from pabal.consumer import Consumer
 from pabal.errors import PabalError
-from pabal.real_time import monotonic
 from pabal.records import Record
 
 __all__ = ["add_formatting", "formatter_of", "main"]

@@ -7,8 +7,8 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from pabal.arguments import INT64
-from pabal.client_config import PRODUCER
+from pabal._base.arguments import INT64
+from pabal._client.client_config import PRODUCER
 from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.kafka.line_reader import LineReader
 from pabal.command.kafka.tool import ToolParser, class_named, servers_of

@@ -8,8 +8,9 @@ import sys
 from collections.abc import Sequence
 from contextlib import closing
 
-from pabal.arguments import INT64
-from pabal.client_config import QUEUE
+from pabal._base.arguments import INT64
+from pabal._base.real_time import monotonic
+from pabal._client.client_config import QUEUE
 from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.clients import consumer_timeouts
 from pabal.command.kafka.console_consumer import add_formatting, formatter_of
@@ -20,7 +21,6 @@ from pabal.command.terminal import discard_output
 from pabal.errors import PabalError
 from pabal.queues.client import QueueClient
 from pabal.queues.job import Job
-from pabal.real_time import monotonic
 
 __all__ = ["main"]
 

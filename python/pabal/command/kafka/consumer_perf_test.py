@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Sequence
 from datetime import datetime
 
-from pabal.client_config import CONSUMER
+from pabal._client.client_config import CONSUMER
 from pabal.command.client_properties import settings_of
 from pabal.command.clients import closed_in_time
 from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser

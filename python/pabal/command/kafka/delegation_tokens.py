@@ -7,8 +7,8 @@ from base64 import b64decode
 from collections.abc import Callable, Sequence
 from datetime import datetime
 
+from pabal._base.arguments import INT64
 from pabal.admin import Admin, DelegationToken
-from pabal.arguments import INT64
 from pabal.command.kafka.tool import administrator, principal, tool_parser
 from pabal.command.parser import whole
 from pabal.command.terminal import printable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pabal import _requests
-from pabal.arguments import INT64, whole
+from pabal._base.arguments import INT64, whole
 from pabal.command.kafka import java
 from pabal.command.kafka.partition_files import read_partitions
 from pabal.command.kafka.tool import UNREACHABLE, add_command_config, connected, tool_parser

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from pabal import _requests, real_time
+from pabal import _requests
+from pabal._base import real_time
 from pabal._requests import Client
 from pabal._requests.replicas import Replica
 from pabal._requests.sending import UNREACHABLE

@@ -13,6 +13,7 @@ from decimal import Decimal
 from enum import Enum
 from typing import Any
 
+from pabal._base.record_codec import Malformed
 from pabal.command.kafka.tool import ToolParser
 from pabal.command.parser import count, record_size
 from pabal.errors import PabalError
@@ -27,7 +28,6 @@ from pabal.files.batches import (
 )
 from pabal.files.indexes import offset_index, producer_snapshot, time_index, transaction_index
 from pabal.files.internal_records import DECODERS, UnknownType, plain, type_name
-from pabal.record_codec import Malformed
 
 __all__ = ["main"]
 

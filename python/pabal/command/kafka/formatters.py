@@ -9,10 +9,10 @@ from collections.abc import Callable, Container, Mapping
 from typing import TYPE_CHECKING, Any
 
 from pabal import serializers
+from pabal._base.record_codec import Cursor, decode
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import class_named, is_true
 from pabal.files.internal_records import plain
-from pabal.record_codec import Cursor, decode
 from pabal.record_layouts import OFFSETS, SHARE_STATE, TRANSACTIONS, Layout
 from pabal.records import Record
 

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Container, Sequence
 
 from pabal import _requests
-from pabal.arguments import INT32, INT64, LOG_END, LOG_START, MAX_TIMESTAMP
+from pabal._base.arguments import INT32, INT64, LOG_END, LOG_START, MAX_TIMESTAMP
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import (
     add_command_config,

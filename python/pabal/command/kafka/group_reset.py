@@ -9,8 +9,10 @@ from collections.abc import Sequence
 from datetime import datetime, timezone
 
 from pabal import _requests
+from pabal._base.arguments import INT64, LOG_END, LOG_START, timestamp
+from pabal._base.duration import parse_duration
+from pabal._base.properties import read_text
 from pabal._requests import Client
-from pabal.arguments import INT64, LOG_END, LOG_START, timestamp
 from pabal.command.groups import topic_partitions
 from pabal.command.kafka import java
 from pabal.command.kafka.group_tables import (
@@ -22,9 +24,7 @@ from pabal.command.kafka.group_tables import (
 from pabal.command.kafka.tool import ToolParser, leaders_of
 from pabal.command.parser import partition, whole
 from pabal.descriptions import TopicPartition
-from pabal.duration import parse_duration
 from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
-from pabal.properties import read_text
 from pabal.reset import parse_time
 
 __all__ = [

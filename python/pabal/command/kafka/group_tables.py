@@ -7,8 +7,8 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 
 from pabal import _requests
+from pabal._base.arguments import LOG_END
 from pabal._requests import Client
-from pabal.arguments import LOG_END
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import leaders_of
 from pabal.descriptions import GroupDescription, GroupMember, TopicPartition

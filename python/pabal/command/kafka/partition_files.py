@@ -6,10 +6,10 @@ import json
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from pabal.arguments import INT32, text, whole
+from pabal._base.arguments import INT32, text, whole
+from pabal._base.properties import read_text
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
-from pabal.properties import read_text
 
 __all__ = ["read_partitions", "read_topics"]
 

@@ -10,8 +10,8 @@ import uuid
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from pabal.arguments import INT32
-from pabal.client_config import PRODUCER
+from pabal._base.arguments import INT32
+from pabal._client.client_config import PRODUCER
 from pabal.command.client_properties import settings_of
 from pabal.command.clients import closed_in_time
 from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser

@@ -11,9 +11,9 @@ from itertools import cycle
 from typing import Any, NamedTuple
 
 from pabal import _requests
+from pabal._base.arguments import INT32, INT64, text, whole
 from pabal._requests import Client
 from pabal._requests.replicas import Replica
-from pabal.arguments import INT32, INT64, text, whole
 from pabal.command import parser as types
 from pabal.command.kafka.directory_moves import (
     announce_directories,

@@ -5,9 +5,9 @@ from __future__ import annotations
 import socket
 from pathlib import Path
 
-from pabal.arguments import address_text, host_and_port
+from pabal._base.arguments import address_text, host_and_port
+from pabal._base.properties import read_properties
 from pabal.errors import PabalError
-from pabal.properties import read_properties
 
 __all__ = ["ServerFile", "identity_of"]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from pabal._base.programs import native_program
 from pabal.errors import PabalError
-from pabal.programs import native_program
 
 __all__ = ["main"]
 

@@ -6,12 +6,12 @@ import subprocess
 from argparse import Namespace
 from collections.abc import Sequence
 
+from pabal._base.programs import native_program
 from pabal.cluster.directory import new_cluster_id
 from pabal.command.kafka.server_files import ServerFile, identity_of
 from pabal.command.kafka.tool import ToolParser
 from pabal.command.releases import LATEST, level_of_release
 from pabal.errors import PabalError
-from pabal.programs import native_program
 
 __all__ = ["main"]
 

@@ -9,8 +9,8 @@ import argparse
 from collections.abc import Sequence
 
 from pabal import _requests
+from pabal._base.arguments import LOG_END, LOG_START, timestamp
 from pabal._requests import Client
-from pabal.arguments import LOG_END, LOG_START, timestamp
 from pabal.command.kafka import java
 from pabal.command.kafka.group_reset import add_positions, read_plans, time_of
 from pabal.command.kafka.group_tables import committed_offsets

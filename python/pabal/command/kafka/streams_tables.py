@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from pabal import _requests
+from pabal._base.arguments import LOG_END, LOG_START
 from pabal._requests import Client
 from pabal._requests.results import Message
-from pabal.arguments import LOG_END, LOG_START
 from pabal.command.kafka import java
 from pabal.command.kafka.group_tables import known, print_failure
 from pabal.command.kafka.tool import leaders_of

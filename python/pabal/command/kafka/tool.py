@@ -12,9 +12,9 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pabal import _requests
+from pabal._base.arguments import INT32
+from pabal._client.client_config import ADMIN
 from pabal._requests import Client
-from pabal.arguments import INT32
-from pabal.client_config import ADMIN
 from pabal.command.client_properties import settings_of
 from pabal.command.connection import (
     active_controller,
@@ -122,7 +122,7 @@ def main(tool: str, arguments: Sequence[str]) -> int:
 
 class _PrintVersion(argparse.Action):
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> NoReturn:
-        from pabal.version import __version__  # Slow to import.
+        from pabal._base.version import __version__  # Slow to import.
 
         print(f"pabal {__version__}")
         parser.exit()

@@ -8,9 +8,9 @@ import sys
 from collections.abc import Sequence
 
 from pabal import _requests
+from pabal._base.arguments import INT32
 from pabal._requests import Client
 from pabal._requests.topics import NO_ID, EligibleLeaders
-from pabal.arguments import INT32
 from pabal.command.kafka import java
 from pabal.command.kafka.tool import connected, tool_parser, topic_pattern
 from pabal.command.parser import partition_count, whole

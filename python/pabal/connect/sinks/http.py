@@ -14,7 +14,7 @@ from typing import Literal
 from urllib.parse import quote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError, Sink, require, secret
 from pabal.records import Record
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pabal.real_time import monotonic
+from pabal._base.real_time import monotonic
 
 _QUIET_SECONDS = 10.0
 _LONGEST_SECONDS = 600.0

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from pabal._base.real_time import backoff
 from pabal.connect.api import ConfigError
 from pabal.connect.sources.rows import TableId
 from pabal.connect.table_topics import SnapshotRequest
-from pabal.real_time import backoff
 
 __all__ = ["ALTERED", "PATIENCE", "Agenda", "Need", "Postponed"]
 

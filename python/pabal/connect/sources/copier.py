@@ -23,6 +23,7 @@ from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from pabal._base.real_time import monotonic
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.kafka_config import suggestion
 from pabal.connect.sources import doubts
@@ -32,7 +33,6 @@ from pabal.connect.sources.held import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
 from pabal.connect.sources.shapes import Shape
 from pabal.connect.table_topics import ALL_ROWS, Replacement, SnapshotRequest, TableTopics, stamped
-from pabal.real_time import monotonic
 
 __all__ = ["Copier", "Route"]
 

@@ -14,8 +14,8 @@ from io import BufferedIOBase
 from itertools import islice
 from typing import Any
 
+from pabal._base.text_lines import READ_ERRORS, LineReader, Place, UnreadableText
 from pabal.rows.file_rows import BadRow, FileRows
-from pabal.text_lines import READ_ERRORS, LineReader, Place, UnreadableText
 
 _BATCH_ROWS = 2000
 _BATCH_BYTES = 1 << 20

@@ -15,12 +15,12 @@ from dataclasses import KW_ONLY, dataclass, replace
 from io import BufferedReader
 from pathlib import Path
 
-from pabal import real_time
+from pabal._base import real_time
+from pabal._base.plurals import counted
+from pabal._base.text_lines import LineReader, Place, check_encoding
 from pabal.connect.api import ConfigError, Part, SourceBatch, SourceItem
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.polling import PollingSource
-from pabal.plurals import counted
-from pabal.text_lines import LineReader, Place, check_encoding
 
 FileOffset = dict[str, int]
 

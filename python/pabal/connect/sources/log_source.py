@@ -12,16 +12,16 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError, Offset, SourceRecord
 from pabal.connect.sources.copier import Copier
 from pabal.connect.sources.database_source import (
     DatabaseSource,
-    Items as Items,
     LogOffset,
     Snapshot,
     check_pattern,
 )
+from pabal.connect.sources.database_source import Items as Items
 from pabal.connect.sources.rows import Message, TableId
 
 __all__ = [

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import OffsetT, Source
 
 

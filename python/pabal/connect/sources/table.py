@@ -23,7 +23,7 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError, Offset, Part, SourceBatch, SourceItem, secret
 from pabal.connect.drivers import quoted
 from pabal.connect.kafka_config import suggestion

@@ -19,6 +19,9 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, ClassVar
 
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic, since_1970
+from pabal._base.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 from pabal.connect.api import ConfigError, Offset, Part, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.sources.followed_file import (
     FollowedFile,
@@ -28,14 +31,11 @@ from pabal.connect.sources.followed_file import (
     starts_with,
 )
 from pabal.connect.sources.polling import PollingSource
-from pabal.plurals import counted
-from pabal.real_time import monotonic, since_1970
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, check_types, written
 from pabal.rows.type_names import widened
-from pabal.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 
 FilesOffset = dict[str, Any]
 _Items = Iterator[SourceItem[FilesOffset]]

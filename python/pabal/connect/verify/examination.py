@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
 
+from pabal._base.real_time import attempts, monotonic
 from pabal.connect.api import ConfigError
 from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.verify.comparing import Findings, compare
@@ -14,7 +15,6 @@ from pabal.connect.verify.flow import Flow
 from pabal.connect.verify.originals import Original, find_originals
 from pabal.connect.verify.pair import Pair
 from pabal.connect.verify.report import Difference, Kind, TableResult
-from pabal.real_time import attempts, monotonic
 from pabal.rows.json_values import to_json
 
 _MAX_REPAIRED_KEYS = 10_000  # With more, the whole table is sent.

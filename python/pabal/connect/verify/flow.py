@@ -8,14 +8,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from pabal._base.plurals import counted
+from pabal._base.real_time import attempts, time_until
 from pabal.connect.definition import Definition
 from pabal.connect.pipeline import decoders_of
 from pabal.connect.status import ConnectorFailed, ConnectorStatus
 from pabal.connect.transforms import ConnectRecord
 from pabal.consumer import read_batches
 from pabal.internal_topics.clients import Clients
-from pabal.plurals import counted
-from pabal.real_time import attempts, time_until
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode

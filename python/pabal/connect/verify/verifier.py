@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 
+from pabal._base.real_time import monotonic
 from pabal.connect.api import ConfigError, Sink
 from pabal.connect.definition import Definition
 from pabal.connect.kafka_config import suggestion
@@ -17,7 +18,6 @@ from pabal.connect.verify.originals import Original, find_originals
 from pabal.connect.verify.pair import Pair
 from pabal.connect.verify.report import TableResult, Verification
 from pabal.internal_topics.clients import Clients
-from pabal.real_time import monotonic
 
 _ByName = dict[str, Definition | None]
 _START_SECONDS = 2.0  # For a worker to take up connectors that were just created.

@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 
-from pabal.arguments import offset, topic_partition
+from pabal._base.arguments import offset, topic_partition
+from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action, check_confirmed
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.visit import address
 from pabal.descriptions import TopicPartition
-from pabal.plurals import counted
 
 __all__ = ["delete_group", "group_address", "plan_text", "reset_group"]
 

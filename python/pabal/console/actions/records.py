@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 
+from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action
 from pabal.console.markup.record_fields import Header, bytes_of, has_damaged_name, headers_of
 from pabal.console.readings.searches import Searches, records_at
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.visit import address
-from pabal.plurals import counted
 from pabal.producer import Producer
 from pabal.records import Record, json_of_record
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pabal import _core
-from pabal.arguments import topic_name, whole
+from pabal._base.arguments import topic_name, whole
+from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action, check_confirmed
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.visit import address
-from pabal.plurals import counted
 
 __all__ = ["add_partitions", "create_topic", "delete_topic"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import Tone, badge, duration_text, link, muted
 from pabal.console.readings import subjects

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import badge, link, time_text
 from pabal.console.visit import Visit, address

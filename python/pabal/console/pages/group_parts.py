@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
 from typing import TypeVar
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.actions.groups import group_address
 from pabal.console.markup.charts import lines, sparkline
 from pabal.console.markup.elements import Child, Element, tag

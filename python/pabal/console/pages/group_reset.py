@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
+from pabal._base.plurals import counted
 from pabal.console.actions.groups import group_address, plan_text, reset_group
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form, query_form
@@ -19,7 +20,6 @@ from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import TopicPartition
 from pabal.health.lag import GroupState, Lag
-from pabal.plurals import counted
 from pabal.reset import parse_place
 
 __all__ = ["reset_form", "reset_page"]

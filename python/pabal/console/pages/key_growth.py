@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pabal._base.plurals import counted
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, query_form
 from pabal.console.markup.parts import count_text, empty, figures, notice
@@ -12,7 +13,6 @@ from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.explore.distribution import Spread
 from pabal.explore.growth import Growth, add_partitions
-from pabal.plurals import counted
 from pabal.settings import PartitionerName
 
 __all__ = ["what_if"]

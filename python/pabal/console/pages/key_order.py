@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pabal._base.plurals import counted
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, link, muted, notice
@@ -12,7 +13,6 @@ from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings.key_census import HASHES, Census, Key, Rule
 from pabal.console.visit import Visit, address
 from pabal.display import percent
-from pabal.plurals import counted
 from pabal.settings import PartitionerName
 
 __all__ = ["order", "split_keys"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pabal._base.plurals import counted
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, query_form
@@ -33,7 +34,6 @@ from pabal.console.readings.key_sample import MOST_BYTES
 from pabal.console.visit import Visit
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
-from pabal.plurals import counted
 
 __all__ = ["ROUTES"]
 

@@ -7,13 +7,13 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import groupby
 
+from pabal._base.plurals import counted
 from pabal.console.breakable import CUT_OFF
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import badge, link, muted
 from pabal.console.visit import address
 from pabal.descriptions import BrokerNode, PartitionState, TopicDescription, TopicPartition
 from pabal.health.layout import Layout
-from pabal.plurals import counted
 
 __all__ = ["picture"]
 

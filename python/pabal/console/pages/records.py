@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
+from pabal._base.plurals import counted
 from pabal.console.actions.records import cancel_search, export_records
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
@@ -25,7 +26,6 @@ from pabal.console.readings.searches import (
 )
 from pabal.console.visit import Visit, address
 from pabal.display import size_text
-from pabal.plurals import counted
 from pabal.search import FilterError
 
 __all__ = ["ROUTES"]

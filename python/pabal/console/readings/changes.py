@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from pabal import real_time
+from pabal._base import real_time
+from pabal._base.plurals import counted
 from pabal.console.markup.parts import Tone
 from pabal.console.source import Source
 from pabal.descriptions import PartitionState
 from pabal.health.layout import Layout
-from pabal.plurals import counted
 
 __all__ = ["Change", "Changes", "differences"]
 

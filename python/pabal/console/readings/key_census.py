@@ -7,8 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from pabal._client.partitioners import partitions_for
 from pabal.console.readings.key_sample import Sample, Sighting
-from pabal.partitioners import partitions_for
 from pabal.search.decoding import Decoded, Decoder
 from pabal.settings import PartitionerName
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, NamedTuple
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.markup.elements import Element
 from pabal.console.markup.record_views import FORMATS, view_of
 from pabal.console.source import TIMEOUT, Source

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from functools import partial
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.readings.changes import Changes
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, subject

@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Generator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, Subject
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Literal, get_args
 
-from pabal.arguments import flag, whole
+from pabal._base.arguments import flag, whole
 
 if TYPE_CHECKING:
     from pabal.streams.expressions.expr import Expr, IntoExpr, Scalar

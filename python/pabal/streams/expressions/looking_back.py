@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from pabal.arguments import text, whole
-from pabal.duration import Duration
+from pabal._base.arguments import text, whole
+from pabal._base.duration import Duration
 from pabal.streams.expressions.aggregating import Aggregating
 from pabal.streams.windows import Window, microseconds, sliding
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal import _core
-from pabal.libraries import library
+from pabal._base.libraries import library
 from pabal.rows.frames import arrow_table, library_of
 from pabal.rows.row_types import RowType
 from pabal.streams.functions.calls import Outcome, failure, joined

@@ -9,7 +9,7 @@ from pabal.rows.column_types import hidden
 
 if TYPE_CHECKING:
     from pabal import _core
-    from pabal.duration import Duration
+    from pabal._base.duration import Duration
 
 __all__ = ["RECORD_COLUMNS", "Context", "RecordColumns"]
 

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from pabal import _core
-from pabal.duration import Duration, seconds
+from pabal._base.duration import Duration, seconds
 from pabal.rows.row_types import RowType
 from pabal.rows.value_types import raise_first
 from pabal.streams.functions.calls import Failure, failure

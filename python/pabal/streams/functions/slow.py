@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from types import FrameType
 
-from pabal.real_time import monotonic
+from pabal._base.real_time import monotonic
 from pabal.streams.functions.calls import is_own_code
 
 __all__ = ["Watch"]

@@ -11,8 +11,8 @@ from functools import partial
 from typing import Any
 
 from pabal import _core
-from pabal.arguments import whole
-from pabal.duration import Duration, seconds
+from pabal._base.arguments import whole
+from pabal._base.duration import Duration, seconds
 from pabal.rows.column_types import Schema
 from pabal.rows.kinds import Errors, Kinds, with_types
 from pabal.rows.row_types import RowType, entering, row_type, untyped
@@ -192,7 +192,9 @@ def serializer_call(serializer: Serializer, rows: RowType, topic: str) -> Call:
 
     The serializers of this package get dicts or messages; others get what ``map`` would.
     """
-    from pabal.schema_ids import SchemaSerializer  # The registry's client is slow to import.
+    from pabal.schemas.schema_ids import (
+        SchemaSerializer,  # The registry's client is slow to import.
+    )
 
     signature = Signature("serializer", serializer)
     takes_dicts = serializer is json_serializer or isinstance(serializer, SchemaSerializer)

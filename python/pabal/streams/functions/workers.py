@@ -22,10 +22,10 @@ from multiprocessing import connection, spawn
 from typing import Any, NamedTuple
 
 from pabal import _core
+from pabal._base.watchdog import watch_process
 from pabal.rows.row_types import RowType
 from pabal.streams.functions.calls import Failure, Outcome, Runner, joined
 from pabal.streams.functions.worker_guard import mark_as_worker, refuse_in_worker
-from pabal.watchdog import watch_process
 
 __all__ = ["WorkerPool", "serve"]
 

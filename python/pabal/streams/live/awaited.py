@@ -10,9 +10,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _core
-from pabal.arguments import Connected
+from pabal._base.arguments import Connected
+from pabal._base.duration import Duration
 from pabal.descriptions import TopicPartition
-from pabal.duration import Duration
 from pabal.streams.drops import Drops
 from pabal.streams.live.running import ENDED, STOP_SECONDS, Running
 from pabal.streams.queries import Row, TableView

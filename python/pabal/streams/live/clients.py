@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from pabal.client_config import SECURITY
+from pabal._base.local_clusters import ClusterHandle, LocalCluster, open_clusters
+from pabal._client.client_config import SECURITY
 from pabal.errors import GroupIdNotFoundError
 from pabal.internal_topics import clients
-from pabal.local_clusters import ClusterHandle, LocalCluster, open_clusters
 from pabal.streams.settings import checked_settings
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pabal import prometheus
-from pabal.prometheus import Sample
+from pabal._base import prometheus
+from pabal._base.prometheus import Sample
 from pabal.streams.drops import UNWANTED
 from pabal.streams.reports import Report, TaskReport, ThreadReport, lag_of
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from pabal import _core
+from pabal._base.real_time import attempts, monotonic
 from pabal.descriptions import TopicPartition
-from pabal.real_time import attempts, monotonic
 from pabal.streams.live.clients import Clients
 from pabal.streams.reports import Report, active_tasks
 

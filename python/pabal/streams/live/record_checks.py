@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from pabal import _core
+from pabal._client.partitioners import partition_for
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
-from pabal.partitioners import partition_for
 from pabal.streams.live.clients import Clients
 
 _SAMPLED_PARTITIONS = 8

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pabal import _core, errors
+from pabal._base.plurals import counted
+from pabal._base.real_time import is_true_by, monotonic
 from pabal.descriptions import TopicPartition
-from pabal.plurals import counted
-from pabal.real_time import is_true_by, monotonic
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic, internal_topics
 from pabal.streams.live.state_folders import used_folders

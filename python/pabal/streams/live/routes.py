@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Protocol
 
-from pabal import prometheus
+from pabal._base import prometheus
 from pabal.http.server import HttpError, Request, Response, Route
 from pabal.rows.json_values import from_json, to_json
 from pabal.streams.live.routing import Router, packed

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from pabal import _core
+from pabal._base.real_time import retry
 from pabal.http.server import HttpError
-from pabal.real_time import retry
 from pabal.rows.column_types import Schema, Type
 from pabal.streams.live.remote import Remote
 from pabal.streams.queries import Page, TableLayout

@@ -14,16 +14,17 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pabal import _core, ending, errors
-from pabal.arguments import Connected
-from pabal.client_config import bootstrap_text
-from pabal.client_security import ClientSecurity
+from pabal import _core, errors
+from pabal._base import ending
+from pabal._base.arguments import Connected
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._client.client_config import bootstrap_text
+from pabal._client.client_security import ClientSecurity
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table
-from pabal.duration import Duration, seconds
 from pabal.http.monitoring import monitoring_server
 from pabal.http.server import HttpServer
-from pabal.real_time import attempts, monotonic, time_until
 from pabal.streams.changes import StateChange, require_compatible
 from pabal.streams.drops import Drops
 from pabal.streams.failures import FailureHandler

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from itertools import islice, pairwise
 
 from pabal import _core
+from pabal._base.real_time import since_1970
 from pabal.errors import TopicAuthorizationFailedError
-from pabal.real_time import since_1970
 from pabal.streams.live.clients import Clients
 
 _BATCH_OVERHEAD_BYTES = 128  # A batch's header, and the fields of one record.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from datetime import datetime, timedelta
 
-from pabal.plurals import counted
+from pabal._base.plurals import counted
 from pabal.streams.reports import Report, active_tasks, lag_of
 from pabal.streams.times import times_of
 

@@ -9,9 +9,9 @@ from functools import partial
 from typing import Any
 
 from pabal import _core
-from pabal.libraries import library
-from pabal.plurals import counted
-from pabal.real_time import since_1970
+from pabal._base.libraries import library
+from pabal._base.plurals import counted
+from pabal._base.real_time import since_1970
 from pabal.rows.column_types import Field, Format, Type
 from pabal.rows.row_types import untyped
 from pabal.streams.failures import Failures

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal.arguments import timestamp
+from pabal._base.arguments import timestamp
 from pabal.rows.column_types import Field, Format, Schema, Type
 from pabal.rows.row_types import RowType, column_type, untyped
 from pabal.streams.destinations import topics_of

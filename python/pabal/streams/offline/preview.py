@@ -8,9 +8,9 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.arguments import whole
+from pabal._base.arguments import whole
+from pabal._base.real_time import since_1970
 from pabal.display import html_table
-from pabal.real_time import since_1970
 from pabal.streams.failures import FailureHandler
 from pabal.streams.key_samples import sample_in
 from pabal.streams.live.clients import Clients

@@ -10,9 +10,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal.arguments import INT32, flag, whole
-from pabal.duration import Duration
-from pabal.real_time import since_1970
+from pabal._base.arguments import INT32, flag, whole
+from pabal._base.duration import Duration
+from pabal._base.real_time import since_1970
 from pabal.streams.changes import StateChange, continuation, require_compatible
 from pabal.streams.drops import Drops
 from pabal.streams.failures import Failures

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.sources.debezium.options import (
     ENVELOPE_FIELDS,

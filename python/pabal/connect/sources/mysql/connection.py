@@ -8,7 +8,7 @@ import struct
 from collections.abc import Iterator
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.mysql import DENIED, connect, parse_dsn, pymysql
 from pabal.connect.sources.log_source import WAIT, LogLost

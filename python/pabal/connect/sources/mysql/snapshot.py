@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Generator, Iterator, Mapping, 
 from contextlib import ExitStack, closing
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.mysql import pymysql

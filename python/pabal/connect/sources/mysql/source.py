@@ -16,7 +16,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError, require
 from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.agenda import Postponed

@@ -12,7 +12,7 @@ import inspect
 from collections.abc import Generator, Iterator
 from typing import Any
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal._core import take_copy_data
 from pabal.connect.drivers.postgres import Connection
 from pabal.connect.sources.log_source import BATCH_BYTES, WAIT

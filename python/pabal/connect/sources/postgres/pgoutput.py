@@ -8,7 +8,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import NamedTuple
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal._core import pgoutput_row
 from pabal.connect.sources.rows import Row
 

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import Connection, connect
 from pabal.connect.sources.agenda import ALTERED, Postponed

@@ -20,7 +20,7 @@ from collections.abc import Generator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 
-from pabal import real_time
+from pabal._base import real_time
 from pabal.connect.api import ConfigError, require
 from pabal.connect.drivers.postgres import connect
 from pabal.connect.kafka_config import KafkaConnectConfig

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Generator, Iterator
 
+from pabal._base.real_time import monotonic
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import connect
 from pabal.connect.sources.postgres import pgoutput
 from pabal.connect.sources.postgres.connection import copy_data, finish, receive, run
-from pabal.real_time import monotonic
 
 
 class Stream:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import sqlite3
 
-from pabal import real_time
+from pabal._base import real_time
 
 __all__ = ["Lulls"]
 

@@ -8,14 +8,14 @@ from contextlib import contextmanager
 from typing import Any, TypeVar
 
 from pabal import _core, errors
+from pabal._base.arguments import LOG_END, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import monotonic, time_until
+from pabal._client.offset_commits import OffsetCommits, Position, positions_of
+from pabal._client.subscription import Subscription
 from pabal._core import ArrowBatch, Record
-from pabal.arguments import LOG_END, whole
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
-from pabal.duration import Duration, seconds
-from pabal.offset_commits import OffsetCommits, Position, positions_of
-from pabal.real_time import monotonic, time_until
 from pabal.settings import RebalanceListener
-from pabal.subscription import Subscription
 
 # How long it may take to commit and to leave the group.
 LONGEST_END = 5.0

@@ -1,6 +1,6 @@
 """Reads the lines of a file as people save it: with any line end, byte order mark and encoding.
 
-The file may be huge, a pipe, or still growing. `pabal.properties.read_text` reads small files of
+The file may be huge, a pipe, or still growing. `pabal._base.properties.read_text` reads small files of
 settings, by the rules that the broker has for its own.
 """
 
@@ -15,7 +15,7 @@ from contextlib import suppress
 from io import BufferedIOBase, BufferedReader
 from typing import NamedTuple
 
-from pabal.western_text import NAMES, western_encoding
+from pabal._base.encoding_detection import NAMES, western_encoding
 
 __all__ = ["READ_ERRORS", "LineReader", "Place", "UnreadableText", "check_encoding", "unpacked"]
 

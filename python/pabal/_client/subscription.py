@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal import _core
-from pabal.real_time import monotonic
+from pabal._base.real_time import monotonic
 
 __all__ = ["Subscription"]
 

@@ -12,7 +12,7 @@ from decimal import Decimal
 from numbers import Real
 from typing import Any
 
-from pabal.frame_values import is_missing, python_value
+from pabal._base.frame_values import is_missing, python_value
 
 __all__ = ["fitted"]
 

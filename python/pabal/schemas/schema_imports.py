@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urljoin
 
-from pabal.libraries import library
+from pabal._base.libraries import library
 
 __all__ = [
     "add_protobuf_file",

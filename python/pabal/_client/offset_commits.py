@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from pabal import _core, errors
-from pabal.arguments import INT32, mapping_of, offset, text, topic_partition, whole
+from pabal._base.arguments import INT32, mapping_of, offset, text, topic_partition, whole
+from pabal._base.real_time import attempts, monotonic, time_until
 from pabal.descriptions import OffsetAndMetadata
-from pabal.real_time import attempts, monotonic, time_until
 
 __all__ = ["OffsetCommits", "Position", "positions_of"]
 

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from pabal.arguments import items
+from pabal._base.arguments import items
 
 __all__ = ["column_items", "is_missing", "python_value"]
 

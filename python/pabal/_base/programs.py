@@ -26,7 +26,7 @@ def native_program(name: str) -> Path:
     >>> native_program("pabal-sim").name
     'pabal-sim'
     """
-    program = Path(__file__).parent / "bin" / name
+    program = Path(__file__).parents[1] / "bin" / name
     if not program.exists():
         from pabal.errors import PabalError
 

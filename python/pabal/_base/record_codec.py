@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from itertools import groupby, repeat
 from typing import Any, NamedTuple
 
-from pabal.plurals import counted
+from pabal._base.plurals import counted
 from pabal.record_layouts import Field, Layout
 
 __all__ = ["MAX_STRING_BYTES", "Cursor", "Malformed", "decode", "encode"]

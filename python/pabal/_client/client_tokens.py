@@ -15,7 +15,7 @@ from datetime import datetime
 from typing import Any
 
 from pabal import _core
-from pabal.real_time import backoff, since_1970
+from pabal._base.real_time import backoff, since_1970
 
 __all__ = ["TokenRefresh", "token_of_provider"]
 

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
-from pabal.client_config import SECURITY, bootstrap_protocol, checked_value
-from pabal.properties import property_text, read_properties
+from pabal._base.properties import property_text, read_properties
+from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_value
 
 __all__ = ["ClientSecurity", "broker_settings", "with_defaults"]
 
@@ -88,7 +88,7 @@ class ClientSecurity:
             return
         self.credentials = _core.Credentials(_for_the_core(settings))
         if settings.keys() & _CALLBACKS:
-            from pabal.client_tokens import TokenRefresh
+            from pabal._client.client_tokens import TokenRefresh
 
             refresh = TokenRefresh(_token_callback(settings), self.credentials)
             self._stop = weakref.finalize(self, refresh.stop)
@@ -265,7 +265,7 @@ def _unreadable(what: str, path: str, reason: str | None) -> Exception:
 
 
 def _token_callback(settings: _Settings) -> Callable[[], object]:
-    from pabal.client_tokens import token_of_provider
+    from pabal._client.client_tokens import token_of_provider
 
     if "oauth_cb" in settings:
         return partial(settings["oauth_cb"], settings.get("sasl_oauthbearer_config"))

@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from typing import Any, get_args, overload
 
 from pabal import _core
-from pabal.arguments import text, whole
-from pabal.client_config import check_callable
-from pabal.frame_values import column_items
+from pabal._base.arguments import text, whole
+from pabal._base.frame_values import column_items
+from pabal._client.client_config import check_callable
 from pabal.serializers import Serializer, serialized
 from pabal.settings import Partitioner, PartitionerName
 

@@ -22,12 +22,17 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
-from pabal.avro_values import fitted
-from pabal.libraries import library
-from pabal.plurals import counted
+from pabal._base.libraries import library
+from pabal._base.plurals import counted
 from pabal.registry_client import References, RegisteredSchema, RegistryClient, is_json_text
-from pabal.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
-from pabal.schema_imports import add_protobuf_file, is_well_known, json_resources, protobuf_pool
+from pabal.schemas.avro_values import fitted
+from pabal.schemas.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
+from pabal.schemas.schema_imports import (
+    add_protobuf_file,
+    is_well_known,
+    json_resources,
+    protobuf_pool,
+)
 from pabal.serializers import json_serializer, json_value
 
 __all__ = [

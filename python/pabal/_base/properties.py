@@ -8,7 +8,7 @@ from os import PathLike
 from typing import TypeVar
 
 from pabal import _core
-from pabal.arguments import mapping_of, text
+from pabal._base.arguments import mapping_of, text
 
 __all__ = [
     "CONFIG_RESOURCES",

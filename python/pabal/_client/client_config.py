@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any
 
-from pabal.arguments import SETTINGS_BY_NAME, secret, text
-from pabal.duration import parse_duration, seconds
+from pabal._base.arguments import SETTINGS_BY_NAME, secret, text
+from pabal._base.duration import parse_duration, seconds
 from pabal.settings import (
     AdminSettings,
     ConsumerSettings,

@@ -11,13 +11,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from pabal import errors
+from pabal._base.arguments import INT64, LOG_END, LOG_START, mapping_of, topic_partition
+from pabal._base.duration import Duration, seconds
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
+from pabal._client.poller import Partition, Poller, first_offsets, list_offsets
 from pabal._core import Record
-from pabal.arguments import INT64, LOG_END, LOG_START, mapping_of, topic_partition
 from pabal.descriptions import TopicPartition
-from pabal.duration import Duration, seconds
-from pabal.plurals import counted
-from pabal.poller import Partition, Poller, first_offsets, list_offsets
-from pabal.real_time import monotonic
 from pabal.serializers import SerializationError
 
 __all__ = ["RangeReader", "Ranges"]

@@ -1,0 +1,1 @@
+"""The lowest layer: arguments, time, text, processes and the encoding of messages."""

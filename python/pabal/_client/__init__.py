@@ -1,0 +1,1 @@
+"""The parts of which producers, consumers and admin clients are made."""
