@@ -16,9 +16,10 @@ import pytest
 
 from connect.samples import Collect, Numbers, Values, records_of
 from pabal import Cluster, Security, connect
-from pabal.connect import ConfigError, ConnectorFailed, Worker, catalog, configured, fields, secret
-from pabal.connect.files import read_files
-from pabal.connect.secrets import Secrets
+from pabal.connect import ConfigError, ConnectorFailed, Worker, configured, secret
+from pabal.connect.config import catalog, fields
+from pabal.connect.config.files import read_files
+from pabal.connect.config.secrets import Secrets
 
 NUMBERS = {"class": "connect.samples:Numbers", "limit": 1}
 COLLECT = {"class": "connect.samples:Collect", "topics": "orders"}

@@ -16,7 +16,7 @@ from connect.databases import PASSWORD, Mariadb, Postgres
 from connect.reading import ODD_NAME, Reader, Sent
 from ecosystem import kafka_connect
 from pabal.connect import ConfigError, configured
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.options import Options
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"

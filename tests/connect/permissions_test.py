@@ -75,7 +75,7 @@ def test_rest_loads_only_allowed_code(
     (tmp_path / "till.py").write_text("from copy import copy\ndef keep(record): return record")
     monkeypatch.syspath_prepend(tmp_path)
     rest = Client(cluster.worker(data_folders=[tmp_path]))
-    for name in ("till:keep", "copy:copy", "pytest:fail", "pabal.connect.fields:imported"):
+    for name in ("till:keep", "copy:copy", "pytest:fail", "pabal.connect.config.fields:imported"):
         assert "plugin_modules" in rest(PUT, {**CONFIG, "transforms": [name]}, 400)["message"]
     rest("GET /connector-plugins/till:keep/config", status=404)
     assert "till" not in sys.modules

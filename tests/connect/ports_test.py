@@ -16,10 +16,10 @@ from pabal import Cluster
 from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
 from pabal.command.cli import main
 from pabal.connect import ConfigError, Worker
-from pabal.connect.files import read_files
-from pabal.connect.kafka_config import KafkaConnectConfig
-from pabal.connect.options import take_options
-from pabal.connect.worker_properties import rest_settings
+from pabal.connect.config.files import read_files
+from pabal.connect.config.kafka_config import KafkaConnectConfig
+from pabal.connect.config.options import take_options
+from pabal.connect.config.worker_properties import rest_settings
 from pabal.http.client import AccessError, HttpClient
 
 BASIC = "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension"

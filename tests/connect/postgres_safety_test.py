@@ -124,7 +124,7 @@ def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
     [("walsender", "PostgreSQL to send the log"), ("client backend", "an answer of the database")],
 )
 def test_a_server_that_does_not_answer_is_named(shop, monkeypatch, backend, awaited):
-    monkeypatch.setattr("pabal.connect.task._STALL_SECONDS", 1)
+    monkeypatch.setattr("pabal.connect.tasks.task._STALL_SECONDS", 1)
     monkeypatch.setattr("pabal.connect.sources.postgres.source._QUIET_WAIT", 0.2)
     shop.start()
     (pid,) = shop.run(

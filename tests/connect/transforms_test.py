@@ -13,7 +13,7 @@ from connect.databases import Postgres
 from connect.samples import Collect, Values, send, values_of
 from pabal import Cluster
 from pabal.connect import ConfigError, ConnectRecord, Rejected, Worker, configured
-from pabal.connect.kafka_transforms import from_table
+from pabal.connect.config.kafka_transforms import from_table
 from pabal.internal_topics.clients import Clients
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode

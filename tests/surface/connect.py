@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pabal
 from pabal import _core, connect
-from pabal.connect import catalog, fields
-from pabal.connect.files import Setup
-from pabal.connect.options import Options
+from pabal.connect.config import catalog, fields
+from pabal.connect.config.files import Setup
+from pabal.connect.config.options import Options
 from pabal.connect.status import State
 from pabal.rows import changes
 from surface.arguments import choices

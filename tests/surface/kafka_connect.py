@@ -12,7 +12,7 @@ from pathlib import Path
 from unittest import mock
 
 from pabal.connect import KafkaConnectConfig, configured
-from pabal.connect.files import read_files
+from pabal.connect.config.files import read_files
 
 # Transforms by class, with the settings that each one requires.
 Transforms = Mapping[str, Mapping[str, str]]

@@ -20,17 +20,17 @@ from pabal.command.connection import command_properties, security_settings, serv
 from pabal.command.http_options import add_http_options, http_options
 from pabal.command.parser import CommandParser, port, whole
 from pabal.command.terminal import print_descriptions, print_error, print_json, print_table
-from pabal.connect import catalog
 from pabal.connect.api import ConfigError
-from pabal.connect.client_settings import check_settings
+from pabal.connect.config import catalog
+from pabal.connect.config.client_settings import check_settings
+from pabal.connect.config.definition import Definition, define
+from pabal.connect.config.files import Setup, read_files
+from pabal.connect.config.secrets import Secrets
+from pabal.connect.config.worker_properties import rest_properties, rest_settings
 from pabal.connect.control import Connectors
-from pabal.connect.definition import Definition, define
-from pabal.connect.files import Setup, read_files
 from pabal.connect.hosting import Hosting
-from pabal.connect.secrets import Secrets
 from pabal.connect.status import ConnectorStatus
 from pabal.connect.worker import Worker
-from pabal.connect.worker_properties import rest_properties, rest_settings
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]

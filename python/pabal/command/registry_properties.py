@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from pabal._client.client_config import SECURITY
 from pabal.command.client_properties import client_settings
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.http.properties import PROTECTING
 
 __all__ = ["registry_arguments"]

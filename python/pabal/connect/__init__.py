@@ -16,10 +16,10 @@ from pabal.connect.api import (
     SourceRecord,
     secret,
 )
+from pabal.connect.config.definition import configured
+from pabal.connect.config.kafka_config import KafkaConnectConfig
+from pabal.connect.config.options import ConnectorOptions
 from pabal.connect.control import Connectors
-from pabal.connect.definition import configured
-from pabal.connect.kafka_config import KafkaConnectConfig
-from pabal.connect.options import ConnectorOptions
 from pabal.connect.status import ConnectorFailed, ConnectorStatus, TaskStatus, UnknownConnector
 from pabal.connect.transforms import ConnectRecord
 from pabal.connect.verify.report import Verification
@@ -89,7 +89,7 @@ def __getattr__(name: str) -> object:
     """Import a built-in connector, or a module, when it is first used."""
     import importlib.util
 
-    from pabal.connect.catalog import BUILT_IN, find
+    from pabal.connect.config.catalog import BUILT_IN, find
 
     for short_name, location in BUILT_IN.items():
         if location.endswith(f":{name}"):

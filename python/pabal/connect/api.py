@@ -25,15 +25,15 @@ from dataclasses import dataclass, field
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias
 
-from pabal.connect.config_error import ConfigError as ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.error import ConfigError as ConfigError
+from pabal.connect.config.kafka_config import KafkaConnectConfig
+from pabal.connect.repair.table_topics import TableTopics
 from pabal.connect.source_items import Headers as Headers
 from pabal.connect.source_items import Offset as Offset
 from pabal.connect.source_items import OffsetT as OffsetT
 from pabal.connect.source_items import SourceBatch as SourceBatch
 from pabal.connect.source_items import SourceItem as SourceItem
 from pabal.connect.source_items import SourceRecord as SourceRecord
-from pabal.connect.table_topics import TableTopics
 
 if TYPE_CHECKING:
     from pabal.records import Record, TopicPartition

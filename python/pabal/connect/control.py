@@ -17,12 +17,13 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal.connect.api import ConfigError, Part
 from pabal.connect.claims import Claims
-from pabal.connect.client_settings import check_settings
-from pabal.connect.definition import Definition, checked_name, define
+from pabal.connect.config.client_settings import check_settings
+from pabal.connect.config.definition import Definition, checked_name, define
+from pabal.connect.config.kafka_config import suggestion
+from pabal.connect.config.secrets import Secrets
 from pabal.connect.entries import Entry, PlannedTask, plan
-from pabal.connect.kafka_config import suggestion
 from pabal.connect.offsets import OFFSET_SET, sink_group, source_offset, stored_offset
-from pabal.connect.secrets import Secrets
+from pabal.connect.repair.table_topics import SnapshotRequest
 from pabal.connect.status import (
     ConnectorFailed,
     ConnectorStatus,
@@ -32,7 +33,6 @@ from pabal.connect.status import (
     prometheus_text,
 )
 from pabal.connect.storage import STANDALONE, Storage
-from pabal.connect.table_topics import SnapshotRequest
 from pabal.connect.verify.report import Verification
 from pabal.internal_topics.clients import Clients
 from pabal.records import OffsetAndMetadata, TopicPartition

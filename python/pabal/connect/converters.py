@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from pabal.connect.api import Rejected
-from pabal.connect.config_error import TopicRefused
+from pabal.connect.config.error import TopicRefused
 from pabal.connect.transforms import ConnectRecord
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes

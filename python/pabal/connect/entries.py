@@ -16,8 +16,8 @@ from typing import Any
 
 from pabal.connect.api import Part
 from pabal.connect.offsets import compact_json
+from pabal.connect.repair.table_topics import SnapshotRequest
 from pabal.connect.status import State
-from pabal.connect.table_topics import SnapshotRequest
 
 _log = logging.getLogger("pabal.connect")
 

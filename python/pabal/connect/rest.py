@@ -13,13 +13,13 @@ from urllib.parse import quote
 from pabal._base import prometheus
 from pabal._base.real_time import since_1970
 from pabal._base.version import __version__
-from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Sink
+from pabal.connect.config import catalog, fields
+from pabal.connect.config.definition import Definition
+from pabal.connect.config.options import Options
+from pabal.connect.config.worker_properties import with_converters
 from pabal.connect.control import Connectors
-from pabal.connect.definition import Definition
-from pabal.connect.options import Options
 from pabal.connect.status import ConnectorExists, ConnectorStatus, TaskStatus, UnknownConnector
-from pabal.connect.worker_properties import with_converters
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.http.server import HttpError, Request, Response, Route
 

@@ -18,21 +18,21 @@ from typing import TYPE_CHECKING, Any
 from pabal import errors
 from pabal._base.duration import Duration
 from pabal._base.ending import interrupted_by_sigterm
-from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Sink
+from pabal.connect.config import catalog, fields
+from pabal.connect.config.definition import Definition, define
+from pabal.connect.config.permissions import Permissions
 from pabal.connect.control import Connectors
-from pabal.connect.definition import Definition, define
 from pabal.connect.entries import Entry, plan
 from pabal.connect.offsets import sink_group
-from pabal.connect.permissions import Permissions
 from pabal.connect.status import ConnectorExists, ConnectorFailed, State, TaskStatus
-from pabal.connect.supervisor import Supervisor
-from pabal.connect.task import Host
+from pabal.connect.tasks.supervisor import Supervisor
+from pabal.connect.tasks.task import Host
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-    from pabal.connect.options import ConnectorOptions
+    from pabal.connect.config.options import ConnectorOptions
     from pabal.connect.rest import RestInterface
     from pabal.http.server import HttpServer
     from pabal.http.settings import HttpSettings

@@ -114,7 +114,7 @@ def test_a_unique_value_waits_for_the_row_that_gives_it_up(
 def test_a_write_that_hangs_is_shown(
     cluster: Cluster, worker: Worker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.connect.task._STALL_SECONDS", 0)
+    monkeypatch.setattr("pabal.connect.tasks.task._STALL_SECONDS", 0)
     released = threading.Event()
 
     class Hanging(Sink):

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import pytest
 
 from connect.sinks.targets import SQL, Row, SqlTarget, Target, record
-from pabal.connect.blocked import Blocked
+from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.connect.transforms import ConnectRecord
 from pabal.records import TopicPartition
 

@@ -18,7 +18,7 @@ import pyarrow.parquet as pq
 
 from connect.databases import Server
 from pabal.connect import Context, Sink, configured
-from pabal.connect.batches import place_of
+from pabal.connect.tasks.batches import place_of
 from pabal.connect.transforms import ConnectRecord
 from pabal.records import TopicPartition
 

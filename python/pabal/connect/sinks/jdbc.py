@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from urllib.parse import parse_qsl, quote, urlencode
 
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig
-from pabal.connect.kafka_transforms import KafkaTransforms
+from pabal.connect.config.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_transforms import KafkaTransforms
 
 _KEY_SOURCES = {"none": "none", "kafka": "offset", "record_key": "key", "record_value": "value"}
 _KAFKA_KEY = ["__connect_topic", "__connect_partition", "__connect_offset"]

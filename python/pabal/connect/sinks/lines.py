@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from pabal.connect.api import Sink
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks.stores import make_folder, sync_folder
 from pabal.records import Record
 from pabal.rows.connect_json import has_schema

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, groupby
 
-from pabal.connect.batches import Place
+from pabal.connect.tasks.batches import Place
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import POSITION, Change
 from pabal.rows.decoding import decode

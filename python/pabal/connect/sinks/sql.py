@@ -11,7 +11,7 @@ from decimal import Decimal
 from typing import Literal
 
 from pabal.connect.api import ConfigError, Sink
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks import evolution, jdbc
 from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared

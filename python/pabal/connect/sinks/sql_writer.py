@@ -8,7 +8,6 @@ from dataclasses import KW_ONLY, dataclass
 from itertools import groupby
 
 from pabal.connect.api import ConfigError, Context
-from pabal.connect.blocked import Blocked
 from pabal.connect.sinks.database import Cause, Database, Name, Table
 from pabal.connect.sinks.edits import Edit, Identity, apply
 from pabal.connect.sinks.evolution import fold
@@ -17,6 +16,7 @@ from pabal.connect.sinks.messages import Key, Message
 from pabal.connect.sinks.offset_table import OffsetTable, Stored
 from pabal.connect.sinks.patience import Patience
 from pabal.connect.sinks.targets import Fenced, blocking
+from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
 from pabal.rows.json_values import to_json
 

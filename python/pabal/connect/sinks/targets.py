@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 from pabal.connect.api import ConfigError
-from pabal.connect.blocked import Blocked
+from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
 
 T = TypeVar("T")

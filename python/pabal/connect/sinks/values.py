@@ -18,8 +18,8 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from pabal.connect import fields
 from pabal.connect.api import ConfigError
+from pabal.connect.config import fields
 from pabal.rows.column_types import type_named
 from pabal.rows.counts import DAY, day_count, iso_time, microsecond_count
 from pabal.rows.json_values import ExactNumber, to_json, to_text

@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 
 from pabal._base.real_time import backoff
 from pabal.connect.api import ConfigError
+from pabal.connect.repair.table_topics import SnapshotRequest
 from pabal.connect.sources.rows import TableId
-from pabal.connect.table_topics import SnapshotRequest
 
 __all__ = ["ALTERED", "PATIENCE", "Agenda", "Need", "Postponed"]
 

@@ -25,14 +25,20 @@ from typing import Any, NamedTuple
 
 from pabal._base.real_time import monotonic
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
-from pabal.connect.kafka_config import suggestion
+from pabal.connect.config.kafka_config import suggestion
+from pabal.connect.repair.table_topics import (
+    ALL_ROWS,
+    Replacement,
+    SnapshotRequest,
+    TableTopics,
+    stamped,
+)
 from pabal.connect.sources import doubts
 from pabal.connect.sources.agenda import ALTERED, PATIENCE, Agenda, Need, Postponed
 from pabal.connect.sources.database_source import DatabaseSource, Items, Snapshot
 from pabal.connect.sources.held import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
 from pabal.connect.sources.shapes import Shape
-from pabal.connect.table_topics import ALL_ROWS, Replacement, SnapshotRequest, TableTopics, stamped
 
 __all__ = ["Copier", "Route"]
 

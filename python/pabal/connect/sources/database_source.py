@@ -10,7 +10,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Literal, Protocol
 
 from pabal.connect.api import ConfigError, Part, Source, SourceItem
-from pabal.connect.kafka_config import KafkaConnectConfig, suggestion
+from pabal.connect.config.kafka_config import KafkaConnectConfig, suggestion
 from pabal.connect.sources.debezium.encoder import DebeziumEncoder
 from pabal.connect.sources.debezium.options import Options
 from pabal.connect.sources.rows import (

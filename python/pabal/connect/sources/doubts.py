@@ -5,7 +5,7 @@ A source keeps such a doubt in its offset, and shows it as a problem until a req
 
 from __future__ import annotations
 
-from pabal.connect.table_topics import SnapshotRequest
+from pabal.connect.repair.table_topics import SnapshotRequest
 
 REMEDY = "run pabal connect verify --repair"
 

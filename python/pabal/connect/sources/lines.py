@@ -19,7 +19,7 @@ from pabal._base import real_time
 from pabal._base.plurals import counted
 from pabal._base.text_lines import LineReader, Place, check_encoding
 from pabal.connect.api import ConfigError, Part, SourceBatch, SourceItem
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.polling import PollingSource
 
 FileOffset = dict[str, int]

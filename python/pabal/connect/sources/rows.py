@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from pabal._core import JsonForm, JsonWriter, copy_to_json
-from pabal.connect.table_topics import Origin
+from pabal.connect.repair.table_topics import Origin
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 

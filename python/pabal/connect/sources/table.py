@@ -25,8 +25,8 @@ from uuid import UUID
 
 from pabal._base import real_time
 from pabal.connect.api import ConfigError, Offset, Part, SourceBatch, SourceItem, secret
+from pabal.connect.config.kafka_config import suggestion
 from pabal.connect.drivers import quoted
-from pabal.connect.kafka_config import suggestion
 from pabal.connect.sources.polling import PollingSource
 from pabal.connect.sources.rows import topic_name
 from pabal.rows import changes

@@ -10,9 +10,9 @@ from typing import Any, Protocol
 
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, time_until
-from pabal.connect.definition import Definition
-from pabal.connect.pipeline import decoders_of
+from pabal.connect.config.definition import Definition
 from pabal.connect.status import ConnectorFailed, ConnectorStatus
+from pabal.connect.tasks.pipeline import decoders_of
 from pabal.connect.transforms import ConnectRecord
 from pabal.consumer import read_batches
 from pabal.internal_topics.clients import Clients

@@ -9,7 +9,7 @@ from functools import partial
 from itertools import zip_longest
 from typing import NamedTuple
 
-from pabal.connect.definition import Definition
+from pabal.connect.config.definition import Definition
 from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.sources.log_source import LogSource, Snapshot, TableId
 from pabal.connect.sources.mysql import MysqlSource

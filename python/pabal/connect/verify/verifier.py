@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 
 from pabal._base.real_time import monotonic
 from pabal.connect.api import ConfigError, Sink
-from pabal.connect.definition import Definition
-from pabal.connect.kafka_config import suggestion
-from pabal.connect.secrets import Secrets
+from pabal.connect.config.definition import Definition
+from pabal.connect.config.kafka_config import suggestion
+from pabal.connect.config.secrets import Secrets
 from pabal.connect.verify.examination import Examination
 from pabal.connect.verify.flow import Control, Flow
 from pabal.connect.verify.originals import Original, find_originals

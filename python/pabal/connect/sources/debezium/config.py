@@ -7,8 +7,8 @@ from itertools import takewhile
 from urllib.parse import quote, urlencode
 
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig
-from pabal.connect.kafka_transforms import KafkaTransforms
+from pabal.connect.config.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_transforms import KafkaTransforms
 from pabal.connect.sources.debezium.options import BUILT_IN, UNWRAPS, pattern
 from pabal.connect.sources.debezium.outbox import EventRouter
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from pabal._base import real_time
 from pabal.connect.api import ConfigError
+from pabal.connect.repair.table_topics import Origin
 from pabal.connect.sources.debezium.options import (
     ENVELOPE_FIELDS,
     SOURCE_FIELDS,
@@ -30,7 +31,6 @@ from pabal.connect.sources.rows import (
     keys_and_values,
     legal_topic,
 )
-from pabal.connect.table_topics import Origin
 from pabal.rows.announcements import Announcement
 from pabal.rows.connect_json import fields_of, type_of
 

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig, comma_separated
+from pabal.connect.config.kafka_config import KafkaConnectConfig, comma_separated
 from pabal.rows.avro import escaped
 
 # The fields of an envelope's `source`, with their types. Each database has some of them.

@@ -8,7 +8,7 @@ import json
 from typing import Any
 
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.options import take_route
 from pabal.connect.transforms import ConnectRecord
 from pabal.rows.json_values import to_json

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 
 from pabal._base import real_time
 from pabal.connect.api import ConfigError, require
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.debezium.config import mysql_settings
 from pabal.connect.sources.log_source import (

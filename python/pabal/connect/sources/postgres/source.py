@@ -22,8 +22,8 @@ from dataclasses import dataclass
 
 from pabal._base import real_time
 from pabal.connect.api import ConfigError, require
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.drivers.postgres import connect
-from pabal.connect.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.config import postgres_settings
 from pabal.connect.sources.debezium.encoder import logical_message
 from pabal.connect.sources.log_source import (

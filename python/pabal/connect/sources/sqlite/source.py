@@ -17,7 +17,8 @@ from typing import Any, ClassVar
 
 from pabal._base import real_time
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
-from pabal.connect.kafka_config import suggestion
+from pabal.connect.config.kafka_config import suggestion
+from pabal.connect.repair.table_topics import ALL_ROWS, Origin, SnapshotRequest, stamped
 from pabal.connect.sources import doubts
 from pabal.connect.sources.log_source import RESNAPSHOT
 from pabal.connect.sources.polling import PollingSource
@@ -27,7 +28,6 @@ from pabal.connect.sources.sqlite.catalog import SqliteTable
 from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
 from pabal.connect.sources.sqlite.encoder import ChangeEncoder
 from pabal.connect.sources.sqlite.lulls import Lulls
-from pabal.connect.table_topics import ALL_ROWS, Origin, SnapshotRequest, stamped
 from pabal.rows import changes
 from pabal.rows.announcements import Announcement
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import comma_separated, suggestion
+from pabal.connect.config.kafka_config import comma_separated, suggestion
 
 T = TypeVar("T")
 

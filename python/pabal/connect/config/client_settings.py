@@ -7,7 +7,7 @@ from typing import Any
 
 from pabal._client.client_config import CONSUMER, PRODUCER, resolve
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import suggestion
+from pabal.connect.config.kafka_config import suggestion
 from pabal.internal_topics.clients import SETTINGS, settings_of
 from pabal.settings import ConsumerSettings, ProducerSettings
 

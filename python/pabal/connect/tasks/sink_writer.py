@@ -10,11 +10,11 @@ from typing import Any
 from pabal._base.duration import seconds
 from pabal._base.real_time import monotonic
 from pabal.connect.api import ConfigError, RecordOrPlace, Rejected, Sink, require
-from pabal.connect.batches import Batch, Place, RecordBatch, TableBatch, place_of
-from pabal.connect.calls import Caller
 from pabal.connect.offsets import sink_group
-from pabal.connect.pipeline import decoders_of
-from pabal.connect.task import Task
+from pabal.connect.tasks.batches import Batch, Place, RecordBatch, TableBatch, place_of
+from pabal.connect.tasks.calls import Caller
+from pabal.connect.tasks.pipeline import decoders_of
+from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.consumer import Consumer
 from pabal.producer import Producer

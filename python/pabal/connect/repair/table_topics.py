@@ -1,7 +1,7 @@
 """What a database source asks its worker about the topics of its tables.
 
 These classes are the answers without a worker, as in ``check``: no topic exists yet.
-`pabal.connect.live_topics` has those of a running task.
+`pabal.connect.tasks.source_topics` has those of a running task.
 """
 
 from __future__ import annotations

@@ -8,8 +8,8 @@ from functools import cached_property
 from typing import Any
 
 from pabal.connect.api import Offset, Rejected, SourceBatch, SourceRecord
-from pabal.connect.options import Options
-from pabal.connect.task import Task
+from pabal.connect.config.options import Options
+from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, encoded, header_list, transformed
 from pabal.rows import changes
 

@@ -10,12 +10,12 @@ from functools import cached_property
 
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
-from pabal.connect.blocked import Blocked, Blocks
-from pabal.connect.calls import Caller
 from pabal.connect.offsets import sink_group
-from pabal.connect.sink_starts import Offsets, Starts
-from pabal.connect.sink_writer import Writer
-from pabal.connect.task import Task
+from pabal.connect.tasks.blocked_topics import Blocked, Blocks
+from pabal.connect.tasks.calls import Caller
+from pabal.connect.tasks.sink_writer import Writer
+from pabal.connect.tasks.start_offsets import Offsets, Starts
+from pabal.connect.tasks.task import Task
 from pabal.consumer import Consumer
 from pabal.errors import OffsetOutOfRangeError, UnknownTopicOrPartitionError
 from pabal.records import TopicPartition

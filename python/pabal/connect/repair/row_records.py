@@ -14,9 +14,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pabal.connect.api import Rejected
-from pabal.connect.pipeline import Pipeline
-from pabal.connect.row_ledger import Owner, Row
-from pabal.connect.table_topics import Origin
+from pabal.connect.repair.row_ledger import Owner, Row
+from pabal.connect.repair.table_topics import Origin
+from pabal.connect.tasks.pipeline import Pipeline
 from pabal.connect.transforms import ConnectRecord
 from pabal.records import Record
 from pabal.rows import changes

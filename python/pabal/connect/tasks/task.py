@@ -13,13 +13,13 @@ from typing import Any
 
 from pabal._base.real_time import backoff, monotonic
 from pabal.connect.api import ConfigError, Connector
-from pabal.connect.calls import Caller
-from pabal.connect.definition import Definition
+from pabal.connect.config.definition import Definition
+from pabal.connect.config.secrets import ScrubbingLogger, Secrets
 from pabal.connect.entries import Entry
-from pabal.connect.secrets import ScrubbingLogger, Secrets
+from pabal.connect.repair.table_topics import SnapshotRequest
 from pabal.connect.status import State, TaskStatus
 from pabal.connect.storage import REPORT_SECONDS, Storage
-from pabal.connect.table_topics import SnapshotRequest
+from pabal.connect.tasks.calls import Caller
 from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import MAX_RECORD_BYTES

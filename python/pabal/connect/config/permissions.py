@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Source
+from pabal.connect.config import catalog, fields
 
 __all__ = ["Permissions"]
 

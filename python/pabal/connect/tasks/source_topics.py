@@ -9,11 +9,11 @@ from functools import cached_property
 from typing import Literal
 
 from pabal import errors
-from pabal.connect.config_error import ConfigError, TopicRefused
-from pabal.connect.pipeline import Pipeline
-from pabal.connect.replacement import Comparison
-from pabal.connect.table_topics import Origin, Replacement, SnapshotRequest, TableTopics
-from pabal.connect.task import Task
+from pabal.connect.config.error import ConfigError, TopicRefused
+from pabal.connect.repair.snapshot_diff import Comparison
+from pabal.connect.repair.table_topics import Origin, Replacement, SnapshotRequest, TableTopics
+from pabal.connect.tasks.pipeline import Pipeline
+from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord
 
 __all__ = ["LiveTopics"]

@@ -9,7 +9,7 @@ from typing import Any
 
 from pabal._base.properties import property_text
 from pabal.connect.api import ConfigError, Rejected
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.options import UNWRAPS, AddedField, Unwrap, take_route
 from pabal.connect.transforms import ConnectRecord
 from pabal.rows import changes

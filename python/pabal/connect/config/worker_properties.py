@@ -11,7 +11,7 @@ from typing import Any
 
 from pabal._client.client_config import ADMIN, CONSUMER, PRODUCER, SECURITY
 from pabal.connect.api import ConfigError
-from pabal.connect.kafka_config import KafkaConnectConfig, comma_separated
+from pabal.connect.config.kafka_config import KafkaConnectConfig, comma_separated
 from pabal.http.properties import PROTECTING, has_https_listener, server_settings
 from pabal.settings import ClientSettings, Setting, table_of
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from pabal._base.real_time import backoff, monotonic
-from pabal.connect.config_error import ConfigError
+from pabal.connect.config.error import ConfigError
 from pabal.records import TopicPartition
 
 _FIRST_PAUSE_SECONDS = 0.1

@@ -7,7 +7,7 @@ from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import overload
 
-from pabal.connect.config_error import ConfigError
+from pabal.connect.config.error import ConfigError
 
 
 class KafkaConnectConfig:
@@ -29,7 +29,7 @@ class KafkaConnectConfig:
     >>> config.refuse_the_rest()
     Traceback (most recent call last):
       ...
-    pabal.connect.config_error.ConfigError: ... database.prot (did you mean database.port?)
+    pabal.connect.config.error.ConfigError: ... database.prot (did you mean database.port?)
     """
 
     def __init__(self, values: Mapping[str, str]) -> None:

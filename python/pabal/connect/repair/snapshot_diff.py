@@ -15,11 +15,11 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
 from pabal.connect.api import Offset, SourceBatch
-from pabal.connect.pipeline import Converted, Pipeline, records_of
-from pabal.connect.row_ledger import Ledger, Row
-from pabal.connect.row_records import RowRecords, digest_of, name_of, name_of_plain
-from pabal.connect.table_topics import Origin, Replacement, SnapshotRequest
-from pabal.connect.task import Task
+from pabal.connect.repair.row_ledger import Ledger, Row
+from pabal.connect.repair.row_records import RowRecords, digest_of, name_of, name_of_plain
+from pabal.connect.repair.table_topics import Origin, Replacement, SnapshotRequest
+from pabal.connect.tasks.pipeline import Converted, Pipeline, records_of
+from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.consumer import read_batches
 from pabal.rows import changes

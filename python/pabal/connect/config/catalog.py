@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pabal.connect.api import ConfigError, Connector, Sink, Source
-from pabal.connect.fields import imported
-from pabal.connect.kafka_config import suggestion
+from pabal.connect.config.fields import imported
+from pabal.connect.config.kafka_config import suggestion
 
 ENTRY_POINT_GROUP = "pabal.connectors"
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from pabal._base.properties import read_properties, read_text
-from pabal.connect import fields
 from pabal.connect.api import ConfigError, require
-from pabal.connect.worker_properties import rest_properties, with_converters, worker_settings
+from pabal.connect.config import fields
+from pabal.connect.config.worker_properties import rest_properties, with_converters, worker_settings
 
 
 @dataclass

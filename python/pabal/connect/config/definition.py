@@ -13,15 +13,15 @@ from typing import Any, cast
 
 from pabal import _core
 from pabal._base.properties import property_text
-from pabal.connect import catalog, fields
 from pabal.connect.api import ConfigError, Connector, Context, Sink, Source
-from pabal.connect.calls import Caller
-from pabal.connect.kafka_config import KafkaConnectConfig
-from pabal.connect.kafka_transforms import KafkaTransforms, from_table
-from pabal.connect.options import MAX_TASKS, Options, take_options
-from pabal.connect.permissions import Permissions
-from pabal.connect.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
+from pabal.connect.config import catalog, fields
+from pabal.connect.config.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_transforms import KafkaTransforms, from_table
+from pabal.connect.config.options import MAX_TASKS, Options, take_options
+from pabal.connect.config.permissions import Permissions
+from pabal.connect.config.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
 from pabal.connect.sources.rows import topic_name
+from pabal.connect.tasks.calls import Caller
 
 _LONGEST_SETTING = 50_000
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,199}")

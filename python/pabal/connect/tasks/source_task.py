@@ -15,15 +15,15 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, since_1970
 from pabal._core import total_bytes
 from pabal.connect.api import ConfigError, Offset, Source, SourceBatch, SourceRecord
-from pabal.connect.calls import Caller
 from pabal.connect.claims import Claims
-from pabal.connect.config_error import TopicRefused
+from pabal.connect.config.error import TopicRefused
+from pabal.connect.config.options import MAX_TASKS
 from pabal.connect.entries import Entry, plan
-from pabal.connect.live_topics import LiveTopics
 from pabal.connect.offsets import OwnedPart
-from pabal.connect.options import MAX_TASKS
-from pabal.connect.pipeline import Converted, records_of
-from pabal.connect.task import Task
+from pabal.connect.tasks.calls import Caller
+from pabal.connect.tasks.pipeline import Converted, records_of
+from pabal.connect.tasks.source_topics import LiveTopics
+from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.rows import announcements
 from pabal.rows.announcements import Announcement

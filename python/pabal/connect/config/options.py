@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
 from pabal._base.arguments import topic_name, whole
 from pabal.connect.api import ConfigError, require, secret
-from pabal.connect.kafka_config import KafkaConnectConfig
+from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.transforms import Transform
 from pabal.http.properties import tls_settings
 

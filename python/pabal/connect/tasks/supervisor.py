@@ -10,11 +10,11 @@ from collections.abc import Iterable
 
 from pabal._base.real_time import backoff, monotonic, time_until
 from pabal.connect.entries import Entry
-from pabal.connect.sink_task import SinkTask
-from pabal.connect.source_task import PlanningTask, SourceTask
 from pabal.connect.status import TaskStatus
 from pabal.connect.storage import REPORT_SECONDS
-from pabal.connect.task import Host, Task
+from pabal.connect.tasks.sink_task import SinkTask
+from pabal.connect.tasks.source_task import PlanningTask, SourceTask
+from pabal.connect.tasks.task import Host, Task
 from pabal.consumer import Consumer
 from pabal.errors import InvalidPartitionsError, KafkaError
 from pabal.internal_topics import creation

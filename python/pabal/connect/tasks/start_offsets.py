@@ -7,10 +7,10 @@ from typing import Any
 
 from pabal._base import real_time
 from pabal.connect.api import Sink
-from pabal.connect.blocked import Blocked
-from pabal.connect.calls import Caller
 from pabal.connect.offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
-from pabal.connect.task import Task
+from pabal.connect.tasks.blocked_topics import Blocked
+from pabal.connect.tasks.calls import Caller
+from pabal.connect.tasks.task import Task
 from pabal.consumer import Consumer
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.records import OffsetAndMetadata, TopicPartition

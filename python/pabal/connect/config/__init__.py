@@ -1,0 +1,1 @@
+"""Reads, checks and translates the settings of connectors and workers."""

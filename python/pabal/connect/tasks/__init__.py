@@ -1,0 +1,1 @@
+"""The threads in which a worker runs sources and sinks."""
