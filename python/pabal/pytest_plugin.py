@@ -196,8 +196,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers, and the plugins that keep the shared clusters and search for faults."""
+    from pabal.fixtures.fault_search import FaultSearch
     from pabal.fixtures.options import MARKERS
-    from pabal.fixtures.searching import FaultSearch
     from pabal.fixtures.sharing import SharedClusters
 
     for name, (arguments, purpose) in MARKERS.items():
@@ -225,7 +225,7 @@ def pytest_runtest_makereport(
                 clusters.insert(0, shared)
         if clusters:
             from pabal.cluster.autopsy import autopsy
-            from pabal.fixtures.pictures import save_pictures
+            from pabal.fixtures.failure_pages import save_pictures
 
             texts = [autopsy(cluster, own=used.topics) for cluster in clusters]
             report.sections.append(("pabal", "\n\n".join(texts + save_pictures(item, clusters))))

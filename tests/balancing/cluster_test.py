@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 import pabal
-from balancing.looking import SLOW, held, losing_nothing, replicas, throttles
+from balancing.inspection import SLOW, held, losing_nothing, replicas, throttles
 from pabal import errors
 from pabal.balancing import cancel_moves, mover, plan_balance
 

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 import pabal
-from balancing.looking import SLOW, held, throttles
+from balancing.inspection import SLOW, held, throttles
 from pabal.command.cli import main
 
 

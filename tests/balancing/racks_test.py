@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from balancing.looking import losing_nothing, replicas
+from balancing.inspection import losing_nothing, replicas
 
 pytest_plugins = ["pytester"]
 

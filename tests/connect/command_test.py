@@ -13,7 +13,7 @@ from urllib.request import Request, urlopen
 import pytest
 
 from connect.samples import Values, send, values_of
-from connect.shops import Shop
+from connect.shop_database import Shop
 from pabal import Cluster
 from pabal.connect import Connectors, Worker
 

@@ -12,7 +12,7 @@ import pytest
 import pabal
 from connect.databases import DatabaseMissing, Mariadb, Postgres, Server, mariadb_or_mysql
 from connect.samples import QUICK_BROKERS
-from connect.shops import Shop
+from connect.shop_database import Shop
 
 S = TypeVar("S", bound=Server)
 

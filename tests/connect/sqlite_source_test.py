@@ -15,7 +15,7 @@ from connect.reading import Reader, summary
 from connect.samples import values_of
 from pabal import Cluster
 from pabal.connect import ConfigError, ConnectorFailed, SqliteSink, SqliteSource, Worker
-from pabal.connect.sources.sqlite import lulls
+from pabal.connect.sources.sqlite import idle_periods
 
 
 @pytest.fixture
@@ -80,7 +80,7 @@ def test_two_connectors_clean_up_only_their_own(
 def test_the_source_writes_only_while_the_application_rests(
     database: sqlite3.Connection, reader: Reader, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lulls, "QUIET_SECONDS", 3600)
+    monkeypatch.setattr(idle_periods, "QUIET_SECONDS", 3600)
     database.execute("pragma journal_mode = wal")
     with closing(reader.instance()) as source:
         source.open()
@@ -91,7 +91,7 @@ def test_the_source_writes_only_while_the_application_rests(
         add(database, "tea")  # This fails if another connection has written since the select.
         database.execute("commit")
         assert "pause of the writers" in source.status()["waiting_for"]
-        monkeypatch.setattr(lulls, "QUIET_SECONDS", 0)
+        monkeypatch.setattr(idle_periods, "QUIET_SECONDS", 0)
         assert any("cups" in getattr(item, "value", "") for item in source.read(last.offset))
 
 

@@ -18,7 +18,7 @@ import pytest
 import pabal
 from connect.databases import Mariadb
 from pabal.connect import ConfigError, ConnectorFailed, Connectors, Verification, Worker
-from pabal.connect.verify import checksums, comparing, examination, scans
+from pabal.connect.verify import checksums, comparing, scans, table_check
 from pabal.connect.verify.scans import Scanner
 
 pytest.importorskip("psycopg")
@@ -415,7 +415,7 @@ def test_a_repair_sends_the_rows_again(
 ) -> None:
     _, copy = orders(make, worker, source)
     for most_keys in (10, 1):
-        monkeypatch.setattr(examination, "_MAX_REPAIRED_KEYS", most_keys)
+        monkeypatch.setattr(table_check, "_MAX_REPAIRED_KEYS", most_keys)
         copy.run("update orders set note = null where id = 1")
         copy.run("update orders set id = 9 where id = 2")
         verification = worker.verify(repair=True)

@@ -15,7 +15,7 @@ from console.viewer import Viewer, rows_of
 from pabal.command import demo
 from pabal.command.cli import main
 from pabal.command.console_demo import airport
-from pabal.console.desktop import open_in_browser
+from pabal.console.browser import open_in_browser
 from pabal.errors import PabalError
 
 
@@ -81,7 +81,7 @@ def test_no_browser_gets_the_terminal(tmp_path, monkeypatch):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("TERM", "xterm")
-    monkeypatch.setattr("pabal.console.desktop._PATIENCE", 30)
+    monkeypatch.setattr("pabal.console.browser._PATIENCE", 30)
     assert not open_in_browser("about:blank")
     assert not seen.exists()
 

@@ -3,7 +3,7 @@
 from console.viewer import rows_of, text_of
 from pabal.console.markup.elements import html_of, tag
 from pabal.console.markup.tables import Column, table
-from pabal.console.visit import Visit, address
+from pabal.console.page_request import Visit, address
 
 COLUMNS = [
     Column("Name", lambda row: f"n{row}"),

@@ -8,7 +8,7 @@ import pytest
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of, with_class
 from pabal.command.cli import main
-from pabal.console.visit import address
+from pabal.console.page_request import address
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer
 from pabal.search import Search

@@ -17,8 +17,8 @@ import pabal
 from console.viewer import Viewer, text_of
 from pabal.console import watch
 from pabal.console.actions import ACTIONS
+from pabal.console.page_request import Visit
 from pabal.console.pages import ROUTES
-from pabal.console.visit import Visit
 
 PAGE = {"address": "#/", "version": ""}
 

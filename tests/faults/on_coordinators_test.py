@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import pabal
-from faults.raw import ends, wire_to
+from faults.raw_requests import ends, wire_to
 
 PROTOCOLS = {
     "classic": {"heartbeat.interval.ms": 50},

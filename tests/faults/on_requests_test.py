@@ -8,7 +8,7 @@ import kafka
 import pytest
 
 import pabal
-from faults.raw import batches, ends, produce, wire_to
+from faults.raw_requests import batches, ends, produce, wire_to
 from pabal import errors
 from pabal.faults import NeverFiredError
 from support.wire import Closed

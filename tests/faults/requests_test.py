@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from faults.raw import produce, wire_to
+from faults.raw_requests import produce, wire_to
 from pabal import errors
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal.faults.mishaps import Mishap
+from pabal.faults.scenarios import Mishap
 from pabal.faults.search import plans, search
 from pabal.faults.steps import step
 
@@ -29,11 +29,13 @@ def publish(cluster, topic, idempotent=False):
 @pytest.fixture
 def run(pytester, monkeypatch):
     """Runs tests, without the slow mishaps."""
-    from pabal.faults import mishaps
+    from pabal.faults import scenarios
 
-    every = mishaps.mishaps_of
+    every = scenarios.mishaps_of
     monkeypatch.setattr(
-        mishaps, "mishaps_of", lambda *a, **b: [one for one in every(*a, **b) if one.rank != "slow"]
+        scenarios,
+        "mishaps_of",
+        lambda *a, **b: [one for one in every(*a, **b) if one.rank != "slow"],
     )
 
     def running(source, *arguments):
@@ -196,8 +198,8 @@ def test_a_search_that_proves_nothing_says_so(run, body, message):
 
 
 def test_a_round_that_hangs_fails(run, monkeypatch):
-    monkeypatch.setattr("pabal.fixtures.searching._PATIENCE_SECONDS", 0)
-    monkeypatch.setattr("pabal.fixtures.searching._SHORTENING_SECONDS", 0)
+    monkeypatch.setattr("pabal.fixtures.fault_search._PATIENCE_SECONDS", 0)
+    monkeypatch.setattr("pabal.fixtures.fault_search._SHORTENING_SECONDS", 0)
     result = run("""
         import threading
 

@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from health.looking import WAIT, findings, groups_of, write_transactions
+from health.inspection import WAIT, findings, groups_of, write_transactions
 from pabal import errors
 from pabal.health.layout import read_layout
 from pabal.health.transactions import read_transactions

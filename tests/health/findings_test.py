@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 import pabal
-from health.looking import WAIT, findings, groups_of, layout_of
+from health.inspection import WAIT, findings, groups_of, layout_of
 from pabal import errors
 from pabal._requests.transactions import describe_each
 from pabal.command.cli import main

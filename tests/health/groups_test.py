@@ -5,7 +5,7 @@ import time
 import pytest
 
 import pabal
-from health.looking import WAIT, groups_of, lag_of, write_transactions
+from health.inspection import WAIT, groups_of, lag_of, write_transactions
 from pabal.health.groups import read_groups
 from pabal.health.history import LagHistory
 from pabal.health.lag import Lag

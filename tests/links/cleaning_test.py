@@ -7,7 +7,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 import pabal
-from links.looking import (
+from links.inspection import (
     COMPACTED,
     QUICK_CLEANER,
     clean,

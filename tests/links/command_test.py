@@ -5,7 +5,7 @@ import json
 import pytest
 
 import pabal
-from links.looking import send, values
+from links.inspection import send, values
 from pabal.command.cli import main
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from links.looking import QUICK_CLEANER
+from links.inspection import QUICK_CLEANER
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import pabal
-from links.looking import COMPACTED, commit, committed, records, send, setting, stored, values
+from links.inspection import COMPACTED, commit, committed, records, send, setting, stored, values
 from pabal.errors import PolicyViolationError
 from pabal.links import LinkError
 from pabal.records import OffsetAndMetadata

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 import pabal
-from links.looking import send, values
+from links.inspection import send, values
 from pabal.errors import InvalidConfigError
 from pabal.links import LinkError
 

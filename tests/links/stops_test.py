@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 import pabal
-from links.looking import (
+from links.inspection import (
     COMPACTED,
     commit,
     committed,

@@ -7,7 +7,7 @@ from contextlib import suppress
 import pytest
 
 import pabal
-from links.looking import (
+from links.inspection import (
     COMPACTED,
     QUICK_CLEANER,
     commit,

@@ -6,7 +6,7 @@ import contextlib
 import pytest
 
 from pabal import aio, errors
-from queues.office import drain, tried
+from queues.queue_setup import drain, tried
 from support.clients_world import PATIENCE
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from queues.office import Office
+from queues.queue_setup import Office
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from queues.office import drain
+from queues.queue_setup import drain
 from support.clients_world import PATIENCE
 
 SCRIPT = """

@@ -6,7 +6,7 @@ import pytest
 
 import pabal
 from pabal.serializers import RegistryUnavailableError
-from queues.office import drain, in_thread, take, tried
+from queues.queue_setup import drain, in_thread, take, tried
 from support.clients_world import PATIENCE, eventually, fresh
 
 

@@ -4,7 +4,7 @@ import pytest
 
 import pabal
 from pabal import errors
-from queues.office import Office, drain, take
+from queues.queue_setup import Office, drain, take
 from support.clients_world import eventually
 
 

@@ -5,7 +5,7 @@ from concurrent.futures import wait
 import pytest
 
 import pabal
-from queues.office import Office, drain, in_thread, take
+from queues.queue_setup import Office, drain, in_thread, take
 from support.clients_world import PATIENCE, eventually
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from search.shelf import Shelf
+from search.searched_topic import Shelf
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ import pytest
 
 from pabal.search import FilterError, Search
 from pabal.streams import col, record
-from search.shelf import Shelf
+from search.searched_topic import Shelf
 
 RECORDS = {
     "small": (b"ann", b'{"amount": 80, "item": "green tea", "paid": true, "tags": ["a", 2]}'),

@@ -8,7 +8,7 @@ import pytest
 import pabal
 from pabal.search import newest
 from pabal.search.merging import Merge
-from search.shelf import Shelf, numbers
+from search.searched_topic import Shelf, numbers
 
 
 def spread(shelf, count, partitions, choose=None):

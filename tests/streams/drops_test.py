@@ -10,7 +10,7 @@ import pytest
 
 import pabal
 from pabal.streams import Streams, StreamsError, TestDriver, col, hopping, tumbling
-from pabal.streams.live import watch
+from pabal.streams.live import log_warnings
 from streams.live import START, eventually
 
 STEP = "group_by(value).tumbling(1s).agg(n)"
@@ -125,7 +125,7 @@ def test_records_that_retention_has_deleted_are_reported(cluster, caplog):
 
 
 def test_a_silent_partition_is_named_in_the_log(cluster, caplog, monkeypatch):
-    monkeypatch.setattr(watch, "_SILENT_SECONDS", 0)
+    monkeypatch.setattr(log_warnings, "_SILENT_SECONDS", 0)
     send(cluster, "in", [b"tea"], timestamps=[START + 999])
     with counting().start(cluster):
         eventually(lambda: "waits for in-0, which has had no later record" in caplog.text)
@@ -144,7 +144,7 @@ def test_a_program_that_is_only_busy_calls_no_partition_silent(caplog, lag, due,
         "lanes": [{**partition, "time": 1000, "is_idle": False}],
         "steps": [{"store": "counts", "sources": ["in"], "time": 1000, "due": due}],
     }
-    watching = watch.Watch("count")
+    watching = log_warnings.Watch("count")
     for now in 0, 60:
         watching.look_for_silence({"tasks": [task]}, now)
     assert ("counts waits for in-0" in caplog.text) == is_silent

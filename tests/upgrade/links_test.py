@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from links.looking import COMPACTED, QUICK_CLEANER, clean, committed, saved, send, table, values
+from links.inspection import COMPACTED, QUICK_CLEANER, clean, committed, saved, send, table, values
 from pabal.data_files import read_batches
 from pabal.errors import PolicyViolationError
 from upgrade.listing import KEPT

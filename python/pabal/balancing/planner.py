@@ -14,7 +14,7 @@ from itertools import permutations
 from typing import NamedTuple
 
 from pabal._base.plurals import counted
-from pabal.balancing.evening import Evening
+from pabal.balancing.equalizing import Evening
 from pabal.balancing.placement import FULLEST, Placement, Tally
 from pabal.balancing.state import ClusterState
 from pabal.descriptions import TopicPartition

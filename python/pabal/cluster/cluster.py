@@ -29,7 +29,7 @@ from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
 from pabal.cluster.topic import Topic
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
-from pabal.faults import Fault, on_coordinators, on_lines, on_requests
+from pabal.faults import Fault, on_coordinators, on_network, on_requests
 from pabal.faults.catalog import ErrorChoice
 from pabal.faults.on_requests import Selection
 from pabal.faults.requests import Requests, select_requests
@@ -1146,7 +1146,7 @@ class Cluster:
         >>> cluster.disconnect() > 0
         True
         """
-        return on_lines.disconnect(self._open(), client_id, broker, timeout=timeout)
+        return on_network.disconnect(self._open(), client_id, broker, timeout=timeout)
 
     def cut_clients(self, *, client_id: str | None = None, broker: int | None = None) -> Fault:
         """Cut the line between clients and brokers, as behind a pulled cable.
@@ -1163,7 +1163,7 @@ class Cluster:
         >>> sent.result().offset
         1
         """
-        return on_lines.cut_clients(self._open(), client_id, broker)
+        return on_network.cut_clients(self._open(), client_id, broker)
 
     def delay_clients(
         self, duration: Duration, *, client_id: str | None = None, broker: int | None = None
@@ -1176,7 +1176,7 @@ class Cluster:
         ...     producer.send("orders", b"tea").result().offset
         0
         """
-        return on_lines.delay_clients(self._open(), duration, client_id, broker)
+        return on_network.delay_clients(self._open(), duration, client_id, broker)
 
     def partition(
         self, one: Collection[int], other: Collection[int], *, one_way: bool = False
@@ -1200,7 +1200,7 @@ class Cluster:
         ...     cluster.faults()
         [<pabal.Fault partition([0], [1, 2])>]
         """
-        return on_lines.partition(self._open(), one, other, one_way)
+        return on_network.partition(self._open(), one, other, one_way)
 
     def delay(
         self,
@@ -1228,7 +1228,7 @@ class Cluster:
         ...     cluster.create_topic("orders").name
         'orders'
         """
-        return on_lines.delay(self._open(), duration, one, other, one_way)
+        return on_network.delay(self._open(), duration, one, other, one_way)
 
     def rebalance(self, group: str, *, timeout: Duration = 30.0) -> None:
         """Start a rebalance: the members give up their partitions, and are assigned them again.

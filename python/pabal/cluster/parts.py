@@ -17,6 +17,7 @@ from pabal._base.properties import broker_properties
 from pabal._base.real_time import time_until
 from pabal._requests import Client
 from pabal.cluster.broker import Broker, BrokerRun, Isolation, start_brokers
+from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
@@ -27,7 +28,6 @@ from pabal.cluster.network import BrokerNetwork
 from pabal.cluster.process import ServerProcess
 from pabal.cluster.quorum import MetadataQuorum
 from pabal.cluster.racks import rack_names
-from pabal.cluster.roster import Roster
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
 from pabal.faults.fault import Fault

@@ -18,7 +18,7 @@ from pabal.command.terminal import Progress
 from pabal.consumer import poller_of
 from pabal.errors import PabalError
 from pabal.records import Record
-from pabal.search.sieve import Sieve
+from pabal.search.filtering import Sieve
 
 __all__ = ["add_options"]
 

@@ -14,7 +14,7 @@ from pabal.command.background import BackgroundCluster, locked
 from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
-from pabal.faults import Fault, Request, on_coordinators, on_lines, on_requests
+from pabal.faults import Fault, Request, on_coordinators, on_network, on_requests
 from pabal.faults.catalog import short_name
 from pabal.faults.requests import select_requests
 from pabal.faults.table import FaultTable
@@ -166,7 +166,9 @@ def _run(run: Callable[..., int], name: str, options: Namespace) -> int:
 
 def _call(cluster: _Target, method: str, options: Namespace, given: dict[str, Any]) -> int:
     limit = {"timeout": options.timeout} if method in _WAITING else {}
-    module = next(one for one in (on_requests, on_lines, on_coordinators) if method in one.__all__)
+    module = next(
+        one for one in (on_requests, on_network, on_coordinators) if method in one.__all__
+    )
     result = getattr(module, method)(cluster, **given, **limit)
     if isinstance(result, Fault):
         document, text = _document(result), f"fault {result.id} is set: {result.text}"

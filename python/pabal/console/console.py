@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 from pabal._base import ending
 from pabal._base.arguments import Connected, flag, text
 from pabal._base.duration import Duration, seconds
-from pabal.console.desktop import open_in_browser
+from pabal.console.browser import open_in_browser
 from pabal.console.notebook import View, Views
 from pabal.console.server import Server
 from pabal.console.site import Site
 from pabal.console.source import Source
-from pabal.console.still import still_file
+from pabal.console.static_pages import still_file
 from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-    from pabal.console.breakable import Breakable
+    from pabal.console.local_cluster import Breakable
     from pabal.settings import AdminSettings
 
 __all__ = ["Console"]

@@ -19,7 +19,7 @@ from pabal.console.assets import static_file, style_sheet
 from pabal.console.markup.elements import html_of
 from pabal.console.markup.parts import muted
 from pabal.console.site import Site
-from pabal.console.still import still_html, still_page
+from pabal.console.static_pages import still_html, still_page
 from pabal.errors import PabalError
 
 __all__ = ["View", "Views"]

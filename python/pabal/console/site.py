@@ -14,10 +14,10 @@ from pabal.console.actions import ACTIONS
 from pabal.console.actions.action import Outcome
 from pabal.console.markup.elements import Element, html_of, tag
 from pabal.console.markup.parts import empty, link, notice
+from pabal.console.page_request import Visit, address
 from pabal.console.pages import ROUTES
 from pabal.console.pages.frame import Page, framed
 from pabal.console.source import Source
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Watch
 from pabal.http.server import Route
 

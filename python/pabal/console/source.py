@@ -15,7 +15,7 @@ from pabal.errors import PabalError
 from pabal.health.layout import monitor
 
 if TYPE_CHECKING:
-    from pabal.console.breakable import Breakable
+    from pabal.console.local_cluster import Breakable
     from pabal.descriptions import BrokerNode
     from pabal.registry_client import RegistryClient
 

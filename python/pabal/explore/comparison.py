@@ -13,7 +13,7 @@ from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, html_table, legend_below, percent, plot_axes, rich_table
 from pabal.explore.distribution import Spread, spread_of
-from pabal.explore.tally import key_text, tally
+from pabal.explore.key_counts import key_text, tally
 from pabal.serializers import Serializer
 from pabal.settings import Partitioner, PartitionerName
 

@@ -7,7 +7,7 @@ from itertools import chain, count, islice
 from random import Random
 from typing import Generic, TypeVar
 
-from pabal.faults.mishaps import Mishap
+from pabal.faults.scenarios import Mishap
 from pabal.faults.steps import Step
 
 __all__ = ["Finding", "plans", "search"]

@@ -11,8 +11,8 @@ from pabal._requests import Client, configs
 from pabal.balancing.throttles import LISTS, RATES
 from pabal.errors import UnknownTopicOrPartitionError
 from pabal.health.layout import Layout, monitor
+from pabal.links.broker_status import COPY_STATES, Survey, survey_of
 from pabal.links.lag import partition_lags, problems_of
-from pabal.links.survey import COPY_STATES, Survey, survey_of
 
 if TYPE_CHECKING:
     from pabal.admin import Admin

@@ -14,8 +14,8 @@ from pabal._base.real_time import monotonic
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import broker_settings
 from pabal.errors import InvalidRegularExpressionError
+from pabal.links.broker_status import Survey, survey
 from pabal.links.session import Changes, LinkError, Session, listed
-from pabal.links.survey import Survey, survey
 
 __all__ = [
     "Patterns",

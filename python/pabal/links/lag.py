@@ -9,9 +9,9 @@ from datetime import datetime
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal.descriptions import TopicPartition
 from pabal.display import progress_line
+from pabal.links.broker_status import COPY_STATES, Entry, Survey, name_of, survey
 from pabal.links.reports import Lag, LinkStatus, PartitionLag
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import COPY_STATES, Entry, Survey, name_of, survey
 
 __all__ = [
     "await_sync",

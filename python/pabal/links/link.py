@@ -14,6 +14,7 @@ from pabal._base.arguments import Connected, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
 from pabal.errors import PabalError
 from pabal.links import switching
+from pabal.links.broker_status import COPY_STATES, STATE, await_state, name_of, survey
 from pabal.links.creation import (
     Patterns,
     change_link,
@@ -22,13 +23,12 @@ from pabal.links.creation import (
     pattern_of,
     source_settings,
 )
-from pabal.links.cutting import save, settle
+from pabal.links.failback import WayBack
 from pabal.links.lag import await_sync, status_of, why_stopped
 from pabal.links.reports import FailOver, LinkStatus, LostRecords
 from pabal.links.resumption import Allowed, copy_again, end_stops
 from pabal.links.session import LinkError, Session, Site, listed
-from pabal.links.survey import COPY_STATES, STATE, await_state, name_of, survey
-from pabal.links.way_back import WayBack
+from pabal.links.truncation import save, settle
 
 if TYPE_CHECKING:
     from pabal.records import Record

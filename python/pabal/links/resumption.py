@@ -11,11 +11,11 @@ from typing import NamedTuple
 from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, UnknownTopicOrPartitionError
-from pabal.links.cutting import Cut, lost_by, rewinds, save, settle
+from pabal.links.broker_status import Entry, Survey, await_state, name_of
 from pabal.links.lag import why_stopped
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import Entry, Survey, await_state, name_of
+from pabal.links.truncation import Cut, lost_by, rewinds, save, settle
 
 __all__ = ["Allowed", "check_all_run", "copy_again", "end_stops"]
 

@@ -10,10 +10,10 @@ from dataclasses import replace
 from pabal import _requests
 from pabal._base.real_time import attempts, monotonic
 from pabal.errors import PabalError
+from pabal.links.broker_status import COPY_STATES, STATE, Survey, await_state, name_of, survey
 from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
 from pabal.links.reports import AbortedTransaction, FailOver, Lag
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import COPY_STATES, STATE, Survey, await_state, name_of, survey
 
 __all__ = ["await_transactions", "check_quiet", "fail_over", "preview", "promote", "sealed"]
 

@@ -14,8 +14,8 @@ from pabal._base.real_time import attempts, monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import OffsetOutOfRangeError, RetriableError
 from pabal.files.batches import Batch
+from pabal.links.broker_status import name_of
 from pabal.links.session import Session
-from pabal.links.survey import name_of
 
 __all__ = ["split_by"]
 

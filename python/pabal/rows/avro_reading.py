@@ -18,8 +18,8 @@ from pabal.rows import changes
 from pabal.rows.avro import from_avro, own_name
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import Field, Type, list_of, type_named
-from pabal.rows.counts import DAY, decimal_text, iso_time
 from pabal.rows.decoding import restore_variants, types_in_header
+from pabal.rows.integer_encodings import DAY, decimal_text, iso_time
 from pabal.rows.json_values import spelled, to_text
 from pabal.rows.type_names import FLOATS, INTEGER_DIGITS, is_type, widened
 from pabal.schemas import AvroExtension

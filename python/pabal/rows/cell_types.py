@@ -12,8 +12,16 @@ from itertools import repeat
 from json.encoder import encode_basestring
 
 from pabal._base.text_lines import UnreadableText
+from pabal.rows.cell_formats import (
+    INTEGER,
+    LOOSE,
+    PLAIN,
+    SPELLINGS,
+    Spelling,
+    family_of,
+    looks_like,
+)
 from pabal.rows.json_values import from_json
-from pabal.rows.spellings import INTEGER, LOOSE, PLAIN, SPELLINGS, Spelling, family_of, looks_like
 from pabal.rows.type_names import type_for
 
 __all__ = ["Column"]

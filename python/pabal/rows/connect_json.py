@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal.rows.column_types import Field, Type, list_of, type_named
-from pabal.rows.counts import DAY, decimal_text, iso_time
+from pabal.rows.integer_encodings import DAY, decimal_text, iso_time
 from pabal.rows.type_names import is_type
 
 Schema = Mapping[str, Any]

@@ -10,8 +10,8 @@ from functools import cached_property
 from itertools import groupby, pairwise
 
 from pabal._base.text_lines import UnreadableText
+from pabal.rows.cell_formats import looks_like
 from pabal.rows.csv_cells import Splitter, is_blank
-from pabal.rows.spellings import looks_like
 
 __all__ = ["MAX_COLUMNS", "Layout", "is_total", "layout_of"]
 

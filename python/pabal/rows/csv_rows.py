@@ -10,11 +10,11 @@ from typing import Literal
 
 from pabal._base.plurals import counted
 from pabal._base.text_lines import LineReader, Place, UnreadableText
+from pabal.rows.cell_formats import looks_like
 from pabal.rows.cell_types import Column
 from pabal.rows.csv_cells import Cells, OpenQuote, Splitter, is_blank
 from pabal.rows.csv_layout import Layout, is_total, layout_of
 from pabal.rows.file_rows import BadRow, FileRows, Writer, check_types
-from pabal.rows.spellings import looks_like
 
 __all__ = ["CsvFormat", "CsvRows"]
 

@@ -12,8 +12,8 @@ from pabal.rows.annotated_types import value_type
 from pabal.rows.checks import checking, record_reader, unchecked
 from pabal.rows.column_types import Field, Format, Schema, Type
 from pabal.rows.frames import arrow_table
-from pabal.rows.kinds import Kinds
 from pabal.rows.rules import Rule
+from pabal.rows.union_rows import Kinds
 from pabal.rows.unions import kinds_of
 from pabal.rows.value_types import ValueType, codec, of_column, raise_first, structure
 

@@ -17,7 +17,7 @@ from typing import Any
 from pabal.rows.avro import Schema, UnfitSchema, base_type, named_field, own_name
 from pabal.rows.column_types import Type, type_named
 from pabal.rows.connect_json import DECIMAL
-from pabal.rows.counts import DAY, day_count, decimal_bytes, microsecond_count
+from pabal.rows.integer_encodings import DAY, day_count, decimal_bytes, microsecond_count
 from pabal.rows.json_values import ExactNumber, to_json, to_text
 from pabal.rows.type_names import INT64, is_real
 

@@ -11,7 +11,7 @@ from pabal import errors
 from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
 from pabal.records import Record
-from pabal.rows import announcements, changes
+from pabal.rows import announced_columns, changes
 from pabal.rows.column_types import Type, type_named
 from pabal.rows.connect_json import column_of, fields_of, has_schema
 from pabal.rows.decoding import is_debezium, types_in_header
@@ -62,7 +62,7 @@ def describe(
     if not found and registry is not None:
         found += _of_subjects(topic, translator)
     is_unknown = not _values(sample) and not any(one.columns for one in found)
-    if is_unknown and (announced := announcements.read(clients, topic)):
+    if is_unknown and (announced := announced_columns.read(clients, topic)):
         columns = _typed(announced.columns)
         key = {name: columns[name] for name in announced.key if name in columns} or None
         found.append(TopicTypes(columns or None, key, announced.format != "json"))

@@ -11,8 +11,8 @@ from typing import Any
 from pabal.rows.annotated_types import unwrapped, value_type
 from pabal.rows.class_fields import class_fields
 from pabal.rows.column_types import Field, Schema, Type
-from pabal.rows.kinds import Kinds
 from pabal.rows.rules import metadata_rules
+from pabal.rows.union_rows import Kinds
 from pabal.rows.value_types import Member, ValueType
 
 __all__ = ["classes_of", "kinds_of"]

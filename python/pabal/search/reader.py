@@ -19,7 +19,7 @@ from pabal.errors import (
     OffsetOutOfRangeError,
     UnknownTopicOrPartitionError,
 )
-from pabal.search.sieve import Sieve, Sifted
+from pabal.search.filtering import Sieve, Sifted
 
 # The consumer fetches about three responses ahead in each partition, so these bound the memory.
 _PARTITIONS_AT_ONCE = 16

@@ -7,7 +7,7 @@ from contextlib import suppress
 import pymysql
 
 from connect.seeded.application import Application, Table
-from connect.seeded.author import INTEGERS, LABELS, Author, Statements, action
+from connect.seeded.generator import INTEGERS, LABELS, Author, Statements, action
 
 _PARTITIONS = (
     "partition by range ({}) (partition p0 values less than (20), "

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from connect.seeded.application import OBSERVER, Application, Table
-from connect.seeded.author import INTEGERS, Author, Statements, action
+from connect.seeded.generator import INTEGERS, Author, Statements, action
 from connect.seeded.script import CATCH_UP, Step
 from pabal._base import real_time
 

@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 from typing_extensions import Self
 
 from connect.seeded.application import Application, Table
-from connect.seeded.author import Author, Statements, action
+from connect.seeded.generator import Author, Statements, action
 
 
 class Sqlite:

@@ -14,8 +14,8 @@ from pabal.connect.sources.debezium.options import UNWRAPS, AddedField, Unwrap, 
 from pabal.connect.transforms import ConnectRecord
 from pabal.rows import changes
 from pabal.rows.changes import Change, Row
-from pabal.rows.counts import iso_time
 from pabal.rows.decoding import decode
+from pabal.rows.integer_encodings import iso_time
 from pabal.rows.json_values import to_json, to_text
 
 # Alters a change in place. The record is the one that the change came from.

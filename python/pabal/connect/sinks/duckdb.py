@@ -18,7 +18,7 @@ from pabal.connect.sinks.database import (
     Statement,
     Table,
 )
-from pabal.connect.sinks.embedded import EmbeddedDatabase
+from pabal.connect.sinks.embedded_databases import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import NOT_FINITE, Convert, checked

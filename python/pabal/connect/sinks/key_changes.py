@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pabal.connect.sinks.database import Table
-from pabal.connect.sinks.messages import Key, Message
 from pabal.connect.sinks.offset_table import Stored
+from pabal.connect.sinks.row_changes import Key, Message
 from pabal.rows.json_values import from_json
 
 

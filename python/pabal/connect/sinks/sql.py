@@ -15,7 +15,7 @@ from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks import evolution, jdbc
 from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared
-from pabal.connect.sinks.messages import Message, messages_of, oldest_partition_first
+from pabal.connect.sinks.row_changes import Message, messages_of, oldest_partition_first
 from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
 from pabal.connect.sinks.values import check_choices, check_types

@@ -12,10 +12,10 @@ from pabal.connect.sinks.database import Cause, Database, Name, Table
 from pabal.connect.sinks.edits import Edit, Identity, apply
 from pabal.connect.sinks.evolution import fold
 from pabal.connect.sinks.key_changes import KeyHistory, count_before_change, named, newest_key
-from pabal.connect.sinks.messages import Key, Message
 from pabal.connect.sinks.offset_table import OffsetTable, Stored
-from pabal.connect.sinks.patience import Patience
+from pabal.connect.sinks.row_changes import Key, Message
 from pabal.connect.sinks.targets import Fenced, blocking
+from pabal.connect.sinks.wait_limit import Patience
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
 from pabal.rows.json_values import to_json

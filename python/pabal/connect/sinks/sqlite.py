@@ -14,7 +14,7 @@ from typing import Any, ClassVar
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers.sqlite import affinity
 from pabal.connect.sinks.database import Cause, Database, Name, Table
-from pabal.connect.sinks.embedded import EmbeddedDatabase
+from pabal.connect.sinks.embedded_databases import EmbeddedDatabase
 from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.targets import COMMENT
 from pabal.connect.sinks.values import Convert, converter, fits

@@ -21,7 +21,7 @@ from typing import Any
 from pabal.connect.api import ConfigError
 from pabal.connect.config import fields
 from pabal.rows.column_types import type_named
-from pabal.rows.counts import DAY, day_count, iso_time, microsecond_count
+from pabal.rows.integer_encodings import DAY, day_count, iso_time, microsecond_count
 from pabal.rows.json_values import ExactNumber, to_json, to_text
 from pabal.rows.type_names import FLOATS, INT64, INTEGER_DIGITS, is_real, precision_and_scale
 

@@ -33,12 +33,12 @@ from pabal.connect.repair.table_topics import (
     TableTopics,
     stamped,
 )
-from pabal.connect.sources import doubts
-from pabal.connect.sources.agenda import ALTERED, PATIENCE, Agenda, Need, Postponed
+from pabal.connect.sources import possible_differences
 from pabal.connect.sources.database_source import DatabaseSource, Items, Snapshot
-from pabal.connect.sources.held import HeldChanges
+from pabal.connect.sources.held_changes import HeldChanges
 from pabal.connect.sources.rows import Encoder, Table, TableId
-from pabal.connect.sources.shapes import Shape
+from pabal.connect.sources.schema_checksums import Shape
+from pabal.connect.sources.snapshot_schedule import ALTERED, PATIENCE, Agenda, Need, Postponed
 
 __all__ = ["Copier", "Route"]
 
@@ -190,7 +190,7 @@ class Copier:
             self._schedule(each, reason, keeps_rows=keeps_rows)
             return True
         if self._source._repairs:
-            self._store_entry("doubts", each, doubts.without_key(reason))
+            self._store_entry("doubts", each, possible_differences.without_key(reason))
         else:
             self._source._warn(
                 f"table {table} {reason}, so its copies may differ: run pabal connect snapshot"
@@ -227,7 +227,7 @@ class Copier:
         problems = {name: need.error for name, need in needs.items() if need.is_problem}
         for each, doubt in self._offset.get("doubts", {}).items():
             if each in names and names[each] not in needs:
-                problems[names[each]] = doubts.as_problem(doubt)
+                problems[names[each]] = possible_differences.as_problem(doubt)
         waits = [
             f"{need.error}, to take a snapshot of {name}"
             for name, need in needs.items()
@@ -309,7 +309,7 @@ class Copier:
             if set(key) != set(table.key) and not request.is_verified:
                 columns = ", ".join(table.key) or "no columns"
                 raise ConfigError(f"the key of {table} has {columns}, not {', '.join(key)}")
-        if doubts.is_ended_by(request):
+        if possible_differences.is_ended_by(request):
             self._store_entry("doubts", each, None)
         if request.keys is None or request.keys:
             chosen = request if table.key else ALL_ROWS
@@ -454,9 +454,11 @@ class Copier:
 
     def _note_doubt(self, each: TableId, copy: _Copy, cause: str) -> None:
         """Say that rows may have left a table for which no deletes could be sent."""
-        request, remedy = copy.need.request, doubts.REMEDY
+        request, remedy = copy.need.request, possible_differences.REMEDY
         if not copy.need.keeps_rows:
-            self._store_entry("doubts", each, doubts.of_deletes(copy.need.reason, cause))
+            self._store_entry(
+                "doubts", each, possible_differences.of_deletes(copy.need.reason, cause)
+            )
         elif request and request.keys is None:
             self._source._warn(f"{cause}, so deletes of {copy.table} may be missing: {remedy}")
 

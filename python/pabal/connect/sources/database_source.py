@@ -25,7 +25,7 @@ from pabal.connect.sources.rows import (
     Transaction,
     topic_name,
 )
-from pabal.connect.sources.shapes import Shape
+from pabal.connect.sources.schema_checksums import Shape
 from pabal.rows import changes
 
 __all__ = ["DatabaseSource", "LogOffset", "Snapshot", "check_pattern"]

@@ -18,7 +18,7 @@ from typing import Protocol
 from pabal._core import JsonForm, JsonWriter, copy_to_json
 from pabal.connect.repair.table_topics import Origin
 from pabal.rows import changes
-from pabal.rows.announcements import Announcement
+from pabal.rows.announced_columns import Announcement
 
 TableId = int | str
 Row = list[str | None]

@@ -32,7 +32,7 @@ from pabal.connect.sources.followed_file import (
 )
 from pabal.connect.sources.polling import PollingSource
 from pabal.rows import changes
-from pabal.rows.announcements import Announcement
+from pabal.rows.announced_columns import Announcement
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, check_types, written
 from pabal.rows.type_names import widened

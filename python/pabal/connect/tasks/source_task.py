@@ -25,8 +25,8 @@ from pabal.connect.tasks.pipeline import Converted, records_of
 from pabal.connect.tasks.source_topics import LiveTopics
 from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
-from pabal.rows import announcements
-from pabal.rows.announcements import Announcement
+from pabal.rows import announced_columns
+from pabal.rows.announced_columns import Announcement
 
 _COMMIT_SECONDS = 0.1
 # A source has recovered after this time, not at a commit: it may start over and fail again.
@@ -267,12 +267,12 @@ class _Sender:
         try:
             for topic in news:
                 self._create(topic)
-            announcements.write(self._task.storage.clients, news)
+            announced_columns.write(self._task.storage.clients, news)
         except (errors.PabalError, TimeoutError, ConfigError) as error:
             self._task.log.warning(
                 "cannot store the columns of the tables in topic %s, so a stream program needs a "
                 "class to read an empty one: %s",
-                *(announcements.TOPIC, error),
+                *(announced_columns.TOPIC, error),
             )
 
     def add(self, item: object) -> None:

@@ -7,7 +7,7 @@ from array import array
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from pabal.connect.verify.pages import Page
+from pabal.connect.verify.row_pages import Page
 
 RANGE_COUNT = 1024  # One range has to fit in memory.
 _BUFFERED_ROWS = 250_000

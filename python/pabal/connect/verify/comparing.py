@@ -18,12 +18,12 @@ from itertools import islice
 from typing import Any
 
 from pabal._base.real_time import monotonic
+from pabal.connect.verify.canonical_values import respelled
 from pabal.connect.verify.checksums import Checksums
-from pabal.connect.verify.flow import Flow
-from pabal.connect.verify.meanings import respelled
-from pabal.connect.verify.pages import Page, Row
-from pabal.connect.verify.pair import Pair
+from pabal.connect.verify.data_path import Flow
 from pabal.connect.verify.report import Difference
+from pabal.connect.verify.row_pages import Page, Row
+from pabal.connect.verify.table_pair import Pair
 from pabal.rows.changes import Change
 from pabal.rows.json_values import from_json, to_json, to_text
 

@@ -21,7 +21,7 @@ from pabal.connect.sinks.sql import SqlSink
 from pabal.connect.sinks.sqlite import SqliteSink
 from pabal.connect.sources.log_source import BATCH_BYTES
 from pabal.connect.sources.postgres.connection import copy_out
-from pabal.connect.verify.lines import (
+from pabal.connect.verify.copy_format import (
     END_OF_FIELD,
     NULL,
     Columns,

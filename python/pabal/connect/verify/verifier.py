@@ -12,11 +12,11 @@ from pabal.connect.api import ConfigError, Sink
 from pabal.connect.config.definition import Definition
 from pabal.connect.config.kafka_config import suggestion
 from pabal.connect.config.secrets import Secrets
-from pabal.connect.verify.examination import Examination
-from pabal.connect.verify.flow import Control, Flow
-from pabal.connect.verify.originals import Original, find_originals
-from pabal.connect.verify.pair import Pair
+from pabal.connect.verify.data_path import Control, Flow
 from pabal.connect.verify.report import TableResult, Verification
+from pabal.connect.verify.source_tables import Original, find_originals
+from pabal.connect.verify.table_check import Examination
+from pabal.connect.verify.table_pair import Pair
 from pabal.internal_topics.clients import Clients
 
 _ByName = dict[str, Definition | None]

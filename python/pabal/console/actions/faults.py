@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pabal.console.actions.action import Action, Outcome, action
-from pabal.console.breakable import Breakable, can_join
-from pabal.console.clicks import Clicks
+from pabal.console.fault_recorder import Clicks
+from pabal.console.local_cluster import Breakable, can_join
 from pabal.console.source import Source
 from pabal.errors import PabalError
 

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from pabal._base.arguments import offset, topic_partition
 from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action, check_confirmed
+from pabal.console.page_request import address
 from pabal.console.source import TIMEOUT, Source
-from pabal.console.visit import address
 from pabal.descriptions import TopicPartition
 
 __all__ = ["delete_group", "group_address", "plan_text", "reset_group"]

@@ -7,9 +7,9 @@ import json
 from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action
 from pabal.console.markup.record_fields import Header, bytes_of, has_damaged_name, headers_of
+from pabal.console.page_request import address
 from pabal.console.readings.searches import Searches, records_at
 from pabal.console.source import TIMEOUT, Source
-from pabal.console.visit import address
 from pabal.producer import Producer
 from pabal.records import Record, json_of_record
 

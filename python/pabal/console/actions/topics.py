@@ -6,8 +6,8 @@ from pabal import _core
 from pabal._base.arguments import topic_name, whole
 from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action, check_confirmed
+from pabal.console.page_request import address
 from pabal.console.source import TIMEOUT, Source
-from pabal.console.visit import address
 
 __all__ = ["add_partitions", "create_topic", "delete_topic"]
 

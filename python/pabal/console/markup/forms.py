@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from pabal.console.actions.action import Action
 from pabal.console.markup.elements import Child, Element, tag
-from pabal.console.visit import Visit
+from pabal.console.page_request import Visit
 
 __all__ = ["button", "choice", "copy_button", "field", "folded", "form", "query_form"]
 

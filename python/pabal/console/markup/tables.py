@@ -8,7 +8,7 @@ from typing import Any, Generic, TypeVar
 
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import NOTHING, count_text, empty, link, muted
-from pabal.console.visit import Visit
+from pabal.console.page_request import Visit
 
 __all__ = ["Column", "table"]
 

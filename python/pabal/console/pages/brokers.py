@@ -21,13 +21,13 @@ from pabal.console.markup.parts import (
     notice,
 )
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.faults import broker_buttons, outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.settings import dotted, settings_table
 from pabal.console.pages.topic_parts import footnote, missing, reasons
 from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import BrokerNode, FeatureDescription, LogDir, QuorumReplica
 from pabal.display import percent, size_text

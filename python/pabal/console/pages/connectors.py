@@ -20,11 +20,11 @@ from pabal.console.markup.parts import (
     notice,
 )
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings import subjects
 from pabal.console.readings.worker_groups import STANDALONE, WorkerGroup, find_groups, worker_group
-from pabal.console.visit import Visit, address
 
 if TYPE_CHECKING:
     from pabal.connect import ConnectorStatus, TaskStatus

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from pabal.console.actions import faults
-from pabal.console.breakable import CUT_OFF, can_join, outages_of
-from pabal.console.clicks import Clicks
+from pabal.console.fault_recorder import Clicks
+from pabal.console.local_cluster import CUT_OFF, can_join, outages_of
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import button, choice, copy_button, field, folded, form
 from pabal.console.markup.parts import empty, notice
+from pabal.console.page_request import Visit
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit
 
 __all__ = ["active_faults", "broker_buttons", "fault_panels", "outages"]
 

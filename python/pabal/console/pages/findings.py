@@ -8,8 +8,8 @@ from typing import Any
 from pabal._base import real_time
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import Tone, badge, duration_text, link, muted
+from pabal.console.page_request import Visit, address
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Seen
 from pabal.health.finding import Finding, unchecked
 from pabal.health.findings import findings_of

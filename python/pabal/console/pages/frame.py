@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pabal._base import real_time
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import badge, link, time_text
-from pabal.console.visit import Visit, address
+from pabal.console.page_request import Visit, address
 
 __all__ = ["Page", "framed", "topic_page"]
 

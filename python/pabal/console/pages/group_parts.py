@@ -12,9 +12,9 @@ from pabal.console.markup.charts import lines, sparkline
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import NOTHING, Tone, badge, duration_text, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit
 from pabal.console.pages.findings import OLD_SECONDS
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit
 from pabal.health.finding import Finding
 from pabal.health.history import LagPoint
 from pabal.health.lag import Groups, GroupState, Lag

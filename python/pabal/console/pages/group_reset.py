@@ -12,11 +12,11 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form, query_form
 from pabal.console.markup.parts import NOTHING, empty, figures, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit
 from pabal.console.pages import group_parts as parts
 from pabal.console.pages.frame import Page
 from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT
-from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import TopicPartition
 from pabal.health.lag import GroupState, Lag

@@ -11,12 +11,12 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import field, form
 from pabal.console.markup.parts import NOTHING, badge, empty, figures, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages import group_parts as parts
 from pabal.console.pages.findings import finding_list
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_reset import reset_form, reset_page
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
 from pabal.descriptions import GroupMember
 from pabal.health.finding import named
 from pabal.health.lag import GroupState, Lag, Position, total_lag

@@ -6,10 +6,10 @@ from pabal._base.plurals import counted
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, query_form
 from pabal.console.markup.parts import count_text, empty, figures, notice
+from pabal.console.page_request import Visit
 from pabal.console.pages.key_parts import Asked, census, key_link, load_chart, share_text
 from pabal.console.pages.topic_parts import footnote
-from pabal.console.readings.key_census import HASHES, Census
-from pabal.console.visit import Visit
+from pabal.console.readings.key_statistics import HASHES, Census
 from pabal.console.watch import Reading, subject
 from pabal.explore.distribution import Spread
 from pabal.explore.growth import Growth, add_partitions

@@ -7,11 +7,11 @@ from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.key_parts import Asked, key_link, share_text
 from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_parts import footnote
-from pabal.console.readings.key_census import HASHES, Census, Key, Rule
-from pabal.console.visit import Visit, address
+from pabal.console.readings.key_statistics import HASHES, Census, Key, Rule
 from pabal.display import percent
 from pabal.settings import PartitionerName
 

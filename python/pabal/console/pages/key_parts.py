@@ -9,11 +9,11 @@ from pabal.console.markup.charts import bars
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import link, muted
 from pabal.console.markup.record_views import View, view_of_bytes
+from pabal.console.page_request import address
 from pabal.console.readings import subjects
-from pabal.console.readings.key_census import Census, Key, census_of
 from pabal.console.readings.key_sample import take_sample
+from pabal.console.readings.key_statistics import Census, Key, census_of
 from pabal.console.readings.searches import decoder_of
-from pabal.console.visit import address
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text
 from pabal.errors import UnknownTopicOrPartitionError

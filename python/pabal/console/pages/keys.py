@@ -15,6 +15,7 @@ from pabal.console.markup.parts import (
     time_text,
 )
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit
 from pabal.console.pages.frame import Page
 from pabal.console.pages.key_growth import what_if
 from pabal.console.pages.key_order import order, split_keys
@@ -29,9 +30,8 @@ from pabal.console.pages.key_parts import (
 )
 from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_parts import footnote, numbers_text, of_topic, reasons
-from pabal.console.readings.key_census import MOST_KEYS, Census, Key
 from pabal.console.readings.key_sample import MOST_BYTES
-from pabal.console.visit import Visit
+from pabal.console.readings.key_statistics import MOST_KEYS, Census, Key
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
 

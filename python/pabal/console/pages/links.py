@@ -20,9 +20,9 @@ from pabal.console.markup.parts import (
     time_text,
 )
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page
 from pabal.console.source import TIMEOUT
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text
 

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from functools import partial
 
-from pabal.console.breakable import outages_of
+from pabal.console.local_cluster import outages_of
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import count_text, empty, figures, time_text
+from pabal.console.page_request import Visit
 from pabal.console.pages.faults import active_faults, broker_buttons, fault_panels
 from pabal.console.pages.findings import findings_panel
 from pabal.console.pages.frame import Page
 from pabal.console.pages.picture import picture
 from pabal.console.readings import subjects
 from pabal.console.readings.changes import Changes
-from pabal.console.visit import Visit
 from pabal.descriptions import BrokerNode
 from pabal.health.layout import Layout
 

@@ -8,10 +8,10 @@ from collections.abc import Callable, Mapping
 from itertools import groupby
 
 from pabal._base.plurals import counted
-from pabal.console.breakable import CUT_OFF
+from pabal.console.local_cluster import CUT_OFF
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import badge, link, muted
-from pabal.console.visit import address
+from pabal.console.page_request import address
 from pabal.descriptions import BrokerNode, PartitionState, TopicDescription, TopicPartition
 from pabal.health.layout import Layout
 

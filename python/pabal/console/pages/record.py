@@ -18,10 +18,10 @@ from pabal.console.markup.record_views import (
     view_of,
     view_of_bytes,
 )
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record_form import record_form
 from pabal.console.readings.searches import decoder_of, records_at
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text
 from pabal.records import Record

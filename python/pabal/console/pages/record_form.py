@@ -14,7 +14,7 @@ from pabal.console.markup.record_fields import (
     lines_of,
 )
 from pabal.console.markup.record_views import MOST_SHOWN
-from pabal.console.visit import Visit
+from pabal.console.page_request import Visit
 from pabal.records import Record
 from pabal.search.merging import size_of
 

@@ -12,6 +12,7 @@ from pabal.console.markup.forms import button, choice, field, folded, query_form
 from pabal.console.markup.parts import Tone, badge, link, muted, notice, time_text
 from pabal.console.markup.record_views import FORMATS, marked
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record import record_page, timestamp_text
 from pabal.console.pages.record_form import record_form
@@ -24,7 +25,6 @@ from pabal.console.readings.searches import (
     Searches,
     results,
 )
-from pabal.console.visit import Visit, address
 from pabal.display import size_text
 from pabal.search import FilterError
 

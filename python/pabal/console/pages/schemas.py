@@ -12,8 +12,8 @@ from pabal.console.markup.forms import copy_button
 from pabal.console.markup.parts import badge, empty, facts, link, muted, notice
 from pabal.console.markup.record_views import MOST_SHOWN, view_of_bytes
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Reading, subject
 from pabal.errors import PabalError
 from pabal.registry_client import RegisteredSchema, RegistryClient, RegistryError

@@ -9,10 +9,10 @@ from pabal.acls import Acl
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import badge, empty, muted
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.source import TIMEOUT
-from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import Quota
 

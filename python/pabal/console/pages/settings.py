@@ -10,9 +10,9 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import button, field, form
 from pabal.console.markup.parts import NOTHING, badge, duration_text, empty, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_parts import footnote, of_topic
-from pabal.console.visit import Visit
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import ConfigEntry
 from pabal.display import size_text

@@ -18,11 +18,11 @@ from pabal.console.markup.parts import (
     notice,
 )
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_parts import age_cell, incomplete, lag_cell, lag_columns, legend
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings import programs, subjects
-from pabal.console.visit import Visit, address
 
 if TYPE_CHECKING:
     from pabal.descriptions import GroupMember

@@ -17,6 +17,7 @@ from pabal.console.markup.parts import (
     notice,
 )
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.faults import outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.group_parts import groups_of_topic
@@ -25,7 +26,6 @@ from pabal.console.pages.topic_figures import Figures, Measures, rate_text, slow
 from pabal.console.pages.topic_parts import STATES, numbers_text, of_topic, state_of
 from pabal.console.pages.topics import summary_of
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.display import size_text
 

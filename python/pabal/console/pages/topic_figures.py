@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from pabal.console.markup.elements import Child
+from pabal.console.page_request import Visit
 from pabal.console.pages.topic_parts import missing, reasons
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit
 from pabal.descriptions import PartitionState, TopicPartition
 from pabal.health.offsets import Span
 

@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.parts import NOTHING, Tone, empty, link, muted, notice
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
 from pabal.console.watch import Seen
 from pabal.descriptions import PartitionState, TopicDescription, TopicPartition
 from pabal.health.finding import named

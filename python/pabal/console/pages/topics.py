@@ -11,12 +11,12 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import field, folded, form
 from pabal.console.markup.parts import badge, count_text, link
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.faults import outages
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_figures import Measures, rate_text, slow_down
 from pabal.console.pages.topic_parts import STATES, Total, footnote, state_of, total_of
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
 from pabal.health.layout import Layout

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pabal.console.markup.elements import Child
 from pabal.console.markup.parts import NOTHING, badge, duration_text, link, muted, notice
 from pabal.console.markup.tables import Column, table
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.findings import finding_list
 from pabal.console.pages.frame import Page
 from pabal.console.readings import subjects
-from pabal.console.visit import Visit, address
 from pabal.health.finding import named
 from pabal.health.reader_findings import LONG_SECONDS, of_transactions
 from pabal.health.transactions import Hold, OpenTransaction

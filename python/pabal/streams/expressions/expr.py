@@ -18,13 +18,13 @@ from uuid import UUID
 from pabal import _core
 from pabal.rows.column_types import Type
 from pabal.streams.expressions.dtypes import SCALAR_TYPES, column_type
-from pabal.streams.expressions.looking_back import LookingBack
 from pabal.streams.expressions.namespaces import (
     DateTimeFunctions,
     ListFunctions,
     StringFunctions,
     StructFunctions,
 )
+from pabal.streams.expressions.window_functions import LookingBack
 
 Scalar: TypeAlias = (
     bool | int | Decimal | float | str | bytes | date | time | timedelta | UUID | Enum | None

@@ -14,9 +14,9 @@ from pabal import _core
 from pabal._base.arguments import whole
 from pabal._base.duration import Duration, seconds
 from pabal.rows.column_types import Schema
-from pabal.rows.kinds import Errors, Kinds, with_types
 from pabal.rows.row_types import RowType, entering, row_type, untyped
 from pabal.rows.type_hints import shown, without_none
+from pabal.rows.union_rows import Errors, Kinds, with_types
 from pabal.schemas import has_record_schema
 from pabal.serializers import Deserializer, Serializer, json_serializer, serialized
 from pabal.streams.functions.batch_runner import BatchRunner, table_maker

@@ -30,6 +30,7 @@ from pabal.streams.drops import Drops
 from pabal.streams.failures import FailureHandler
 from pabal.streams.live import topic_limits
 from pabal.streams.live.clients import Clients
+from pabal.streams.live.log_warnings import Watch
 from pabal.streams.live.metrics import metrics_text
 from pabal.streams.live.progress import Progress
 from pabal.streams.live.remote import Remote, address_without_port
@@ -38,7 +39,6 @@ from pabal.streams.live.routing import Router
 from pabal.streams.live.stalls import stall_of
 from pabal.streams.live.state_folders import candidate_folders
 from pabal.streams.live.topics import DELETE_RETENTION_MS, Preparation
-from pabal.streams.live.watch import Watch
 from pabal.streams.queries import TableView, find_table, tables_of
 from pabal.streams.reports import TASK_COLUMNS, Report, State, StreamsError, task_rows, with_sources
 from pabal.streams.settings import checked_settings, http_settings, metrics_address, server_address

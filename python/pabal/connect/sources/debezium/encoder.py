@@ -31,7 +31,7 @@ from pabal.connect.sources.rows import (
     keys_and_values,
     legal_topic,
 )
-from pabal.rows.announcements import Announcement
+from pabal.rows.announced_columns import Announcement
 from pabal.rows.connect_json import fields_of, type_of
 
 _json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode

@@ -12,7 +12,7 @@ from typing import Any
 
 from pabal.connect.sources.debezium.options import Options
 from pabal.connect.sources.rows import Column, ToJson, array_of, base64_json, to_json
-from pabal.rows.counts import day_count, decimal_bytes, microsecond_count
+from pabal.rows.integer_encodings import day_count, decimal_bytes, microsecond_count
 
 Schema = dict[str, Any]
 

@@ -11,12 +11,12 @@ from pabal._base import real_time
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.mysql import pymysql
-from pabal.connect.sources.agenda import ALTERED, Postponed
-from pabal.connect.sources.giving_way import giving_way
+from pabal.connect.sources.ddl_priority import giving_way
 from pabal.connect.sources.log_source import BATCH_BYTES, TableId
 from pabal.connect.sources.mysql import catalog, locks, values
 from pabal.connect.sources.mysql.connection import Connection, error_code
 from pabal.connect.sources.rows import Column, Row, Table, Transaction
+from pabal.connect.sources.snapshot_schedule import ALTERED, Postponed
 
 _REBUILT = 1412  # The error for a table that is newer than the snapshot.
 # Each gives the text that the log gives for the same value.

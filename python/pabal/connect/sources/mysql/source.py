@@ -19,7 +19,6 @@ from dataclasses import dataclass
 from pabal._base import real_time
 from pabal.connect.api import ConfigError, require
 from pabal.connect.config.kafka_config import KafkaConnectConfig
-from pabal.connect.sources.agenda import Postponed
 from pabal.connect.sources.debezium.config import mysql_settings
 from pabal.connect.sources.log_source import (
     WAIT,
@@ -41,6 +40,7 @@ from pabal.connect.sources.mysql.statements import Effect
 from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
 from pabal.connect.sources.mysql.values import Reader, Unreadable
 from pabal.connect.sources.rows import Table, Transaction
+from pabal.connect.sources.snapshot_schedule import Postponed
 
 _CACHED_TABLE_MAPS = 4096
 _PATIENCE = 0.05, 1.0  # Seconds that writers may wait for a snapshot: at first, and at most.

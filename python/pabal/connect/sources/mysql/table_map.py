@@ -11,7 +11,7 @@ from enum import IntEnum
 from typing import TypeVar
 from uuid import UUID
 
-from pabal.connect.sources.mysql import catalog, documents, values
+from pabal.connect.sources.mysql import binary_json, catalog, values
 from pabal.connect.sources.mysql.charsets import BINARY, Charset
 from pabal.connect.sources.mysql.values import Reader, Unreadable
 from pabal.connect.sources.rows import Column, Row, Table
@@ -151,10 +151,10 @@ class TableMap:
 
         def read_old(index: int, reader: Reader) -> str:
             old[index] = reader.read(reader.integer(4))
-            return documents.text(old[index])
+            return binary_json.text(old[index])
 
         def read_new(index: int, reader: Reader) -> str:
-            return documents.changed_text(old[index], reader.read(reader.integer(4)))
+            return binary_json.changed_text(old[index], reader.read(reader.integer(4)))
 
         def read_with(read: Callable[[int, Reader], str], indexes: list[int]) -> Row:
             nulls = reader.integer(self._bitmap_size)
@@ -276,7 +276,7 @@ def _string_reader(field: _Field) -> ReadValue:
     first, second = field.parameters.ljust(2, b"\0")
     decode, width = field.charset.decode, 0
     if field.declared == "json":
-        length_size, decode = first, documents.text
+        length_size, decode = first, binary_json.text
     elif len(field.parameters) == 1:
         length_size = first
     elif field.declared == "varchar":

@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers.postgres import Connection
-from pabal.connect.sources.postgres.listings import Listing, find_listings, find_publication
 from pabal.connect.sources.postgres.pgoutput import Relation
+from pabal.connect.sources.postgres.table_listing import Listing, find_listings, find_publication
 from pabal.connect.sources.rows import Column, Table, in_key_order
 
 _TYPES = {

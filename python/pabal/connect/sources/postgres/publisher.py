@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from pabal.connect.api import ConfigError
 from pabal.connect.drivers import quoted
 from pabal.connect.sources.postgres.catalog import Catalog
-from pabal.connect.sources.postgres.listings import Listing, find_listings, find_publication
+from pabal.connect.sources.postgres.table_listing import Listing, find_listings, find_publication
 from pabal.connect.sources.rows import TableId
 
 __all__ = ["Publisher"]

@@ -9,15 +9,15 @@ from contextlib import ExitStack, closing
 from pabal._base import real_time
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import Connection, connect
-from pabal.connect.sources.agenda import ALTERED, Postponed
-from pabal.connect.sources.giving_way import giving_way
+from pabal.connect.sources.ddl_priority import giving_way
 from pabal.connect.sources.log_source import TableId
 from pabal.connect.sources.postgres.catalog import Catalog
 from pabal.connect.sources.postgres.connection import copy_out, run
-from pabal.connect.sources.postgres.listings import Listing
 from pabal.connect.sources.postgres.pgoutput import format_lsn
+from pabal.connect.sources.postgres.table_listing import Listing
 from pabal.connect.sources.rows import CopyLines, Table, Transaction
-from pabal.connect.sources.shapes import Shape
+from pabal.connect.sources.schema_checksums import Shape
+from pabal.connect.sources.snapshot_schedule import ALTERED, Postponed
 
 PAGES_PER_CONNECTION = 1 << 17  # A further connection is used for each GiB of a table.
 _PAGES = "pg_relation_size(%s::oid) / current_setting('block_size')::int"

@@ -38,11 +38,11 @@ from pabal.connect.sources.log_source import (
 )
 from pabal.connect.sources.postgres import pgoutput
 from pabal.connect.sources.postgres.catalog import LOG_END, Catalog, Slot
-from pabal.connect.sources.postgres.listings import Listing
 from pabal.connect.sources.postgres.pgoutput import format_lsn, parse_lsn
 from pabal.connect.sources.postgres.publisher import Publisher
 from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
 from pabal.connect.sources.postgres.stream import Stream
+from pabal.connect.sources.postgres.table_listing import Listing
 from pabal.connect.sources.rows import (
     HeaderList,
     Message,

@@ -19,7 +19,7 @@ from pabal._base import real_time
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.config.kafka_config import suggestion
 from pabal.connect.repair.table_topics import ALL_ROWS, Origin, SnapshotRequest, stamped
-from pabal.connect.sources import doubts
+from pabal.connect.sources import possible_differences
 from pabal.connect.sources.log_source import RESNAPSHOT
 from pabal.connect.sources.polling import PollingSource
 from pabal.connect.sources.rows import Message, topic_name
@@ -27,9 +27,9 @@ from pabal.connect.sources.sqlite import catalog
 from pabal.connect.sources.sqlite.catalog import SqliteTable
 from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
 from pabal.connect.sources.sqlite.encoder import ChangeEncoder
-from pabal.connect.sources.sqlite.lulls import Lulls
+from pabal.connect.sources.sqlite.idle_periods import Lulls
 from pabal.rows import changes
-from pabal.rows.announcements import Announcement
+from pabal.rows.announced_columns import Announcement
 
 ChangeOffset = dict[str, Any]
 
@@ -122,7 +122,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         facts: dict[str, object] = {"pending_changes": max(0, self._log.last_id() - self._position)}
         stored = self._offset.get("doubts", {})
         problems = {
-            table.name: doubts.as_problem(stored[table.name])
+            table.name: possible_differences.as_problem(stored[table.name])
             for table in self._followed.values()
             if table.name in stored
         }
@@ -222,7 +222,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
             request = ALL_ROWS
         if not (request or layout.key or topics.is_whole(topic)):  # Its rows would be doubled.
             end = next(change for change in unread if change.operation == END)
-            self._store_doubt(layout.table, doubts.without_key("was altered"))
+            self._store_doubt(layout.table, possible_differences.without_key("was altered"))
             yield Offset(self._advance(end))
             return
         origin = Origin(layout.table, topic)
@@ -241,7 +241,9 @@ class SqliteSource(PollingSource[ChangeOffset]):
         if begin.values[0]:
             self._end_doubt(change)
         elif replacement.doubt and not layout.keeps_rows:
-            self._store_doubt(layout.table, doubts.of_deletes("was copied anew", replacement.doubt))
+            self._store_doubt(
+                layout.table, possible_differences.of_deletes("was copied anew", replacement.doubt)
+            )
         yield Offset(self._advance(change))
 
     def _request_of(self, mark: Change) -> SnapshotRequest | None:
@@ -250,7 +252,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
 
     def _end_doubt(self, end: Change) -> None:
         request = self._request_of(end)
-        if request and doubts.is_ended_by(request):
+        if request and possible_differences.is_ended_by(request):
             self._store_doubt(self._log.layouts[end.layout].table, None)
 
     def _store_doubt(self, table: str, doubt: str | None) -> None:

@@ -9,7 +9,7 @@ import pabal
 from pabal.command.cli import main
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer, JsonSchemaSerializer, ProtobufSerializer
-from search.shelf import Shelf, numbers
+from search.searched_topic import Shelf, numbers
 
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
 FIELDS = [{"name": "name", "type": "string"}, {"name": "price", "type": PRICE}]

@@ -11,11 +11,11 @@ from pabal.connect.api import ConfigError
 from pabal.connect.sinks.database import Database
 from pabal.connect.sinks.evolution import fold
 from pabal.connect.sinks.sql import SqlSink
-from pabal.connect.verify.lines import Columns, Lines
-from pabal.connect.verify.meanings import ABSENT, meaning
-from pabal.connect.verify.originals import Original
-from pabal.connect.verify.pages import LinePage, Page, ValuePage
+from pabal.connect.verify.canonical_values import ABSENT, meaning
+from pabal.connect.verify.copy_format import Columns, Lines
+from pabal.connect.verify.row_pages import LinePage, Page, ValuePage
 from pabal.connect.verify.scans import SCANNERS
+from pabal.connect.verify.source_tables import Original
 from pabal.rows.changes import Row
 
 

@@ -15,9 +15,9 @@ from pabal import _requests
 from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError
+from pabal.links.broker_status import Survey, name_of, survey
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import Survey, name_of, survey
 from pabal.records import Record, json_of_record
 
 __all__ = ["Cut", "lost_by", "read", "rewinds", "save", "settle"]

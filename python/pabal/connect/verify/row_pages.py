@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from operator import itemgetter
 from typing import Protocol
 
-from pabal.connect.verify.lines import Columns, Lines, columns_of_copy
-from pabal.connect.verify.meanings import Meaning, meanings
+from pabal.connect.verify.canonical_values import Meaning, meanings
+from pabal.connect.verify.copy_format import Columns, Lines, columns_of_copy
 
 Row = tuple[object, ...]  # The meanings of its values.
 

@@ -12,13 +12,21 @@ from pabal import _core, _requests
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
+from pabal.links.broker_status import (
+    COPY_STATES,
+    STATE,
+    Entry,
+    Survey,
+    await_state,
+    name_of,
+    survey,
+)
 from pabal.links.creation import change_link, either, new_link
-from pabal.links.cutting import Cut, lost_by, read, rewinds, save, settle
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.survey import COPY_STATES, STATE, Entry, Survey, await_state, name_of, survey
 from pabal.links.switching import await_transactions, sealed
+from pabal.links.truncation import Cut, lost_by, read, rewinds, save, settle
 from pabal.records import Record
 
 __all__ = ["WayBack"]

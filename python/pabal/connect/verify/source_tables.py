@@ -10,16 +10,16 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 from pabal.connect.config.definition import Definition
-from pabal.connect.sources.agenda import ALTERED, Postponed
 from pabal.connect.sources.log_source import LogSource, Snapshot, TableId
 from pabal.connect.sources.mysql import MysqlSource
 from pabal.connect.sources.mysql.snapshot import MysqlSnapshot
 from pabal.connect.sources.postgres import PostgresSource
 from pabal.connect.sources.postgres.snapshot import PostgresSnapshot
 from pabal.connect.sources.rows import Batch, Encoder, Table, Transaction
+from pabal.connect.sources.snapshot_schedule import ALTERED, Postponed
 from pabal.connect.sources.sqlite import SqliteSource
 from pabal.connect.transforms import encoded, header_list
-from pabal.connect.verify.lines import PADDED, Columns, Lines, json_columns, lines_of
+from pabal.connect.verify.copy_format import PADDED, Columns, Lines, json_columns, lines_of
 from pabal.connect.verify.scans import scan_sqlite
 from pabal.rows.changes import Change
 from pabal.rows.decoding import decode

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 from pabal import errors
-from pabal.console.breakable import CUT_OFF, Breakable, can_join, outages_of
+from pabal.console.local_cluster import CUT_OFF, Breakable, can_join, outages_of
 from pabal.console.source import Source
 from pabal.health.layout import Layout, read_layout
 

@@ -13,11 +13,11 @@ from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, top
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import monotonic, since_1970
 from pabal.records import Record
+from pabal.search.filtering import Sieve
 from pabal.search.following import follow
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader
 from pabal.search.report import Ending, Found, Report
-from pabal.search.sieve import Sieve
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

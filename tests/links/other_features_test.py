@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
-from links.looking import commit, committed, records, send, stored, values
+from links.inspection import commit, committed, records, send, stored, values
 from pabal.connect import SqliteSink
 from pabal.links import LinkError
 from pabal.streams import col

@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from faults.raw import batches, ends, wire_to
+from faults.raw_requests import batches, ends, wire_to
 from support.wire import Closed
 
 

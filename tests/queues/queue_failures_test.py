@@ -10,7 +10,7 @@ import pytest
 import pabal
 from pabal import aio
 from pabal.serializers import RegistryUnavailableError
-from queues.office import drain, in_thread, take, tried
+from queues.queue_setup import drain, in_thread, take, tried
 from support.clients_world import PATIENCE, eventually
 
 # Dies in the job "bad". The others take a moment, so that they would run beside it.

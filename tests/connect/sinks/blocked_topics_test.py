@@ -12,7 +12,7 @@ import pytest
 from connect.sinks.targets import FileTarget, ServerTarget, SqlTarget, numbered, record
 from pabal import Cluster
 from pabal.connect import Sink, Worker
-from pabal.connect.sinks import mysql, patience, postgres
+from pabal.connect.sinks import mysql, postgres, wait_limit
 from pabal.records import TopicPartition
 
 
@@ -85,7 +85,7 @@ def test_a_child_waits_for_its_parent_but_an_orphan_is_rejected(
     cluster.wait_until(lambda: "foreign key" in str(worker.status("copy").waiting_for))
     send(cluster, "shops", '{"id": 1}')
     worker.wait_until_caught_up(retries=0)
-    monkeypatch.setattr(patience, "_QUIET_SECONDS", 0)
+    monkeypatch.setattr(wait_limit, "_QUIET_SECONDS", 0)
     send(cluster, "items", '{"id": 2}', '{"id": 1}')
     worker.wait_until_caught_up(retries=0)
     assert target.ids("items") == [1, 1]

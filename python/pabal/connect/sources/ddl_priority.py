@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
-from pabal.connect.sources.agenda import ALTERED, Postponed
+from pabal.connect.sources.snapshot_schedule import ALTERED, Postponed
 
 __all__ = ["giving_way"]
 

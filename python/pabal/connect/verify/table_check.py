@@ -9,12 +9,12 @@ from dataclasses import dataclass
 
 from pabal._base.real_time import attempts, monotonic
 from pabal.connect.api import ConfigError
-from pabal.connect.sources.agenda import ALTERED, Postponed
+from pabal.connect.sources.snapshot_schedule import ALTERED, Postponed
 from pabal.connect.verify.comparing import Findings, compare
-from pabal.connect.verify.flow import Flow
-from pabal.connect.verify.originals import Original, find_originals
-from pabal.connect.verify.pair import Pair
+from pabal.connect.verify.data_path import Flow
 from pabal.connect.verify.report import Difference, Kind, TableResult
+from pabal.connect.verify.source_tables import Original, find_originals
+from pabal.connect.verify.table_pair import Pair
 from pabal.rows.json_values import to_json
 
 _MAX_REPAIRED_KEYS = 10_000  # With more, the whole table is sent.
