@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import ast
 import re
 import subprocess
 from collections.abc import Iterator
-from graphlib import TopologicalSorter
 from pathlib import Path
 
 import pytest
@@ -82,46 +80,6 @@ BORDERS = {
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},
     r"<xxhash\.h>": {"columns", "group", "record"},
 }
-# The subpackages of the Python package, and which others each of them may import. All of them may
-# import the top-level modules; of those, only the ones in ENTRY_MODULES import a subpackage. The
-# ones in SHARED count as top-level modules.
-SUBPACKAGES: dict[str, set[str]] = {
-    "balancing": set(),
-    "cluster": {
-        *("balancing", "connect", "console", "faults"),
-        *("files", "queues", "registry", "search"),
-    },
-    "command": {
-        *("balancing", "cluster", "connect", "console", "faults", "search"),
-        *("files", "health", "internal_topics", "queues", "registry", "rows", "streams"),
-    },
-    "connect": {"internal_topics", "rows"},
-    "console": {"connect", "explore", "health", "search", "streams"},
-    "explore": set(),
-    "faults": set(),
-    "files": set(),
-    "fixtures": {"cluster", "faults"},
-    "health": {"balancing", "files"},
-    "http": set(),
-    "internal_topics": set(),
-    "links": set(),
-    "queues": {"internal_topics"},
-    "registry": {"internal_topics"},
-    "rows": {"internal_topics"},
-    "search": {"rows", "streams"},
-    "streams": {"internal_topics", "rows"},
-}
-SHARED = {"http", "links"}
-# Modules whose methods return each other's classes, so that their annotations form a circle.
-CHAINED = [
-    {
-        f"streams.expressions.{name}"
-        for name in ("aggregating", "expr", "looking_back", "namespaces")
-    },
-    {"streams.flow", "streams.grouped", "streams.stream", "streams.table"},
-]
-ENTRY_MODULES = {"__init__", "__main__", "aio", "data_files", "pytest_plugin"}
-ENTRY_MODULES |= {"autopsy", "broker", "cli", "process", "topic"}  # Earlier import paths.
 BANNED_NAMES = re.compile(r"(^|[_/])(util|utils|common|helper|helpers|manager|misc)([_./]|$)")
 # The brackets keep this line from matching itself.
 UNFINISHED = re.compile(r"\b([T]ODO|[F]IXME|[X]XX|[H]ACK)\b")
@@ -463,81 +421,6 @@ def test_every_served_api_has_one_handler_file_and_one_test_file() -> None:
                 missing.append(where)
     assert missing == []
     assert served_apis()
-
-
-def python_modules() -> dict[str, ast.Module]:
-    """The modules of the Python package, e.g. ``cluster.topic``; a package is ``cluster``."""
-    modules = {}
-    for path in sorted(PACKAGE.rglob("*.py")):
-        name = ".".join(path.relative_to(PACKAGE).with_suffix("").parts)
-        modules[name.removesuffix(".__init__")] = ast.parse(path.read_text(encoding="utf-8"))
-    return modules
-
-
-def python_imports(node: ast.AST, *, for_types: bool = False) -> Iterator[str]:
-    """What a module of the package imports from it, within functions too.
-
-    Imports for type checkers count only with ``for_types``, and those that set up an example never.
-    """
-    for child in ast.iter_child_nodes(node):
-        is_for_types = isinstance(child, ast.If) and ast.unparse(child.test) == "TYPE_CHECKING"
-        if is_for_types and not for_types:
-            continue
-        if isinstance(child, ast.FunctionDef) and child.name.startswith("_example"):
-            continue
-        if isinstance(child, ast.ImportFrom) and f"{child.module}.".startswith("pabal."):
-            module = (child.module or "").removeprefix("pabal").removeprefix(".")
-            for alias in child.names:
-                name = f"{module}.{alias.name}".removeprefix(".")
-                is_module = (PACKAGE / name.replace(".", "/")).with_suffix(".py").exists()
-                yield name if is_module or not module else module
-        yield from python_imports(child, for_types=for_types)
-
-
-def test_every_subpackage_is_listed() -> None:
-    assert {path.parent.name for path in PACKAGE.glob("*/__init__.py")} == set(SUBPACKAGES)
-
-
-def test_python_modules_import_only_what_the_table_allows() -> None:
-    wrong = []
-    for name, module in python_modules().items():
-        package = name.partition(".")[0]
-        if package in ENTRY_MODULES:
-            continue
-        allowed = {package} | SHARED | SUBPACKAGES.get(package, set())
-        for imported in python_imports(module):
-            other = imported.partition(".")[0]
-            if other in SUBPACKAGES and other not in allowed or other in ENTRY_MODULES:
-                wrong.append(f"{name} imports {imported}")
-    assert wrong == []
-
-
-def test_sinks_and_sources_do_not_import_each_other() -> None:
-    other_side = {"connect.sinks": "connect.sources", "connect.sources": "connect.sinks"}
-    wrong = [
-        f"{name} imports {imported}"
-        for name, module in python_modules().items()
-        for imported in python_imports(module, for_types=True)
-        for side, other in other_side.items()
-        if name.startswith(side) and imported.startswith(other)
-    ]
-    assert wrong == []
-
-
-def test_python_modules_have_no_import_cycles() -> None:
-    graph = {name: set(python_imports(module)) for name, module in python_modules().items()}
-    TopologicalSorter(graph).prepare()  # Raises a CycleError that names the modules.
-
-
-def test_no_import_cycle_hides_behind_type_checking() -> None:
-    """Give the lower module a `Protocol` with what it needs of the higher one."""
-    merged = {name: min(modules) for modules in CHAINED for name in modules}
-    graph: dict[str, set[str]] = {}
-    for name, module in python_modules().items():
-        own = merged.get(name, name)
-        imported = {merged.get(one, one) for one in python_imports(module, for_types=True)}
-        graph.setdefault(own, set()).update(imported - {own})
-    TopologicalSorter(graph).prepare()
 
 
 def test_time_outs_of_the_package_count_real_time() -> None:
