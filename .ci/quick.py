@@ -16,31 +16,39 @@ from pathlib import Path
 from changes import changes_since, git, has_commit
 
 BUILD = "build/release"
-BASICS = ("cluster", "produce_consume")
-# For a folder of cpp/ or python/pabal/, the folders of tests/ and the files of tests/python/ that
-# use it most. Other folders get BASICS.
-USED_BY = {
+ALWAYS = ("repo/layers_test.py", "repo/private_members_test.py", "repo/tidy_test.py")
+BASICS = ("cluster/cluster_test.py", "command/produce_consume_test.py")
+# A folder or module of cpp/ or python/pabal/ selects the folder of tests/ that has its name, and
+# what is listed for it here.
+ALSO_TESTED_IN = {
+    "__init__": ("surface",),
+    "__main__": ("command/commands_test.py",),
+    "_core": ("repo/typing_test.py",),
+    "_requests": ("admin",),
+    "acls": ("security/admin_calls_test.py",),
+    "aio": ("client/aio_test.py", "queues/aio_test.py"),
     "application": ("streams",),
-    "bindings": ("producer", "consumer", "admin", "arrow_streams"),
-    "broker": (*BASICS, "conformance"),
-    "client": ("producer", "consumer", "admin"),
-    "cluster": ("cluster", "pytest_plugin"),
+    "bin": ("broker/server_arguments_test.py", "sim"),
+    "bindings": ("client", "admin"),
+    "broker": ("conformance",),
     "columns": ("streams",),
-    "command": ("commands",),
-    "connect": ("connect",),
-    "console": ("console",),
-    "files": ("dump",),
-    "fixtures": ("pytest_plugin", "plugin_options", "shared_cluster"),
-    "group": ("groups", "classic_groups"),
-    "health": ("health", "console"),
-    "queues": ("queues",),
-    "registry": ("registry",),
+    "consumer": ("client",),
+    "data_files": ("files",),
+    "descriptions": ("admin",),
+    "display": ("client/record_tables_test.py", "explore"),
+    "group": ("admin", "broker/groups_test.py", "client/classic_groups_test.py"),
+    "producer": ("client",),
+    "pytest_plugin": ("fixtures",),
+    "records": ("client/record_tables_test.py",),
+    "registry_client": ("registry",),
+    "reset": ("admin",),
+    "rows": ("connect/formats_test.py", "streams/row_types_test.py"),
     "schema": ("unit/schema",),
-    "search": ("search", "console"),
-    "security": ("security",),
-    "sim": ("simulation",),
-    "streams": ("streams",),
-    "transaction": ("transactions",),
+    "serializers": ("schemas",),
+    "settings": ("client/settings_test.py",),
+    "share": ("queues",),
+    "simulation": ("sim",),
+    "transaction": ("client/transactions_test.py",),
 }
 
 
@@ -51,37 +59,41 @@ class Selection:
     simulations: bool = False
 
 
+def own_tests(name: str) -> tuple[str, ...]:
+    return (name.removeprefix("_"), *ALSO_TESTED_IN.get(name, ()))
+
+
 def select(root: Path, changed: list[str]) -> Selection:
-    found = Selection(paths={"tests/repo/tidy_test.py"})
+    found = Selection()
 
     def add(*names: str) -> None:
-        paths = (path for name in names for path in (name, f"python/{name}_test.py"))
-        found.paths |= {f"tests/{path}" for path in paths if (root / "tests" / path).exists()}
+        found.paths |= {f"tests/{name}" for name in names if (root / "tests" / name).exists()}
 
+    add(*ALWAYS)
     for path in map(Path, changed):
         match path.parts:
-            case (*_, name) if name.endswith("_test.py"):
-                found.paths |= {str(path)} if (root / path).exists() else set()
-            case ("cpp", folder, _, *_) if path.suffix != ".md":
+            case ("tests", *names) if path.name.endswith("_test.py"):
+                add("/".join(names))
+            case _ if path.suffix == ".md":
+                add("repo/docs_test.py", "repo/pages_test.py")
+            case ("cpp", folder, _, *_):
                 found.programs.add(folder)
                 found.simulations = True
-                add(*USED_BY.get(folder, BASICS), "repo/cold_code_test.py")
+                add(*own_tests(folder), *BASICS, "repo/cold_code_test.py")
+            case ("python", "pabal", name, *_):
+                add(*own_tests(Path(name).stem))
             case ("tests", "unit" | "scenario", folder, _, *_) if path.suffix != ".py":
                 found.programs.add(folder)
             case ("tests", "sim", *_):
                 found.simulations = True
-            case ("python", "pabal", *names):
-                add(*USED_BY.get(names[0], BASICS), f"python/{path.stem}_test.py")
-            case ("tests", folder, _, *_):
+            case ("tests", folder, _, *_) if folder != "support":
                 add(folder)
             case ("notebooks" | "benchmarks" as folder, *_):
-                add(folder)
+                add(f"repo/{folder}_test.py")
             case (".ci" | ".clang-tidy", *_):
                 add("repo/lint_test.py", "repo/quick_test.py")
-            case _ if path.suffix == ".md":
-                add("docs", "pages")
             case _:
-                add(*BASICS)
+                add(*BASICS, f"repo/{path.stem}_test.py")
     units = (name for name in found.programs if any(root.glob(f"tests/unit/{name}/*_test.cc")))
     found.programs = {f"unit_{name}" for name in units}
     return found

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
-from quick import BASICS, USED_BY, select
+from quick import ALSO_TESTED_IN, ALWAYS, BASICS, select
+from support.package import BUILT_MODULES, LOOSE_MODULES, ROOT, SUBPACKAGES
 
-ROOT = Path(__file__).parents[2]
+CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
 
 
 @pytest.mark.parametrize(
@@ -16,9 +15,12 @@ ROOT = Path(__file__).parents[2]
     [
         ("cpp/log/flush.cc", {"unit_log"}, "tests/command/produce_consume_test.py"),
         ("cpp/streams/stages/sink.cc", {"unit_streams"}, "tests/streams"),
-        ("cpp/bindings/module.cc", set(), "tests/client/producer_test.py"),
+        ("cpp/bindings/module.cc", set(), "tests/client"),
         ("tests/scenario/raft/votes.txt", {"unit_raft"}, "tests/repo/tidy_test.py"),
-        ("python/pabal/explore.py", set(), "tests/explore/explore_test.py"),
+        ("cpp/links/links.cc", set(), "tests/links"),
+        ("python/pabal/_requests/topics.py", set(), "tests/admin"),
+        ("python/pabal/command/kafka/producer_perf_test.py", set(), "tests/command"),
+        ("python/earlier_paths.txt", set(), "tests/repo/earlier_paths_test.py"),
         ("python/pabal/connect/storage.py", set(), "tests/connect"),
         ("tests/registry/samples.py", set(), "tests/registry"),
         ("tests/broker/racks_test.py", set(), "tests/broker/racks_test.py"),
@@ -29,14 +31,32 @@ def test_a_change_selects_its_tests(changed, programs, path):
     selection = select(ROOT, [changed])
     assert selection.programs == programs
     assert path in selection.paths
-    assert "tests/python" not in selection.paths
+    assert "tests" not in selection.paths
+
+
+@pytest.mark.parametrize("name", sorted(SUBPACKAGES - {"_requests"}))
+def test_a_subpackage_selects_the_folder_of_its_name(name):
+    folder = f"tests/{name.removeprefix('_')}"
+    assert folder in select(ROOT, [f"python/pabal/{name}/__init__.py"]).paths
+    assert any((ROOT / folder).glob("*_test.py"))
+
+
+@pytest.mark.parametrize("name", sorted(LOOSE_MODULES))
+def test_a_loose_module_selects_tests_of_its_own(name):
+    assert select(ROOT, [f"python/pabal/{name}.py"]).paths > select(ROOT, []).paths
+
+
+@pytest.mark.parametrize("name", sorted(CPP_FOLDERS))
+def test_a_folder_of_the_core_selects_tests_of_its_own(name):
+    selection = select(ROOT, [f"cpp/{name}/any.cc"])
+    assert selection.programs or selection.paths > select(ROOT, ["cpp/unknown/any.cc"]).paths
 
 
 def test_a_deleted_test_is_not_selected():
-    assert select(ROOT, ["tests/python/gone_test.py"]).paths == {"tests/repo/tidy_test.py"}
+    assert select(ROOT, ["tests/client/gone_test.py"]).paths == {f"tests/{one}" for one in ALWAYS}
 
 
-def test_the_table_names_tests_that_exist():
-    for name in {*BASICS, *(name for names in USED_BY.values() for name in names)}:
-        choices = (ROOT / "tests" / name, ROOT / "tests" / "python" / f"{name}_test.py")
-        assert any(path.exists() for path in choices), name
+def test_the_table_names_sources_and_tests_that_exist():
+    assert set(ALSO_TESTED_IN) <= BUILT_MODULES | LOOSE_MODULES | SUBPACKAGES | CPP_FOLDERS
+    for name in {*BASICS, *(name for names in ALSO_TESTED_IN.values() for name in names)}:
+        assert (ROOT / "tests" / name).exists(), name
