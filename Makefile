@@ -36,8 +36,8 @@ CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
-    check-all check-compilers check-wheels check-aarch64 check-databases bench bench-short \
-    bench-summary clean
+    check-all check-compilers check-wheels check-aarch64 check-databases check-seeds bench \
+    bench-short bench-summary clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -78,7 +78,15 @@ sanitize-build: build/.system-clang
 	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
-check-all: demo lint wheel test sanitize check-wheels check-databases check-aarch64 check-compilers
+check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
+    check-compilers
+
+# The tests that take their seed from PABAL_SEED, with a new one unless it is set.
+check-seeds: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))
+check-seeds: $(VENV)/.test build/.tests
+	@echo "To repeat this run: make check-seeds PABAL_SEED=$$PABAL_SEED"
+	$(CTEST) build/release -L seeded
+	$(PYTEST) $$(grep -rl --include='*_test.py' '^from support.seed import' tests)
 
 # All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
