@@ -1,7 +1,7 @@
 """Reads the lines of a file as people save it: with any line end, byte order mark and encoding.
 
-The file may be huge, a pipe, or still growing. `pabal._base.properties.read_text` reads small files of
-settings, by the rules that the broker has for its own.
+The file may be huge, a pipe, or still growing. `pabal._base.properties.read_text` reads small
+files of settings, by the rules that the broker has for its own.
 """
 
 from __future__ import annotations

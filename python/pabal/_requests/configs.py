@@ -1,7 +1,7 @@
 """Reads and changes settings.
 
-``kind`` is a key of `pabal._base.properties.CONFIG_RESOURCES`. The name of a broker is its id, or empty
-for the defaults of all brokers.
+``kind`` is a key of `pabal._base.properties.CONFIG_RESOURCES`. The name of a broker is its id, or
+empty for the defaults of all brokers.
 """
 
 from __future__ import annotations
