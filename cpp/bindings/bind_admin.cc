@@ -67,7 +67,6 @@ public:
         std::vector<client::EncodedRequest> encoded;
         for (auto& [broker, key, version, body] : requests) {
             const auto api = static_cast<wire::ApiKey>(key);
-            if (!wire::find_api(api)) throw py::value_error("unknown API " + std::to_string(key));
             encoded.push_back({BrokerId(broker), api, version, std::move(body)});
         }
         auto future = live().ask(&client::Admin::exchange, std::move(encoded), duration(timeout));
