@@ -11,7 +11,7 @@ ENDS = {("orders", 0): 10, ("orders", 1): 10}
 
 @pytest.fixture
 def cluster():
-    with pabal.Cluster(config={"max.request.partition.size.limit": 3}) as running:
+    with pabal.Cluster() as running:
         running.create_topic("orders", 2)
         with running.producer() as producer:
             for partition in range(2):
@@ -91,7 +91,8 @@ def test_a_view_without_retries_returns_the_rest(cluster, admin):
     assert (results.found, list(results.errors)) == ({("orders", 0): (0, 10)}, [("orders", 1)])
 
 
-def test_pages_of_partitions_are_followed(cluster, admin):
+def test_pages_of_partitions_are_followed(cluster, admin, monkeypatch):
+    monkeypatch.setattr(_requests.topics, "_PAGE_PARTITIONS", 3)
     admin.create_topic("bills", 8)
     assert list(_requests.topics.eligible_leaders(client_of(admin), "bills")) == list(range(8))
     assert len(cluster.requests("DescribeTopicPartitions")) == 3

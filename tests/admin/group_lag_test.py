@@ -16,7 +16,7 @@ from support.clients_world import eventually, fresh
 def lags(servers, group, capsys):
     """The lag in all the places that show it."""
     assert main(["group", "describe", group, "--json", "-b", servers]) == 0
-    printed = json.loads(capsys.readouterr().out)
+    (printed,) = json.loads(capsys.readouterr().out)
     with pabal.Admin(servers) as admin:
         return {
             admin.group(group).lag,

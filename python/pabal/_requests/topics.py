@@ -31,6 +31,7 @@ __all__ = [
 ]
 
 NO_ID = "A" * 22  # Where an old broker has no id for a topic or a directory.
+_PAGE_PARTITIONS = 2000
 
 
 def _of_topic(topic: str, error: KafkaError) -> KafkaError:
@@ -98,7 +99,7 @@ def leaderless_replicas(client: Client, name: str) -> set[int]:
 def eligible_leaders(client: Client, name: str) -> dict[int, EligibleLeaders]:
     """Return them for each partition (KIP-966); nothing from a broker that is too old."""
     found: dict[int, EligibleLeaders] = {}
-    request: Message = {"topics": [{"name": name}]}
+    request: Message = {"topics": [{"name": name}], "responsePartitionLimit": _PAGE_PARTITIONS}
     with suppress(errors.UnsupportedVersionError):
         while True:
             page = send(client, _DESCRIBE, request, name, depth=1)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from pabal._base.record_codec import Cursor, Malformed, decode
@@ -41,7 +41,7 @@ class Decoded(NamedTuple):
 
 
 def _coordinator(
-    layouts: dict[int, tuple[Layout, Layout]],
+    layouts: Mapping[int, tuple[Layout, Layout]],
 ) -> Callable[[StoredRecord], Decoded]:
     """The decoder of a coordinator's topic."""
 
