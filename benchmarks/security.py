@@ -28,6 +28,8 @@ from benchmarks.report import Report, progress
 from benchmarks.secure_wire import MECHANISM, PASSWORD, SecureConnection, connect
 from benchmarks.servers import Make, Server, compiler_seconds, cpu_seconds, makers, resident_bytes
 from benchmarks.wire import METADATA, PRODUCE, Connection, frame, produce_body, record_batch, text
+from pabal._requests.sending import Api, send
+from pabal.admin import client_of
 from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
 from support.kafka import free_ports
 
@@ -180,7 +182,8 @@ def add_users_and_acls(port: int) -> None:
             {"name": f"user-{index}", "salt": os.urandom(32), **hashed}
             for index in range(1, USER_COUNT)
         ]
-        admin._send("AlterUserScramCredentials", None, upsertions=users)
+        api = Api("AlterUserScramCredentials", "managing users", "2.7", "ALTER")
+        send(client_of(admin), api, {"upsertions": users})
         while len(admin.describe_users()) <= USER_COUNT:
             time.sleep(0.01)
 

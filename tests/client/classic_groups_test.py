@@ -168,7 +168,7 @@ def test_a_static_member_keeps_its_partitions(servers: str) -> None:
     first = member(servers, group, topic, **config)
     second = member(servers, group, topic, group_instance_id="two")
     revoked: list[object] = []
-    second._listeners["revoked"] = revoked.append
+    second._poller._listeners["revoked"] = revoked.append
     poll_until(lambda: shared(first, second), first, second)
     had = first.assignment()
     revoked.clear()

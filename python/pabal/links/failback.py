@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
 from pabal import _core, _requests
 from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.real_time import since_1970
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
 from pabal.links.broker_status import (
@@ -218,7 +218,7 @@ class WayBack:
         retention = int(settings["retention.ms"])
         if retention < 0 or "delete" not in settings["cleanup.policy"]:
             return True
-        oldest = max(int(time.time() * 1000) - retention, 0)
+        oldest = max(int(since_1970() * 1000) - retention, 0)
         needed = _requests.offsets.of_topic(self.home.admin, topic, oldest).items()
         return any(0 <= offset < starts.get(index, 0) for index, offset in needed)
 
