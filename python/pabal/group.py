@@ -230,7 +230,8 @@ class Group(Connected):
                 where = f"no committed offset, log end {partition.end}"
             else:
                 where = f"committed {partition.committed} of {partition.end}"
-            where += f", lag {lag_text(partition)}"
+            if partition.lag or partition.committed is not None:
+                where += f", lag {lag_text(partition)}"
             lines.append(f"  {partition.topic}-{partition.partition}: {where}{who}")
         return "\n".join(lines)
 

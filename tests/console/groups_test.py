@@ -160,8 +160,8 @@ def test_ages_and_resets_follow_the_clock_of_the_cluster(cluster, admin, viewer)
     assert rows_of(preview(viewer, "PT2H"), "partitions")[0][3] == "10"
 
 
-def test_partitions_without_a_committed_offset_are_marked_and_reset(admin, viewer):
+def test_partitions_without_a_committed_offset_are_counted_and_reset(admin, viewer):
     admin.alter_group_offsets("bar", {("orders", 1): 0})
-    assert rows_of(viewer.page("#/groups"), "groups")[0][2] == "0 + ?"
+    assert rows_of(viewer.page("#/groups"), "groups")[0][2] == "10"
     tree = preview(viewer, "latest", "bar")
     assert rows_of(tree, "partitions")[0][3:] == ["10", "first offset"]
