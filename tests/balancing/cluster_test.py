@@ -59,7 +59,7 @@ def test_a_topic_gets_more_replicas_and_fewer(cluster, admin):
 @pytest.mark.parametrize("ending", [KeyboardInterrupt, TimeoutError])
 def test_an_early_end_cancels_the_moves_and_restores_the_throttles(cluster, admin, ending):
     admin.alter_configs("broker", 0, {RATE: 123_456})
-    admin.alter_configs("topic", "orders", {LEADERS: "7:7"})
+    admin.alter_configs("topic", "orders", {LEADERS: "7:7,0:0,1:0"})  # Two of them will move.
     earlier = throttles(admin)
 
     def interrupt(_):

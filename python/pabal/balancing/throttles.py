@@ -58,7 +58,7 @@ class Throttles:
             with suppress(errors.UnknownTopicOrPartitionError):
                 earlier = self._remember(topic)
                 changes = {
-                    name: ",".join(filter(None, (earlier[name], _MARK, *replicas)))
+                    name: _marked(earlier[name], replicas)
                     for name, replicas in zip(LISTS, lists, strict=True)
                     if earlier[name] != "*"
                 }
@@ -86,7 +86,7 @@ class Throttles:
         for number, (topic, earlier) in enumerate(self._topics.items()):
             changes = dict(earlier)
             if self._brokers and number == 0 and earlier[LISTS[0]] != "*":
-                changes[LISTS[0]] = ",".join(filter(None, (earlier[LISTS[0]], _MARK)))
+                changes[LISTS[0]] = _marked(earlier[LISTS[0]], [])
             with suppress(errors.UnknownTopicOrPartitionError):
                 _requests.configs.alter(self._admin, "topic", topic, changes)
         self._topics, self._brokers, self._rate = {}, {}, None
@@ -116,3 +116,9 @@ class Throttles:
                 for name, value in self._own("topic", topic, LISTS).items()
             }
         return self._topics[topic]
+
+
+def _marked(earlier: str | None, replicas: list[str]) -> str:
+    """The earlier list, the mark and the replicas. Brokers refuse one that is listed twice."""
+    listed = {one.strip() for one in (earlier or "").split(",")}
+    return ",".join(filter(None, (earlier, _MARK, *(one for one in replicas if one not in listed))))
