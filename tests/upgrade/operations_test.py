@@ -31,9 +31,6 @@ QUEUE = {
     "isolation_level": "read_committed",
 }
 PABAL = (sys.executable, "-m", "pabal")
-STALE_VOTERS = pytest.mark.xfail(
-    reason="Cluster takes the voters for static", raises=TimeoutError, strict=True
-)
 
 
 def write_resized(directory, controller=0):
@@ -123,9 +120,7 @@ def throttles(admin):
     }
 
 
-@pytest.mark.parametrize(
-    "name", ["resized", pytest.param("resized_without_election", marks=STALE_VOTERS)]
-)
+@pytest.mark.parametrize("name", ["resized", "resized_without_election"])
 def test_a_resized_cluster_has_its_brokers_and_uses_no_id_again(tmp_path, name):
     directory = extract(FOLDER / f"{name}.tar.xz", tmp_path)
     with pabal.Cluster(2, racks=RACKS, data_dir=directory, config=KEPT) as cluster:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import base64
-import json
 import os
 import uuid
+from contextlib import suppress
 from pathlib import Path
 
 from pabal._base import watchdog
@@ -56,19 +56,27 @@ class ClusterDirectory:
 
     def has_dynamic_voters(self) -> bool:
         """Whether the metadata log of an earlier run names the controllers (KIP-853)."""
-        for path in self.path.glob("broker-*/__cluster_metadata-0/quorum-state"):
-            try:
-                state = json.loads(path.read_bytes())
-            except ValueError:
-                continue  # The broker reports the damaged file when it starts.
-            if isinstance(state, dict) and state.get("data_version") == 1:
-                return True
-        return False
+        # The file quorum-state does not tell, because it changes only at the next election.
+        files = self.path.glob("broker-*/__cluster_metadata-0/*")
+        return any(_names_voters(path) for path in files if path.suffix in (".log", ".checkpoint"))
 
     def remove(self) -> None:
         """Remove the directory if it is temporary."""
         if self.is_temporary:
             watchdog.remove_directory(self.path)
+
+
+def _names_voters(path: Path) -> bool:
+    from pabal.files.batches import CorruptFileError, read_batches
+
+    with suppress(CorruptFileError):  # The broker repairs or reports the file when it starts.
+        return any(
+            batch.control_of(record)[0] == "KRAFT_VOTERS"
+            for batch in read_batches(path)
+            if batch.control
+            for record in batch.records()
+        )
+    return False
 
 
 def new_cluster_id() -> str:
