@@ -177,9 +177,9 @@ def list_config_resources(wire: Wire) -> Iterator[tuple[str, Plain]]:
     yield "v0", wire.ask("list_config_resources", 0)
     for types in ([], [TOPIC], [BROKER], [LOGGER], [METRICS], [GROUP], [3], [BROKER, METRICS], [0]):
         answer = wire.ask("list_config_resources", 1, resource_types=types)
-        answer["config_resources"] = [
+        answer["config_resources"] = [  # Without what other tests have left on this broker.
             each
             for each in answer["config_resources"]
-            if each["resource_type"] != TOPIC or each["resource_name"] == "resource-a"
+            if each["resource_type"] not in (TOPIC, GROUP) or each["resource_name"] == "resource-a"
         ]
         yield f"v1 {types}", answer
