@@ -280,7 +280,7 @@ class WayBack:
             return
         for transaction in _requests.transactions.list_all(self.old.admin, ["Ongoing"]):
             if transaction.producer_id in producers:
-                self.old.fence(transaction.id)
+                _requests.transactions.fence(self.old.admin, transaction.id)
 
 
 def _has_deleted_fail_over(entry: Entry) -> bool:

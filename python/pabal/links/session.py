@@ -128,14 +128,6 @@ class Session:
         """The id of the cluster."""
         return _requests.cluster.describe(self.admin).cluster_id
 
-    def fence(self, transactional_id: str) -> None:
-        """Abort the transaction of this id, as the first one of a new producer does."""
-        from pabal.producer import Producer
-
-        successor = Producer(transactional_id=transactional_id, **self._settings)
-        with successor, successor.transaction():
-            pass
-
     @property
     def left(self) -> float:
         """The time for one request: what is left, but enough to undo something."""
