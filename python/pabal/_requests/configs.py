@@ -6,7 +6,7 @@ empty for the defaults of all brokers.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from pabal._base.arguments import INT32
 from pabal._base.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation
@@ -20,7 +20,7 @@ from pabal.descriptions import ConfigEntry
 __all__ = ["LINK_STATUS", "Changes", "alter", "alter_each", "describe", "names", "values"]
 
 # New values, where None restores the default; or names with their ConfigOperation and value.
-Changes = Mapping[str, str | None] | Iterable[tuple[str, int, str | None]]
+Changes = Mapping[str, str | None] | list[tuple[str, int, str | None]]
 
 LINK_STATUS = "pabal.link.status"  # Only pabal's brokers have it, and only on request.
 
@@ -135,7 +135,7 @@ def _resource(kind: str, name: str) -> Message:
 
 
 def _operations(changes: Changes) -> list[Message]:
-    if isinstance(changes, Mapping):
+    if not isinstance(changes, list):
         changes = [ConfigOperation.change(name, value) for name, value in changes.items()]
     return [setting(name, value) | {"configOperation": how} for name, how, value in changes]
 

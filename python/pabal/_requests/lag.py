@@ -288,7 +288,8 @@ def _partition(group: GroupDescription, one: Position, span: Span) -> GroupParti
 def _share_partition(one: Position, span: Span, work: shares.Work) -> SharePartition:
     first = one.members[0] if one.members else None
     records, is_exact = one.lag[:2] if one.lag else (None, True)
-    position = (*one.place, one.committed, span.end, first, one.members, records)
+    topic, index = one.place
+    position = (topic, index, one.committed, span.end, first, one.members, records)
     return SharePartition(*position, **work._asdict(), is_exact=is_exact)
 
 

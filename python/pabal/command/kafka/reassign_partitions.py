@@ -114,7 +114,7 @@ def _read_plan(path: str) -> _Plan:
         plan.replicas[partition] = list(places)
         for broker, directory in places.items():
             if directory != "any":
-                plan.directories[(*partition, broker)] = directory
+                plan.directories[partition.topic, partition.partition, broker] = directory
     return plan
 
 

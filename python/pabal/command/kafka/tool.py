@@ -15,6 +15,7 @@ from pabal import _requests
 from pabal._base.arguments import INT32
 from pabal._client.client_config import ADMIN
 from pabal._requests import Client
+from pabal._requests.sending import UNREACHABLE
 from pabal.command.client_properties import settings_of
 from pabal.command.connection import (
     active_controller,
@@ -23,7 +24,7 @@ from pabal.command.connection import (
 from pabal.command.parser import CommandParser, milliseconds
 from pabal.command.terminal import discard_output, printable
 from pabal.descriptions import TopicPartition
-from pabal.errors import BrokerNotAvailableError, NetworkError, PabalError, RequestTimedOutError
+from pabal.errors import PabalError
 
 if TYPE_CHECKING:
     from pabal.admin import Admin, ClusterDescription
@@ -81,8 +82,6 @@ _INSTEAD = {
     "kafka-server-stop": "SIGTERM",
 }
 _TIMEOUT_MS = 30_000
-# Errors that end a tool with status 1, although it reports other errors and goes on.
-UNREACHABLE = (BrokerNotAvailableError, NetworkError, RequestTimedOutError)
 
 _Class = TypeVar("_Class")
 
