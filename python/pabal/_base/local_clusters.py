@@ -7,6 +7,10 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
+#: The client id of handles such as `pabal.Topic`, with which a test prepares and inspects a
+#: cluster. Brokers neither log the requests of this client nor apply faults to them.
+OWN_CLIENT_ID = "pabal-cluster"
+
 
 class ClusterHandle(Protocol):
     """A `pabal.Cluster` as an argument."""

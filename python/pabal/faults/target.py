@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from pabal._base.arguments import INT32, text, whole
+from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._requests import Client
 
 if TYPE_CHECKING:
@@ -19,9 +20,6 @@ __all__ = [
     "known_broker",
     "pattern",
 ]
-
-#: Brokers neither log the requests of this client nor apply faults to them.
-OWN_CLIENT_ID = "pabal-cluster"
 
 
 def pattern(value: str | None, name: str) -> str | None:
