@@ -28,20 +28,14 @@ from pabal._base.arguments import (
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, time_until
-from pabal._client.client_config import (
-    CONSUMER,
-    bootstrap_text,
-    check_callable,
-    group_options,
-    resolve,
-)
+from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.offset_commits import positions_of
 from pabal._client.poller import LONGEST_END, Partition, Poller, first_offsets, list_offsets
 from pabal._client.ranges import RangeReader, Ranges
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
-from pabal.serializers import Deserializer, record_deserializer
+from pabal.serializers import Deserializer, Format, deserializer_of, record_deserializer
 from pabal.settings import RebalanceListener
 
 if TYPE_CHECKING:
@@ -65,7 +59,7 @@ class Consumer(Connected):
         without one, the consumer reads all of them.
     bootstrap_servers : str or list of str
         ``host:port`` of some brokers of the cluster.
-    key_deserializer, value_deserializer : callable, optional
+    key_deserializer, value_deserializer : str or callable, optional
         Turn bytes into objects; see `pabal.serializers`. They run in `poll`.
     on_assigned, on_revoked, on_lost : callable, optional
         Called by `poll` with a list of `TopicPartition` when the group assigns or revokes
@@ -101,8 +95,8 @@ class Consumer(Connected):
         self,
         *topics: str,
         bootstrap_servers: str | Sequence[str] = "localhost:9092",
-        key_deserializer: Deserializer | None = None,
-        value_deserializer: Deserializer | None = None,
+        key_deserializer: Deserializer | Format | None = None,
+        value_deserializer: Deserializer | Format | None = None,
         on_assigned: RebalanceListener | None = None,
         on_revoked: RebalanceListener | None = None,
         on_lost: RebalanceListener | None = None,
@@ -124,8 +118,8 @@ class Consumer(Connected):
             "revoked": on_revoked,
             "lost": on_lost if on_lost is not None else on_revoked,
         }
-        check_callable("key_deserializer", key_deserializer)
-        check_callable("value_deserializer", value_deserializer)
+        key_deserializer = deserializer_of(key_deserializer, "key_deserializer")
+        value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
         self._security = ClientSecurity(bootstrap_servers, config)
         options["credentials"] = self._security.credentials
         self._core = _core.Consumer(

@@ -18,11 +18,11 @@ from pabal._base.frame_values import column_items
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.callbacks import CallbackThread
-from pabal._client.client_config import PRODUCER, bootstrap_text, check_callable, resolve
+from pabal._client.client_config import PRODUCER, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.partitioners import key_partitioner, serialized_keys
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
-from pabal.serializers import Serializer, serialized
+from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
@@ -66,7 +66,7 @@ class Producer(Connected):
     ----------
     bootstrap_servers : str or list of str
         ``host:port`` of some brokers of the cluster.
-    key_serializer, value_serializer : callable, optional
+    key_serializer, value_serializer : str or callable, optional
         Turn objects into bytes; see `pabal.serializers`. Without them keys and values must be
         bytes, str (sent as UTF-8), buffers or None.
     partitioner : str or callable, optional
@@ -109,8 +109,8 @@ class Producer(Connected):
         self,
         bootstrap_servers: str | Sequence[str] = "localhost:9092",
         *,
-        key_serializer: Serializer | None = None,
-        value_serializer: Serializer | None = None,
+        key_serializer: Serializer | Format | None = None,
+        value_serializer: Serializer | Format | None = None,
         partitioner: PartitionerName | Partitioner = "sticky",
         **config: Unpack[ProducerSettings],
     ) -> None:
@@ -138,8 +138,8 @@ class Producer(Connected):
         elif partitioner != "sticky":
             options["key_partitioner"] = key_partitioner(partitioner)
         options["round_robin"] = partitioner == "round_robin"
-        check_callable("key_serializer", key_serializer)
-        check_callable("value_serializer", value_serializer)
+        key_serializer = serializer_of(key_serializer, "key_serializer")
+        value_serializer = serializer_of(value_serializer, "value_serializer")
         self._key_serializer = key_serializer
         self._value_serializer = value_serializer
         self._bootstrap = bootstrap_text(bootstrap_servers)

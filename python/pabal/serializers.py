@@ -4,6 +4,10 @@ A serializer is any callable that takes an object and returns bytes, or None for
 deserializer takes bytes and returns an object. This module has Kafka's own, and JSON. If a
 serializer has a method ``for_topic(data, topic, field)``, producers call that instead.
 
+Every argument for a serializer or deserializer also takes the name of one in this module:
+``"json"``, ``"string"``, ``"bytes"``, ``"short"``, ``"integer"``, ``"long"``, ``"double"`` or
+``"uuid"``.
+
 >>> long_serializer(7)
 b'\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x07'
 >>> json_deserializer(json_serializer({"id": 1}))
@@ -18,8 +22,9 @@ import struct
 from collections.abc import Callable
 from datetime import date, time
 from types import MethodType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
+from pabal._base.arguments import InvalidTextError
 from pabal._base.frame_values import is_missing, python_value
 
 if TYPE_CHECKING:
@@ -49,6 +54,7 @@ __all__ = [
 # Any, so that a serializer may declare the type that it takes.
 Serializer = Callable[[Any], "bytes | None"]
 Deserializer = Callable[[bytes], object]
+Format = Literal["json", "string", "bytes", "short", "integer", "long", "double", "uuid"]
 
 _encode_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
@@ -308,3 +314,52 @@ def _json_key(key: object) -> object:
 def json_deserializer(data: bytes) -> object:
     """Decode JSON."""
     return json.loads(data)
+
+
+_FORMATS: dict[str, tuple[Serializer, Deserializer]] = {
+    "json": (json_serializer, json_deserializer),
+    "string": (string_serializer, string_deserializer),
+    "bytes": (bytes_serializer, bytes_deserializer),
+    "short": (short_serializer, short_deserializer),
+    "integer": (integer_serializer, integer_deserializer),
+    "long": (long_serializer, long_deserializer),
+    "double": (double_serializer, double_deserializer),
+    "uuid": (uuid_serializer, uuid_deserializer),
+}
+
+
+def serializer_of(given: Serializer | str | None, name: str) -> Serializer | None:
+    """Return the serializer that the argument ``name`` is, or names.
+
+    Examples
+    --------
+    >>> serializer_of("json", "value_serializer") is json_serializer
+    True
+    """
+    return given if given is None or callable(given) else _format(given, name)[0]
+
+
+def deserializer_of(given: Deserializer | str | None, name: str) -> Deserializer | None:
+    """Return the deserializer that the argument ``name`` is, or names.
+
+    Examples
+    --------
+    >>> deserializer_of("long", "key_deserializer") is long_deserializer
+    True
+    """
+    return given if given is None or callable(given) else _format(given, name)[1]
+
+
+def _format(given: object, name: str) -> tuple[Serializer, Deserializer]:
+    names = ", ".join(f'"{one}"' for one in _FORMATS)
+    if not isinstance(given, str):
+        raise TypeError(
+            f"{name} must be a callable or None, not {type(given).__name__}; it also takes the "
+            f"names {names}"
+        )
+    if given not in _FORMATS:
+        raise InvalidTextError(
+            f"{name} must be a callable or one of {names}, not {given!r}; Avro, Protobuf and "
+            "JSON Schema are in pabal.schemas"
+        )
+    return _FORMATS[given]

@@ -27,7 +27,7 @@ from typing import (
 from pabal.descriptions import TopicPartition
 
 if TYPE_CHECKING:
-    from pabal.serializers import Deserializer, Serializer
+    from pabal.serializers import Deserializer, Format, Serializer
 
 __all__ = [
     "AdminSettings",
@@ -338,8 +338,8 @@ class ProducerSettings(ClientSettings, total=False):
 class ProducerArguments(ProducerSettings, total=False):
     """All arguments of `pabal.Producer` except ``bootstrap_servers``."""
 
-    key_serializer: Serializer | None
-    value_serializer: Serializer | None
+    key_serializer: Serializer | Format | None
+    value_serializer: Serializer | Format | None
     partitioner: PartitionerName | Partitioner
 
 
@@ -439,8 +439,8 @@ class ConsumerSettings(ClientSettings, total=False):
 class ConsumerArguments(ConsumerSettings, total=False):
     """All arguments of `pabal.Consumer` except topics and ``bootstrap_servers``."""
 
-    key_deserializer: Deserializer | None
-    value_deserializer: Deserializer | None
+    key_deserializer: Deserializer | Format | None
+    value_deserializer: Deserializer | Format | None
     on_assigned: RebalanceListener | None
     on_revoked: RebalanceListener | None
     on_lost: RebalanceListener | None
@@ -498,7 +498,7 @@ class QueueArguments(QueueSettings, total=False):
         Whether the group also gets the jobs of open and aborted transactions, which is the default.
     job_timeout : timedelta or float or None
         After how many seconds an undecided job counts as failed: 300 by default, None for never.
-    key_deserializer, value_deserializer : callable
+    key_deserializer, value_deserializer : str or callable
         Turn bytes into objects; see `pabal.serializers`. A job that they fail on is rejected.
     """
 
@@ -509,8 +509,8 @@ class QueueArguments(QueueSettings, total=False):
     auto_offset_reset: Literal["earliest", "latest"] | None
     isolation_level: IsolationLevel | None
     job_timeout: timedelta | float | None
-    key_deserializer: Deserializer | None
-    value_deserializer: Deserializer | None
+    key_deserializer: Deserializer | Format | None
+    value_deserializer: Deserializer | Format | None
 
 
 class AdminSettings(SecuritySettings, total=False):

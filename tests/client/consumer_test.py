@@ -378,7 +378,7 @@ def test_reading_continues_after_a_broker_restart(tmp_path: object) -> None:
         ({"max_poll_records": float("inf")}, ValueError, "an integer"),
         ({"isolation_level": 1}, ValueError, "read_committed"),
         ({"bootstrap_servers": 5}, TypeError, "bootstrap_servers"),
-        ({"value_deserializer": "json"}, TypeError, "value_deserializer must be a callable"),
+        ({"value_deserializer": "yaml"}, TypeError, "value_deserializer must be a callable"),
     ],
 )
 def test_settings_are_checked(given: dict[str, object], error: type, message: str) -> None:

@@ -88,7 +88,7 @@ def test_apache_kafka_has_no_retry_delay(kafka_broker):
         ({"dead_letters": True, "group": "a b"}, ValueError, "name a topic"),
         ({"auto_offset_reset": "none"}, ValueError, "one of earliest, latest"),
         ({"isolation_level": "all"}, ValueError, "one of read_uncommitted"),
-        ({"value_deserializer": "json"}, TypeError, "must be a callable"),
+        ({"value_deserializer": "yaml"}, TypeError, "must be a callable"),
         ({"trys": 3}, TypeError, "no setting 'trys'; did you mean tries"),
     ],
 )

@@ -19,6 +19,7 @@ __all__ = [
     "MAX_TIMESTAMP",
     "SETTINGS_BY_NAME",
     "Connected",
+    "InvalidTextError",
     "address_text",
     "broker_ids",
     "flag",
@@ -49,6 +50,10 @@ LOG_END = -1
 MAX_TIMESTAMP = -3
 _MOST_SHOWN = 80
 _TOPIC = re.compile("[A-Za-z0-9._-]{1,249}")
+
+
+class InvalidTextError(ValueError, TypeError):
+    """A text that is no duration, position or serializer. Callers may catch either base."""
 
 
 class Connected:

@@ -1,4 +1,4 @@
-"""Durations as callers pass them: a `timedelta` or a number of seconds.
+"""Durations as callers pass them: a text such as ``"1h30m"``, a `timedelta`, or seconds.
 
 The core's fast paths call `seconds` for arguments that are no float.
 """
@@ -8,7 +8,21 @@ from __future__ import annotations
 import re
 from datetime import timedelta
 
-Duration = timedelta | float
+from pabal._base.arguments import InvalidTextError
+
+Duration = timedelta | float | str
+
+_UNITS = {
+    "us": timedelta(microseconds=1),
+    "ms": timedelta(milliseconds=1),
+    "s": timedelta(seconds=1),
+    "m": timedelta(minutes=1),
+    "h": timedelta(hours=1),
+    "d": timedelta(days=1),
+    "w": timedelta(weeks=1),
+}
+_PART = rf"([0-9]+(?:\.[0-9]+)?)({'|'.join(_UNITS)})"
+DURATION_TEXTS = 'a text such as "500ms", "30s", "5m", "1h30m" or "7d"'
 
 
 def seconds(duration: Duration, name: str) -> float:
@@ -17,28 +31,48 @@ def seconds(duration: Duration, name: str) -> float:
     Raises
     ------
     TypeError
-        If it is neither a `timedelta` nor a number.
+        If it is no `timedelta`, number or text.
     ValueError
-        If it is negative or NaN.
+        If it is negative or NaN, or a text that is no duration.
 
     Examples
     --------
     >>> seconds(timedelta(minutes=1), "timeout")
     60.0
-    >>> seconds(2, "timeout")
-    2.0
+    >>> seconds(2, "timeout"), seconds("1m30s", "timeout")
+    (2.0, 90.0)
     """
+    if isinstance(duration, str) and (written := duration_in(duration)) is not None:
+        duration = written
     if isinstance(duration, timedelta):
         value = duration.total_seconds()
     elif isinstance(duration, int | float) and not isinstance(duration, bool):
         value = float(duration)
     else:
-        raise TypeError(
-            f"{name} must be a timedelta or a number of seconds, not {type(duration).__name__}"
-        )
+        wanted = f"{name} must be a timedelta or a number of seconds, or {DURATION_TEXTS}"
+        if isinstance(duration, str):
+            raise InvalidTextError(f"{wanted}, not {duration!r}")
+        raise TypeError(f"{wanted}, not {type(duration).__name__}")
     if not value >= 0:  # Also refuses NaN.
         raise ValueError(f"{name} must be 0 or more, not {value:g}")
     return value
+
+
+def duration_in(text: str) -> timedelta | None:
+    """Return the duration that a text with units, or in ISO 8601, stands for; None for others.
+
+    Examples
+    --------
+    >>> print(duration_in("1h30m"), duration_in("1.5h"), duration_in("PT90M"), duration_in("90"))
+    1:30:00 1:30:00 1:30:00 None
+    """
+    try:
+        if not re.fullmatch(f"(?:{_PART})+", text):
+            return parse_duration(text)
+        parts = re.findall(_PART, text)
+        return sum((float(count) * _UNITS[unit] for count, unit in parts), timedelta())
+    except (ValueError, OverflowError):
+        return None
 
 
 def parse_duration(text: str) -> timedelta:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 #: The client id of handles such as `pabal.Topic`, with which a test prepares and inspects a
 #: cluster. Brokers neither log the requests of this client nor apply faults to them.
@@ -17,6 +17,9 @@ class ClusterHandle(Protocol):
 
     @property
     def bootstrap_servers(self) -> str: ...
+
+
+Address = str | Sequence[str] | ClusterHandle
 
 
 class LocalCluster(Protocol):
@@ -46,3 +49,22 @@ open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
 # Called with the parts of each cluster that has started.
 start_watchers: list[Callable[[Any], None]] = []
+
+
+def located(
+    address: Address, settings: Mapping[str, object]
+) -> tuple[str | Sequence[str], dict[str, Any]]:
+    """Return the servers and settings of a client. A cluster adds its login, unless they have one.
+
+    Examples
+    --------
+    >>> located(cluster, {})[0] == cluster.bootstrap_servers
+    True
+    """
+    if not hasattr(type(address), "bootstrap_servers"):
+        return cast("str | Sequence[str]", address), dict(settings)
+    parts = next((one for one in open_clusters if one.owner is address), None)
+    if parts is None:
+        raise RuntimeError(f"{address!r} is not an open pabal.Cluster")
+    arguments = parts.client_arguments(settings)
+    return arguments.pop("bootstrap_servers"), arguments

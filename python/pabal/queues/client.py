@@ -20,7 +20,7 @@ from pabal._base.arguments import INT32, text, topic_names, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import open_queues
 from pabal._base.real_time import backoff, monotonic, time_until
-from pabal._client.client_config import QUEUE, bootstrap_text, check_callable, resolve
+from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal.internal_topics.clients import Clients
 from pabal.queues import group_settings, redriving
@@ -29,8 +29,10 @@ from pabal.queues.held_jobs import HeldJobs
 from pabal.queues.job import Job
 from pabal.serializers import (
     Deserializer,
+    Format,
     RegistryUnavailableError,
     SerializationError,
+    deserializer_of,
     record_deserializer,
 )
 from pabal.settings import QueueArguments, QueueSettings, Setting
@@ -68,8 +70,8 @@ class QueueClient:
         job_timeout: Duration | None = 300.0,
         auto_offset_reset: str | None = None,
         isolation_level: str | None = None,
-        key_deserializer: Deserializer | None = None,
-        value_deserializer: Deserializer | None = None,
+        key_deserializer: Deserializer | Format | None = None,
+        value_deserializer: Deserializer | Format | None = None,
         **config: Any,
     ) -> None:
         self.bootstrap = bootstrap_text(servers)
@@ -88,8 +90,8 @@ class QueueClient:
         limit = math.inf if job_timeout is None else seconds(job_timeout, "job_timeout")
         if limit == 0:
             raise ValueError("job_timeout must be more than 0, or None for no limit")
-        check_callable("key_deserializer", key_deserializer)
-        check_callable("value_deserializer", value_deserializer)
+        key_deserializer = deserializer_of(key_deserializer, "key_deserializer")
+        value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
         self._read_key = record_deserializer(key_deserializer, "key")
         self._read_value = record_deserializer(value_deserializer, "value")
         self.deserializes = key_deserializer is not None or value_deserializer is not None

@@ -207,8 +207,8 @@ def total(function: str, duration: Duration | None, **units: float | None) -> ti
     """Return the sum of the duration and the days, hours and so on that ``function`` was given."""
     parts = [] if duration is None else [seconds_of(duration, f"the duration of {function}()")]
     for unit, count in units.items():
-        if isinstance(count, timedelta):
-            raise TypeError(f"{unit} must be a number, not a timedelta")
+        if isinstance(count, timedelta | str):
+            raise TypeError(f"{unit} must be a number, not a {type(count).__name__}")
         if count is not None:
             parts.append(seconds_of(count, unit) * _SECONDS[unit])
     if not parts:

@@ -1,0 +1,139 @@
+"""Positions in a partition, as callers pass them for ``since``, ``until`` and ``to``.
+
+A position stands for one offset in each partition. For a time, that is the offset of the first
+record with this timestamp or a later one. ``since`` includes its offset and ``until`` excludes it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta, timezone, tzinfo
+from typing import Literal, TypeVar
+
+from pabal._base.arguments import InvalidTextError, timestamp, whole
+from pabal._base.duration import duration_in
+from pabal._base.real_time import since_1970
+
+__all__ = ["Bound", "Position", "bound", "offsets_at", "parse_time", "position_in"]
+
+P = TypeVar("P")
+
+Position = int | str | date | timedelta
+Bound = Literal["earliest", "latest"] | int | datetime
+
+_FORMS = (
+    '"earliest", "latest", an offset, a time such as "2026-11-21T10:00:00Z", or a duration '
+    'before now such as "30s", "5m", "1h" or "7d"'
+)
+
+
+def bound(position: object, name: str) -> Bound:
+    """Return the argument ``name``, checked. A duration becomes the time that long ago.
+
+    Raises
+    ------
+    TypeError, ValueError
+        If it is no position.
+
+    Examples
+    --------
+    >>> bound("earliest", "since"), bound(7, "since"), bound("2026-11-21", "until")
+    ('earliest', 7, datetime.datetime(2026, 11, 21, 0, 0))
+    """
+    if isinstance(position, str):
+        written = position_in(position)
+        if written is None:
+            raise InvalidTextError(f"invalid position {position!r} for {name}: expected {_FORMS}")
+        if isinstance(written, str):
+            return written
+        position = written
+    if isinstance(position, timedelta):
+        then = max(0.0, since_1970() - position.total_seconds())
+        return datetime.fromtimestamp(then, timezone.utc)
+    if isinstance(position, date):
+        moment = position if isinstance(position, datetime) else datetime.combine(position, time())
+        timestamp(moment, name)
+        return moment
+    try:
+        return whole(position, name)
+    except TypeError:
+        raise TypeError(f"{name}: a position must be {_FORMS}, not {position!r}") from None
+
+
+def position_in(text: str) -> Bound | timedelta | None:
+    """Return the position that a text names; None if it names none.
+
+    Examples
+    --------
+    >>> position_in("42"), position_in("1m"), position_in("soon")
+    (42, datetime.timedelta(seconds=60), None)
+    """
+    if text == "earliest":
+        return "earliest"
+    if text == "latest":
+        return "latest"
+    with suppress(ValueError):
+        return int(text)
+    with suppress(ValueError):
+        return parse_time(text)
+    return duration_in(text)
+
+
+def offsets_at(
+    place: Bound,
+    starts: Mapping[P, int],
+    ends: Mapping[P, int],
+    look_up: Callable[[int], Mapping[P, int]],
+) -> dict[P, int]:
+    """Return the offset that ``place`` stands for in each partition, within its log.
+
+    ``look_up`` sends ListOffsets for a timestamp. The result lacks the partitions that it omits.
+
+    Examples
+    --------
+    >>> offsets_at(5, {0: 0, 1: 7, 2: 0}, {0: 9, 1: 9, 2: 3}, lambda timestamp: {})
+    {0: 5, 1: 7, 2: 3}
+    """
+    if isinstance(place, datetime):
+        found = look_up(timestamp(place))
+        wanted = {one: ends[one] if at < 0 else at for one, at in found.items()}
+    elif isinstance(place, int):
+        wanted = dict.fromkeys(starts, place)
+    else:
+        wanted = {one: starts[one] if place == "earliest" else ends[one] for one in starts}
+    return {one: min(max(wanted[one], starts[one]), ends[one]) for one in starts if one in wanted}
+
+
+def parse_time(text: str, zone: tzinfo | None = None) -> datetime:
+    """Return a time in ISO 8601; one without a time zone is in ``zone``, by default local.
+
+    Raises
+    ------
+    ValueError
+        If the text is no time.
+
+    Examples
+    --------
+    >>> parse_time("2026-11-21T10:00:00.000+05").isoformat()
+    '2026-11-21T10:00:00+05:00'
+    >>> parse_time("2026-11-21 10:00", timezone.utc).isoformat()
+    '2026-11-21T10:00:00+00:00'
+    """
+    given = text
+    # Python 3.10 accepts no Z, no zone without minutes, and fractions of 3 or 6 digits only.
+    if match := re.fullmatch(
+        r"(.*[T ][\d:]+)(?:[.,](\d+))? ?(?:(Z)|([+-]\d\d):?(\d\d)?)?",
+        text,
+        re.ASCII | re.IGNORECASE,
+    ):
+        moment, fraction, utc, hours, minutes = match.groups()
+        text = f"{moment}.{fraction[:6]:0<6}" if fraction else moment
+        if utc or hours:
+            text += f"{hours or '+00'}:{minutes or '00'}"
+    try:
+        parsed = datetime.fromisoformat(text)
+    except ValueError:
+        raise ValueError(f"invalid time {given!r}: expected e.g. 2026-11-21T10:00:00Z") from None
+    return parsed.replace(tzinfo=zone) if parsed.tzinfo is None else parsed
