@@ -6,7 +6,7 @@
 # make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
 # make docs   the documents and the API reference as pages, in build/docs
 #
-# docs/developing.md describes these and the other targets. Set-up is done once and again only when
+# docs/internals/developing.md describes these and the other targets. Set-up is repeated only when
 # something that it depends on changed.
 
 PYTHON ?= python3
@@ -121,7 +121,7 @@ check-aarch64: build/.system-aarch64
 	$(CTEST) build/aarch64 -L short
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
-# `make bench-summary` writes docs/performance.md and its picture, in about 20 minutes.
+# `make bench-summary` writes docs/reference/performance.md and its picture, in about 20 minutes.
 bench: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
 
@@ -129,7 +129,7 @@ bench-short: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks --short $(BENCH_FLAGS)
 
 bench-summary: $(VENV)/.test $(VENV)/.installed
-	$(BIN)/python -m benchmarks summary --page docs/performance.md $(BENCH_FLAGS)
+	$(BIN)/python -m benchmarks summary --page docs/reference/performance.md $(BENCH_FLAGS)
 
 clean:
 	rm -rf build dist $(VENV)

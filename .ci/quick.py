@@ -75,7 +75,7 @@ def select(root: Path, changed: list[str]) -> Selection:
             case ("tests", *names) if path.name.endswith("_test.py"):
                 add("/".join(names))
             case _ if path.suffix == ".md":
-                add("repo/docs_test.py", "repo/pages_test.py")
+                add("repo/docs_test.py", "repo/manual_test.py", "repo/pages_test.py")
             case ("cpp", folder, _, *_):
                 found.programs.add(folder)
                 found.simulations = True

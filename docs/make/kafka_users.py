@@ -1,4 +1,4 @@
-"""Writes the tables of docs/kafka-users.md from the schema: features, defaults, refused settings.
+"""Writes the tables of docs/reference/kafka-users.md from the schema.
 
 `python docs/make/kafka_users.py` updates the page; a test compares it with a running broker.
 """
@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs" / "kafka-users.md"
+PAGE = ROOT / "docs/reference/kafka-users.md"
 SCHEMA = ROOT / "cpp" / "schema"
 
 # Each feature, and the requests that clients send for it.

@@ -396,7 +396,9 @@ def build(directory: Path) -> Site:
     """Make the whole site."""
     site = Site()
     site.add_document("index", ROOT / "README.md")
-    documents = {path.stem: path for path in sorted((ROOT / "docs").glob("*.md"))}
+    documents = {
+        str(path.relative_to(ROOT / "docs"))[:-3]: path for path in (ROOT / "docs").rglob("*.md")
+    }
     for name in sorted(documents, key=lambda one: (FIRST.index(one) if one in FIRST else 99, one)):
         site.add_document(name, documents[name])
     for path in sorted((ROOT / "docs" / "decisions").glob("*.md")):

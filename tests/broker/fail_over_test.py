@@ -19,7 +19,7 @@ from pabal.cluster.process import server_program
 from support.kafka import free_ports
 
 DOCS = Path(__file__).parents[2] / "docs"
-SERVERS = (DOCS / "servers.md").read_text(encoding="utf-8")
+SERVERS = (DOCS / "guides/servers.md").read_text(encoding="utf-8")
 ISOLATIONS = pytest.mark.parametrize("isolation", ["thread", "process"])
 PATIENCE = 60.0
 
@@ -394,7 +394,7 @@ def test_a_group_continues_after_its_coordinator_was_killed() -> None:
 
 
 def test_the_properties_of_a_single_server_work(tmp_path: Path) -> None:
-    """The first example of docs/servers.md, on free ports."""
+    """The first example of docs/guides/servers.md, on free ports."""
     text, *_ = re.findall(r"```properties\n(.*?)```", SERVERS, re.DOTALL)
     (command,) = re.findall(r"```sh\n(pabal-server .*?)\n```", SERVERS, re.DOTALL)
     text = with_ports(text, dict(zip(("9092", "9093"), free_ports(2), strict=True)))

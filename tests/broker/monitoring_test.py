@@ -13,7 +13,7 @@ import pabal
 from support.kafka import free_ports
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE = (DOCS / "monitoring.md").read_text(encoding="utf-8")
+PAGE = (DOCS / "guides/monitoring.md").read_text(encoding="utf-8")
 ALERTS = (DOCS / "monitoring" / "alerts.yml").read_text(encoding="utf-8")
 DASHBOARD = (DOCS / "monitoring" / "dashboard.json").read_text(encoding="utf-8")
 

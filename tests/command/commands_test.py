@@ -271,7 +271,7 @@ def test_the_commands_work_with_apache_kafka(
 
 
 def test_the_examples_of_the_command_line_page(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    page = (Path(__file__).parents[2] / "docs" / "cli.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs/guides/cli.md").read_text(encoding="utf-8")
     sessions = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL))
     with pabal.Cluster() as cluster:  # Without the groups and topics of other tests.
         monkeypatch.setenv("PABAL_BOOTSTRAP_SERVER", cluster.bootstrap_servers)

@@ -1,4 +1,4 @@
-"""The command ``pabal connect``, and the examples of docs/connect.md."""
+"""The command ``pabal connect``, and the examples of docs/guides/connect.md."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pabal.connect import Connectors, Worker
 
 Run = Callable[..., str]
 
-PAGE = (Path(__file__).parents[2] / "docs" / "connect.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/guides/connect.md").read_text(encoding="utf-8")
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Runs the examples of the README, of pages whose examples stand alone, and of the docstrings."""
+"""Runs the examples of the README and of the docstrings."""
 
 from __future__ import annotations
 
@@ -61,11 +61,7 @@ def test_every_public_name_is_documented(name: str) -> None:
     assert undocumented == []
 
 
-PAGES = "".join(
-    (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
-    for name in ("clients", "clusters", "data-centres", "formats", "queues", "search")
-)
-EXAMPLES = re.findall(r"```python\n(.*?)```", README + PAGES, re.DOTALL)
+EXAMPLES = re.findall(r"```python\n(.*?)```", README, re.DOTALL)
 
 
 @pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" not in each])

@@ -10,26 +10,9 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
-import pytest
-
 import pabal
 
-pytest_plugins = ["pytester"]
-
 DOCS = Path(__file__).parents[2] / "docs"
-
-
-def test_examples_of_the_page_on_testing_pass(pytester: pytest.Pytester) -> None:
-    page = (DOCS / "testing.md").read_text(encoding="utf-8")
-    examples = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
-    options = re.findall(r"```ini\n(.*?)```", page, re.DOTALL)
-    assert len(examples) >= 2
-    for number, example in enumerate(examples):
-        pytester.path.joinpath(f"test_{number}.py").write_text(example, encoding="utf-8")
-    if options:
-        pytester.path.joinpath("pytest.ini").write_text("\n".join(options), encoding="utf-8")
-    tests = re.findall(r"^(?:async )?def test_", "\n".join(examples), re.MULTILINE)
-    pytester.runpytest_subprocess().assert_outcomes(passed=len(tests))
 
 
 def test_the_shop_works_with_every_client() -> None:

@@ -1,4 +1,4 @@
-"""docs/kafka-users.md does not promise more than a broker supports."""
+"""docs/reference/kafka-users.md does not promise more than a broker supports."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pabal
 from support.wire import Wire
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs" / "kafka-users.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/kafka-users.md").read_text(encoding="utf-8")
 
 
 def _tables() -> Any:
@@ -31,7 +31,7 @@ tables = _tables()
 
 def outdated(what: str) -> None:
     """Skips the test if pabal supports more than the page says, because that misleads no reader."""
-    pytest.skip(f"docs/kafka-users.md IS OUTDATED: {what}; run `make docs` to update it")
+    pytest.skip(f"docs/reference/kafka-users.md IS OUTDATED: {what}; run `make docs` to update it")
 
 
 @pytest.mark.pabal(config={"pabal.client.metrics.enable": True})

@@ -24,7 +24,7 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
         ("python/pabal/connect/storage.py", set(), "tests/connect"),
         ("tests/registry/samples.py", set(), "tests/registry"),
         ("tests/broker/racks_test.py", set(), "tests/broker/racks_test.py"),
-        ("docs/clients.md", set(), "tests/repo/docs_test.py"),
+        ("docs/guides/clients.md", set(), "tests/repo/docs_test.py"),
     ],
 )
 def test_a_change_selects_its_tests(changed, programs, path):

@@ -12,7 +12,7 @@ import pytest
 
 from pabal.command.background import BackgroundCluster, clusters
 
-PAGE = (Path(__file__).parents[2] / "docs" / "tutorial.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/guides/tutorial.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"```(python|console)\n(.*?)```", PAGE, re.DOTALL)
 NAMES = re.findall(r"`(\w+\.py)`", PAGE)
 

@@ -69,7 +69,7 @@ def logs_in(cluster: pabal.Cluster, name: str, password: str) -> bool:
 
 
 def test_the_session_in_the_manual(run: Run) -> None:
-    page = (Path(__file__).parents[2] / "docs" / "cli.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs/guides/cli.md").read_text(encoding="utf-8")
     (session,) = re.findall(r"```shell-session\n(.*?)```", page, re.DOTALL)
     for step in session.split("$ pabal ")[1:]:
         line, _, expected = step.partition("\n")

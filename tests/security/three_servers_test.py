@@ -1,4 +1,4 @@
-"""Follows docs/three-servers.md on hosts that are namespaces, with the page's own commands."""
+"""Follows docs/guides/three-servers.md on hosts that are namespaces, with its own commands."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 
 from security.hosts import PATIENCE, Host, may_make_hosts, network
 
-PAGE = (Path(__file__).parents[2] / "docs" / "three-servers.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/guides/three-servers.md").read_text(encoding="utf-8")
 NODES = ("node1", "node2", "node3")
 DISK_MIB = 48
 

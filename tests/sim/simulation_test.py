@@ -207,7 +207,7 @@ def test_results_as_text_and_tables() -> None:
 
 
 def test_examples_about_simulations_run(tmp_path: Path) -> None:
-    text = (ROOT / "docs" / "simulation.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/guides/simulation.md").read_text(encoding="utf-8")
     examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert len(examples) >= 2
     for example in examples:

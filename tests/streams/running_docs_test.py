@@ -1,4 +1,4 @@
-"""The examples and tables of docs/streams-running.md."""
+"""The examples and tables of docs/guides/streams-running.md."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pabal.streams.settings import STREAMS, StreamsSettings
 from streams.live import Topics
 from streams.live_programs import entries, windowed
 
-PAGE = (Path(__file__).parents[2] / "docs" / "streams-running.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/guides/streams-running.md").read_text(encoding="utf-8")
 
 
 def test_the_program_and_the_commands_run(cluster: pabal.Cluster, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""The console: a cluster in a browser or a notebook. See docs/console.md.
+"""The console: a cluster in a browser or a notebook. See docs/guides/console.md.
 
 A `watch` takes `readings` from the `source` in the background. The `pages` turn the last ones
 into `markup`, and `actions` change the cluster. The `site` joins these, for the `server` and the

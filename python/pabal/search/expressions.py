@@ -106,5 +106,5 @@ def _constant(node: Tree) -> Term:
 def _unsupported(node: Tree) -> FilterError:
     return FilterError(
         f"a search cannot compute {node.expression!r}, because its records have no declared "
-        "types: docs/search.md lists the functions that it has"
+        "types: docs/guides/search.md lists the functions that it has"
     )

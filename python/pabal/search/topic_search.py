@@ -38,7 +38,7 @@ _REPORT_INTERVAL = 0.1  # Seconds.
 class Search:
     """A search that yields its records while it reads. `search` returns them as a list.
 
-    It joins no group, commits nothing and creates no topic. docs/search.md describes the filters.
+    It joins no group, commits nothing and creates no topic. See docs/guides/search.md.
 
     Parameters
     ----------

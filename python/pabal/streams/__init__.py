@@ -1,6 +1,6 @@
 """Stream processing: programs that read topics, transform their records and write topics.
 
-A program is a `Streams`. docs/streams.md is the manual.
+A program is a `Streams`. docs/guides/streams.md is the manual.
 
 >>> import pabal
 >>> from pabal.streams import col

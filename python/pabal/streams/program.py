@@ -59,7 +59,7 @@ command_line: ContextVar[Callable[[Streams], tuple[Servers, Mapping[str, Any]]] 
 class Streams:
     """A program that reads topics, transforms their records and writes topics.
 
-    It draws its plan in a notebook, and prints it as text. See docs/streams.md.
+    It draws its plan in a notebook, and prints it as text. See docs/guides/streams.md.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/sources-and-sinks.md."""
+"""Runs the examples of docs/guides/sources-and-sinks.md."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 from pabal import Cluster
 from pabal.connect import ParquetSink, configured
 
-PAGE = (Path(__file__).parents[3] / "docs" / "sources-and-sinks.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs/guides/sources-and-sinks.md").read_text(encoding="utf-8")
 UPDATE_WITHOUT_NOTE = {"op": "update", "unchanged": '["note"]'}
 
 

@@ -1,0 +1,99 @@
+"""Runs the examples of a page of the manual. docs/internals/manual.md has the rules."""
+
+from __future__ import annotations
+
+import doctest
+import os
+import re
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).parents[2]
+_BLOCK = re.compile(
+    r"^(?P<excuse><!-- not run: [^\n]+ -->\n+)?"
+    r'```(?P<language>\w*)(?: title="(?P<file>[^"]+)")?\n(?P<text>.*?)^```$',
+    re.MULTILINE | re.DOTALL,
+)
+
+
+def read_page(name: str) -> str:
+    """Return the text of a page, named like ``guides/streams``."""
+    return (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
+
+
+def blocks(page: str, language: str) -> list[str]:
+    """Return the code blocks of one language."""
+    return [block["text"] for block in _BLOCK.finditer(page) if block["language"] == language]
+
+
+def script_of(page: str) -> str:
+    """Return the examples as one script, whose line numbers are those of the page."""
+    script = ""
+    for block in _BLOCK.finditer(page):
+        if block["excuse"]:
+            continue
+        if block["file"]:
+            code = f"_manual.save({block['file']!r}, {block['text']!r})\n"
+        elif block["language"] == "console":
+            code = f"_manual.run_commands({block['text']!r}, globals().get('cluster'))\n"
+        elif block["language"] == "python":
+            code = block["text"]
+        else:
+            continue
+        script += "\n" * (page.count("\n", 0, block.start("text")) - script.count("\n")) + code
+    return script and "import support.manual as _manual" + script
+
+
+def run_page(page: str, folder: Path, **variables: str) -> None:
+    """Run the examples in an empty folder; with pytest, if there are tests among them."""
+    script = script_of(page)
+    save(folder / "page.py", script)
+    save(folder / "pytest.ini", "\n".join(blocks(page, "ini")))
+    tests = re.findall(r"^(?:async )?def (test_\w+)", script, re.MULTILINE)
+    assert len(set(tests)) == len(tests), "two tests of the page have the same name"
+    variables = {
+        "PATH": f"{sysconfig.get_path('scripts')}{os.pathsep}{os.environ['PATH']}",
+        "PYTHONPATH": str(ROOT / "tests"),
+        "XDG_STATE_HOME": str(folder / ".state"),
+        "MPLBACKEND": "agg",
+        **variables,
+    }
+    options = ["-m", "pytest", "-q"] if tests else ["-W", "error"]
+    printed = _output([sys.executable, *options, "page.py"], folder, variables)
+    assert not tests or "skipped" not in printed.splitlines()[-1], printed
+
+
+def save(path: str | Path, text: str) -> None:
+    """Write a file that the page shows."""
+    Path(path).parent.mkdir(parents=True, exist_ok=True)
+    Path(path).write_text(text, encoding="utf-8")
+
+
+def run_commands(session: str, cluster: Any) -> None:
+    """Run the commands behind ``$`` on the page's cluster, and compare any output shown."""
+    assert cluster, "commands need an earlier example that leaves `cluster` running"
+    variables = {"PABAL_BOOTSTRAP_SERVER": cluster.bootstrap_servers}
+    flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
+    for step in re.split(r"^\$ ", session.replace("\\\n", ""), flags=re.MULTILINE)[1:]:
+        command, _, shown = step.partition("\n")
+        printed = _output(["bash", "-eo", "pipefail", "-c", command], Path(), variables)
+        matches = doctest.OutputChecker().check_output(shown.strip() or "...", printed, flags)
+        assert matches, f"{command} printed:\n{printed}"
+
+
+def _output(command: list[str], folder: Path, variables: dict[str, str]) -> str:
+    done = subprocess.run(
+        command,
+        cwd=folder,
+        env=os.environ | variables,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        encoding="utf-8",
+        check=False,
+        timeout=240,
+    )
+    assert done.returncode == 0, f"{command[-1]} failed:\n{done.stdout}{done.stderr}"
+    return done.stdout
