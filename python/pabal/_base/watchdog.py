@@ -24,7 +24,13 @@ import time
 import warnings
 from pathlib import Path
 
-__all__ = ["make_directory", "remove_directory", "start_time", "watch_process"]
+__all__ = [
+    "make_directory",
+    "remove_directory",
+    "start_time",
+    "watch_process",
+    "watch_process_group",
+]
 
 # The shell exits at once, so the watchdog is no descendant: it survives a kill of the process tree,
 # and os.wait() does not wait for it. Supervisors send SIGTERM to all processes of a job.
@@ -36,6 +42,11 @@ _REMOVAL_PAUSE = 0.1  # Seconds.
 def watch_process(pid: int) -> None:
     """Have a child process killed if it outlives this process."""
     _ledger.add("started", pid, start_time(pid))
+
+
+def watch_process_group(pid: int) -> None:
+    """Have a child and the process group that it leads killed if it outlives this process."""
+    _ledger.add("started group", pid, start_time(pid))
 
 
 def make_directory() -> Path:
@@ -135,6 +146,8 @@ def _run_watchdog(ledger: int) -> None:
             match json.loads(line):
                 case ["started", pid, started] if started and start_time(pid) == started:
                     os.kill(pid, signal.SIGKILL)
+                case ["started group", pid, started] if started and start_time(pid) == started:
+                    os.killpg(pid, signal.SIGKILL)
                 case ["created", path]:
                     directories.add(path)
                 case ["removed", path]:

@@ -10,6 +10,7 @@ from pabal._base import watchdog
 from pabal._base.arguments import text
 from pabal.cluster.certificates import write_private
 from pabal.cluster.client_settings import Library, Login, java_properties_text, settings_for
+from pabal.cluster.environment import usual_variables
 from pabal.cluster.layout import protocol_of
 from pabal.cluster.security import OWN_USER
 
@@ -44,6 +45,10 @@ class Logins:
             return settings_for(library, self._login(None, listener))
         name = OWN_USER if user is None else text(user, "user")
         return settings_for(library, self._login(name, listener))
+
+    def environment(self, user: str | None = None) -> dict[str, str]:
+        """The variables with the address and the login, for a child process."""
+        return usual_variables(self.client_settings(user, "librdkafka"))
 
     def _login(self, user: str | None, listener: str | None) -> Login:
         listeners = self.listeners

@@ -91,6 +91,8 @@ class Parts:
         properties = self.layout.properties
         self.owner = owner
         self.services: list[Callable[[], object]] = []  # Called before the brokers stop.
+        # Each raises if waiting has become pointless, because an application has died.
+        self.wait_checks: list[Callable[[], None]] = []
         self._pid = os.getpid()
         self.has_chosen_id = self.layout.first_id != 0
         self._isolation = isolation
