@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import signal
 import socket
 from collections.abc import Callable, Iterator
@@ -14,6 +15,7 @@ import pytest
 
 from pabal.command.background import BackgroundCluster, clusters
 from pabal.command.cli import main
+from pabal.registry_client import RegistryClient
 
 Run = Callable[..., str]
 
@@ -89,3 +91,59 @@ def test_errors_of_cluster_up(run: Run, tmp_path: Path) -> None:
     assert "cannot be read" in run("cluster status", 1)
     (tmp_path / "kept").rename(tmp_path / "pabal" / "default" / "cluster.json")
     run("cluster down")
+
+
+def test_users_tls_topics_and_a_registry(
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    equipment = "--tls --user ann:a'b$c:d --user bob --topic orders:6 --registry --faults"
+    printed = run(f"cluster up --port 0 {equipment}")
+    assert run(f"cluster up {equipment}") == printed
+    variables = dict(word.split("=", 1) for word in shlex.split(run("cluster env"))[1::2])
+    assert variables["KAFKA_SASL_PASSWORD"] == "a'b$c:d"
+    assert variables["KAFKA_SECURITY_PROTOCOL"] == "SASL_SSL"
+    assert (tmp_path / "pabal" / "default").stat().st_mode & 0o077 == 0
+    url = variables["SCHEMA_REGISTRY_URL"]
+    RegistryClient(url).register("cups-value", "long")
+    registry = BackgroundCluster.load("default").registry
+    run("cluster down")
+    assert registry and not registry.is_running
+
+    assert run("cluster up --faults") == printed
+    assert RegistryClient(url).register("mugs-value", "int").id == 2
+    assert url in run("cluster status")
+    for name, value in json.loads(run("cluster env --user bob --json")).items():
+        monkeypatch.setenv(name, value)
+    assert "orders" in run("topic list")
+    assert "no group kitchen has members" in run("fault rebalance kitchen", 1)
+    assert "exists with 6 partitions, not 2" in run("cluster up --topic orders:2", 1)
+    assert "only be set for a new cluster" in run("cluster up --user eve", 1)
+    assert "not created with --user eve" in run("cluster env --user eve", 1)
+    monkeypatch.setenv("PABAL_SASL_PASSWORD", "wrong")
+    run("topic list", 1)
+
+
+def test_a_new_cluster_ends_if_its_registry_cannot_start(run: Run) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        assert str(port) in run(f"cluster up --port 0 --registry-port {port}", 1)
+    assert run("cluster status --names") == ""
+    assert "must not be empty" in run("cluster up --port 0 --user ann:", 1)
+    run("cluster up --port 0")
+
+
+def test_one_broker_is_killed_and_started(run: Run) -> None:
+    def running(line: str) -> list[bool]:
+        return [one["running"] for one in json.loads(run(f"{line} --json"))["brokers"]]
+
+    address = run("cluster up --port 0 -n 3 --topic orders").split()[-1]
+    assert running("cluster kill 1") == [True, False, True]
+    assert "broker 1 is not running" in run("cluster kill 1", 1)
+    assert "no broker 3, only 0, 1, 2" in run("cluster start default 3", 1)
+    assert running("cluster start 1") == [True, True, True]
+    for broker in range(3):
+        run(f"cluster kill {broker}")
+    assert "needs more than half" in run("cluster start 0")
+    assert running("cluster start 2") == [True, False, True]
+    run(f"topic create bills --replication-factor 1 -b {address}")
+    assert running("cluster start 1") == [True, True, True]

@@ -38,6 +38,8 @@ def test_verdicts_are_those_of_apache_avro() -> None:
         theirs = ReaderWriterCompatibilityChecker().get_compatibility(their_reader, their_writer)
         expected = theirs.compatibility.name == "compatible"
         assert (verdict(reader, writer) == "compatible") == expected, (reader.text, writer.text)
+        names = [one.name.upper() for one in theirs.incompatibilities]
+        assert expected or any(name in verdict(reader, writer) for name in names), names
 
 
 @pytest.mark.parametrize(

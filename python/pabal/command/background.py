@@ -16,11 +16,21 @@ import socket
 import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
+from functools import cached_property
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._base.watchdog import start_time
+from pabal._requests import Client
+from pabal.command.background_registry import BackgroundRegistry
+from pabal.command.connection import user_errors
+from pabal.command.equipment import security_for
 from pabal.errors import PabalError
+
+if TYPE_CHECKING:
+    from pabal.cluster.client_settings import Login
+    from pabal.cluster.keyring import Keyring
 
 __all__ = ["BackgroundBroker", "BackgroundCluster", "clusters", "locked", "state_directory"]
 
@@ -64,6 +74,8 @@ class BackgroundBroker:
         Its last process, and the start time of that, as the system reports it.
     rack : str or None
         Its ``broker.rack``.
+    internal_port : int
+        In a secured cluster, its port for brokers and for these commands; otherwise 0.
     """
 
     id: int
@@ -73,6 +85,7 @@ class BackgroundBroker:
     pid: int = 0
     born: str = ""
     rack: str | None = None
+    internal_port: int = 0
 
     @property
     def address(self) -> str:
@@ -88,6 +101,15 @@ class BackgroundBroker:
     def is_paused(self) -> bool:
         """Always False: no command pauses a broker."""
         return False
+
+    def kill(self, timeout: float) -> None:
+        """End its process by SIGKILL, and return once it has ended."""
+        if not self.is_running:
+            raise PabalError(f"broker {self.id} is not running")
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(self.pid, signal.SIGKILL)
+        if not is_true_by(monotonic() + timeout, lambda: not self.is_running):
+            raise TimeoutError(f"process {self.pid} has not ended {timeout:g} s after SIGKILL")
 
     def apply_faults(self) -> None:
         """Make the broker read the table of faults again."""
@@ -110,12 +132,21 @@ class BackgroundCluster:
         The properties of the brokers, except for those of a single broker.
     brokers : list of BackgroundBroker
         The brokers in the order of their ids.
+    tls : bool
+        Whether the connections of clients are encrypted.
+    passwords : dict
+        The users with which it was created.
+    registry : BackgroundRegistry or None
+        Its schema registry.
     """
 
     name: str
     cluster_id: str
     config: dict[str, str] = field(default_factory=dict)
     brokers: list[BackgroundBroker] = field(default_factory=list)
+    tls: bool = False
+    passwords: dict[str, str] = field(default_factory=dict, repr=False)
+    registry: BackgroundRegistry | None = None
 
     @property
     def folder(self) -> Path:
@@ -146,8 +177,58 @@ class BackgroundCluster:
 
     @property
     def is_running(self) -> bool:
-        """Whether all brokers run."""
-        return all(broker.is_running for broker in self.brokers)
+        """Whether all brokers run, and the registry if there is one."""
+        return all(one.is_running for one in (*self.brokers, self.registry) if one)
+
+    @property
+    def has_majority(self) -> bool:
+        """Whether enough brokers run to elect a controller."""
+        return 2 * sum(broker.is_running for broker in self.brokers) > len(self.brokers)
+
+    def broker(self, broker_id: int) -> BackgroundBroker:
+        """The broker with this id."""
+        if broker_id >= len(self.brokers):
+            known = ", ".join(str(broker.id) for broker in self.brokers)
+            raise PabalError(f"cluster {self.name} has no broker {broker_id}, only {known}")
+        return self.brokers[broker_id]
+
+    @cached_property
+    def _keyring(self) -> Keyring | None:
+        from pabal.cluster.keyring import Keyring
+
+        if (security := security_for(self.passwords, tls=self.tls)) is None:
+            return None
+        with user_errors():
+            Keyring.check_arguments(security, self.config)
+        keyring = Keyring(security, self.folder / "keys")
+        keyring.passwords.update(self.passwords)
+        return keyring
+
+    def login(self, user: str | None) -> Login:
+        """How an application connects; by default as the first user."""
+        from pabal.cluster.client_settings import Login
+
+        if user is not None and user not in self.passwords:
+            raise PabalError(f"cluster {self.name} was not created with --user {user}")
+        if self._keyring is None:
+            return Login(self.bootstrap_servers)
+        user = user or next(iter(self.passwords), None)
+        return self._keyring.login(self.bootstrap_servers, user, self._keyring.security.protocol)
+
+    def own_login(self, *brokers: BackgroundBroker) -> Login:
+        """How the commands and the registry connect to these brokers, or to any."""
+        from pabal.cluster.client_settings import Login
+
+        ports = (one.internal_port or one.port for one in brokers or self.brokers)
+        servers = ",".join(f"127.0.0.1:{port}" for port in ports)
+        return self._keyring.own_login(servers) if self._keyring else Login(servers)
+
+    def connect(self, *brokers: BackgroundBroker) -> Client:
+        """A connection to these brokers, or to any, which no fault hits."""
+        from pabal.faults.target import OWN_CLIENT_ID
+
+        credentials = self._keyring.own_credentials if self._keyring else None
+        return Client(self.own_login(*brokers).servers, OWN_CLIENT_ID, credentials=credentials)
 
     @classmethod
     def load(cls, name: str) -> BackgroundCluster:
@@ -170,7 +251,9 @@ class BackgroundCluster:
         try:
             document = json.loads(text)
             brokers = [BackgroundBroker(**broker) for broker in document.pop("brokers")]
-            return cls(brokers=brokers, **document)
+            if registry := document.pop("registry", None):
+                registry = BackgroundRegistry(**registry)
+            return cls(brokers=brokers, registry=registry, **document)
         except (ValueError, TypeError, KeyError) as error:
             raise PabalError(
                 f"{path} cannot be read ({error}): stop the cluster's pabal-server processes and "
@@ -179,7 +262,15 @@ class BackgroundCluster:
 
     @classmethod
     def create(
-        cls, name: str, brokers: int, port: int, data_dir: str | None, config: Mapping[str, str]
+        cls,
+        name: str,
+        brokers: int,
+        port: int,
+        data_dir: str | None,
+        config: Mapping[str, str],
+        *,
+        tls: bool = False,
+        passwords: Mapping[str, str] | None = None,
     ) -> BackgroundCluster:
         """A new cluster, whose brokers are not started yet.
 
@@ -203,6 +294,8 @@ class BackgroundCluster:
             name,
             ClusterDirectory(folder).cluster_id() or new_cluster_id(),
             {**default_properties(brokers, embedded=False), **config},
+            tls=tls,
+            passwords=dict(passwords or {}),
         )
         with contextlib.ExitStack() as held:  # Until all are chosen: no port is chosen twice.
             for index in range(brokers):
@@ -212,12 +305,15 @@ class BackgroundCluster:
                         held.enter_context(_free_port(port + index if port else 0)),
                         held.enter_context(_free_port(0)),
                         str(folder / f"broker-{index}"),
+                        internal_port=held.enter_context(_free_port(0)) if tls or passwords else 0,
                     )
                 )
         return made
 
-    def start(self, timeout: float) -> list[BackgroundBroker]:
-        """Start the brokers that are not running, and return them once they are ready.
+    def start(self, timeout: float, *brokers: BackgroundBroker) -> list[BackgroundBroker]:
+        """Start these brokers or all, unless they run, and return them once they are ready.
+
+        Without a majority they cannot become ready, and are returned at once.
 
         Raises
         ------
@@ -226,14 +322,16 @@ class BackgroundCluster:
         """
         self.folder.mkdir(parents=True, exist_ok=True)
         deadline = monotonic() + timeout
-        begun = [broker for broker in self.brokers if not broker.is_running]
+        begun = [broker for broker in brokers or self.brokers if not broker.is_running]
+        running = len(begun) + sum(broker.is_running for broker in self.brokers)
         processes = []
         try:
             for broker in begun:
                 processes.append(self._begin(broker))
                 self.save()  # Now, in case this command is killed.
             for broker, (process, reader) in zip(begun, processes, strict=True):
-                self._await_ready(broker, process, reader, deadline)
+                if 2 * running > len(self.brokers):
+                    self._await_ready(broker, process, reader, deadline)
             for process, _ in processes:
                 process.returncode = 0  # It outlives this command: no warning that it still runs.
         except BaseException:
@@ -249,16 +347,20 @@ class BackgroundCluster:
     def _begin(self, broker: BackgroundBroker) -> tuple[subprocess.Popen[bytes], int]:
         from pabal.cluster.process import properties_text, start_server
 
+        listeners, config = f"PLAINTEXT://{broker.address}", self.config
+        if self._keyring is not None:
+            listeners = f"CLIENT://{broker.address},INTERNAL://127.0.0.1:{broker.internal_port}"
+            config = self._keyring.broker_properties(config)
+            self.folder.chmod(0o700)  # Its files have passwords.
         voters = ",".join(f"{one.id}@127.0.0.1:{one.controller_port}" for one in self.brokers)
         properties = {
             "process.roles": "broker,controller",
             "node.id": str(broker.id),
             "log.dirs": broker.directory,
-            "listeners": f"PLAINTEXT://{broker.address},"
-            f"CONTROLLER://127.0.0.1:{broker.controller_port}",
+            "listeners": f"{listeners},CONTROLLER://127.0.0.1:{broker.controller_port}",
             "controller.listener.names": "CONTROLLER",
             "controller.quorum.voters": voters,
-            **self.config,
+            **config,
             **({} if broker.rack is None else {"broker.rack": broker.rack}),
         }
         path = self.folder / f"broker-{broker.id}.properties"
@@ -278,7 +380,7 @@ class BackgroundCluster:
             if hasattr(os, "posix_fallocate"):  # On a full disk, a hole would kill the brokers.
                 os.posix_fallocate(opened.fileno(), 0, self.fault_file.stat().st_size)
         file.forget_connections(broker.id)
-        for port in (broker.port, broker.controller_port):
+        for port in filter(None, (broker.port, broker.controller_port, broker.internal_port)):
             file.set_listener(port, broker.id)
         return [f"--faults={self.fault_file}"]
 
@@ -311,6 +413,8 @@ class BackgroundCluster:
         TimeoutError
             If one does not end in time.
         """
+        if self.registry is not None:
+            self.registry.stop(timeout)
         ending = [broker for broker in self.brokers if broker.is_running]
         for broker in ending:
             with contextlib.suppress(ProcessLookupError):

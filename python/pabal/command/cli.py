@@ -21,6 +21,7 @@ _COMMANDS = {
     "demo": ("demo", "send a year of flights through a cluster and read them back"),
     "console": ("console", "show a cluster in the browser until SIGTERM"),
     "broker": ("broker", "run a broker in the foreground until SIGTERM"),
+    "run": ("run", "run a command with a temporary cluster in its environment"),
     "topic": ("topics", "create, list, describe, alter and delete topics"),
     "produce": ("produce", "send lines as records"),
     "consume": ("consume", "print the records of topics"),

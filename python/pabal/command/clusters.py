@@ -5,30 +5,41 @@ Its subcommands for any cluster, which take an address instead of a name, have m
 
 from __future__ import annotations
 
+import shlex
 from argparse import Namespace
+from contextlib import closing
 from typing import Any
 
 from pabal._base.properties import broker_properties
+from pabal._base.real_time import attempts, monotonic
 from pabal.command.background import BackgroundCluster, clusters, locked
+from pabal.command.background_registry import BackgroundRegistry
 from pabal.command.brokers import add_broker_commands
 from pabal.command.check import add_check_command
+from pabal.command.equipment import (
+    add_equipment_options,
+    add_variable_option,
+    create_topics,
+    passwords_of,
+    variables_for,
+)
 from pabal.command.log_dirs import add_log_dirs_command
-from pabal.command.parser import CommandParser, broker_count, name_value_pairs, port
+from pabal.command.parser import CommandParser, broker_count, name_value_pairs, node_id, port
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]
 
 _PORT = 9092  # Where clients connect by default.
+_REGISTRY_PORT = 8081
+_STOP_SECONDS = 30.0  # After a failed start, which may have used up --timeout.
 
 
 def add_options(parser: CommandParser) -> None:
     """Add the subcommands of ``pabal cluster``."""
     up = parser.add_command("up", "start a cluster, or its stopped brokers, in the background")
     up.add_result_options(_up)
-    up.add_argument(
-        "name", nargs="?", default="default", metavar="CLUSTER", help="default: default"
-    )
+    _add_name(up)
     up.add_argument("-n", "--brokers", type=broker_count, metavar="COUNT", help="default: 1")
     up.add_argument("--racks", metavar="NAME,…", help="racks, which the brokers take in turn")
     up.add_argument(
@@ -43,13 +54,12 @@ def add_options(parser: CommandParser) -> None:
         metavar="DIRECTORY",
         help="directory of the brokers' logs; default: in $XDG_STATE_HOME/pabal",
     )
+    add_equipment_options(up)
     up.add_argument(
-        "-c",
-        "--config",
-        action="append",
-        default=[],
-        metavar="NAME=VALUE",
-        help="a property of the brokers, e.g. num.partitions=3; repeatable",
+        "--registry-port",
+        type=port,
+        metavar="PORT",
+        help="default: 8081 if the first broker has port 9092, otherwise a free one",
     )
     up.add_argument(
         "--faults", action="store_true", help="accept pabal fault, until the cluster is shut down"
@@ -64,14 +74,33 @@ def add_options(parser: CommandParser) -> None:
 
     down = parser.add_command("down", "shut a cluster down and keep its data")
     down.add_result_options(_down)
-    down.add_argument(
-        "name", nargs="?", default="default", metavar="CLUSTER", help="default: default"
-    )
+    _add_name(down)
     down.add_argument("--delete", action="store_true", help="delete its data")
+
+    env = parser.add_command("env", "print a background cluster's address and login for a shell")
+    env.add_result_options(_env)
+    _add_name(env)
+    env.add_argument("--user", metavar="NAME", help="default: the first")
+    add_variable_option(env)
+
+    for name, text, run in (
+        ("kill", "end one background broker by SIGKILL, as in a crash", _kill),
+        ("start", "start one background broker again", _start),
+    ):
+        command = parser.add_command(name, text)
+        command.add_result_options(run)
+        _add_name(command)
+        command.add_argument("broker", type=node_id, metavar="BROKER", help="its id")
 
     add_broker_commands(parser)
     add_check_command(parser)
     add_log_dirs_command(parser)
+
+
+def _add_name(parser: CommandParser) -> None:
+    parser.add_argument(
+        "name", nargs="?", default="default", metavar="CLUSTER", help="default: default"
+    )
 
 
 def _up(options: Namespace) -> int:
@@ -85,6 +114,8 @@ def _up(options: Namespace) -> int:
                 _PORT if options.port is None else options.port,
                 options.data_dir,
                 config,
+                tls=options.tls,
+                passwords=passwords_of(options, {}),
             )
             if options.racks is not None:
                 _assign_racks(cluster, options.racks)
@@ -100,14 +131,61 @@ def _up(options: Namespace) -> int:
             )
         try:
             cluster.start(options.timeout)
+            if is_new and cluster.passwords:
+                _add_users(cluster, options.timeout)
+            if options.topic:
+                with closing(cluster.connect()) as client:
+                    create_topics(client.within(options.timeout), options.topic)
+            if cluster.registry or options.registry or options.registry_port is not None:
+                _start_registry(cluster, options.registry_port, options.timeout)
         except BaseException:
             if is_new:
+                cluster.stop(_STOP_SECONDS)
                 cluster.forget()
             raise
     if options.json:
         return print_json(_document(cluster))
     print(f"{options.name} runs: {cluster.bootstrap_servers}")
+    if cluster.registry is not None:
+        print(f"schema registry at {cluster.registry.url}")
+    if cluster.tls or cluster.passwords:
+        print(f'to connect, run: eval "$(pabal cluster env {options.name})"')
     return 0
+
+
+def _add_users(cluster: BackgroundCluster, timeout: float) -> None:
+    """Return when every broker knows the users."""
+    from pabal.admin import Admin
+    from pabal.cluster.client_settings import settings_for
+
+    deadline = monotonic() + timeout
+    with Admin(**settings_for("pabal", cluster.own_login())) as admin:
+        for user, password in cluster.passwords.items():
+            admin.set_user(user, password, timeout=timeout)
+
+    def has_users(admin: Admin) -> bool:
+        found = admin.describe_users(timeout=timeout)  # Each has two SCRAM mechanisms.
+        return all(len(found.get(user, ())) == 2 for user in cluster.passwords)
+
+    for broker in cluster.brokers:
+        with Admin(**settings_for("pabal", cluster.own_login(broker))) as admin:
+            if not any(has_users(admin) for _ in attempts(deadline)):
+                raise TimeoutError(f"broker {broker.id} did not update its users in time")
+
+
+def _start_registry(cluster: BackgroundCluster, wanted_port: int | None, timeout: float) -> None:
+    usual_port = _REGISTRY_PORT if cluster.brokers[0].port == _PORT else 0
+    registry = cluster.registry or BackgroundRegistry(usual_port)
+    if not registry.is_running:
+        registry.port = registry.port if wanted_port is None else wanted_port
+        registry.start(cluster.folder, cluster.own_login(), timeout)
+        cluster.registry = registry
+        cluster.save()
+    elif wanted_port not in (None, 0, registry.port):
+        raise PabalError(
+            f"the registry is running at {registry.url}: to change its port, first run "
+            f"pabal cluster down {cluster.name}"
+        )
 
 
 def _assign_racks(cluster: BackgroundCluster, names: str) -> None:
@@ -135,6 +213,12 @@ def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[st
         )
     if options.racks is not None:
         raise PabalError(f"cluster {name} exists: --racks can only be set for a new cluster")
+    passwords = passwords_of(options, cluster.passwords)
+    if (options.tls and not cluster.tls) or passwords.items() - cluster.passwords.items():
+        raise PabalError(
+            f"cluster {name} exists with other users or without TLS: --user and --tls can only "
+            "be set for a new cluster"
+        )
     if config.items() - cluster.config.items():
         if any(broker.is_running for broker in cluster.brokers):
             raise PabalError(
@@ -159,9 +243,15 @@ def _status(options: Namespace) -> int:
 def _print_status(found: list[BackgroundCluster]) -> None:
     rows, colours = [], []
     for cluster in found:
-        for broker in cluster.brokers:
-            state = ("runs", str(broker.pid)) if broker.is_running else ("down", "–")
-            rows.append((cluster.name, str(broker.id), broker.address, *state, broker.directory))
+        processes = [
+            (str(one.id), one.address, one.is_running, one.pid, one.directory)
+            for one in cluster.brokers
+        ]
+        if registry := cluster.registry:
+            processes.append(("registry", registry.url, registry.is_running, registry.pid, ""))
+        for name, address, is_running, pid, directory in processes:
+            state = ("runs", str(pid)) if is_running else ("down", "–")
+            rows.append((cluster.name, name, address, *state, directory))
             colours.append(("", "", "", "green" if state[0] == "runs" else "red", "", ""))
     print_table(("CLUSTER", "BROKER", "ADDRESS", "STATE", "PID", "DIRECTORY"), rows, colours)
 
@@ -179,12 +269,48 @@ def _down(options: Namespace) -> int:
     return 0
 
 
+def _env(options: Namespace) -> int:
+    from pabal.cluster.client_settings import settings_for
+
+    cluster = BackgroundCluster.load(options.name)
+    settings = settings_for("librdkafka", cluster.login(options.user))
+    variables = variables_for(options, settings, cluster.registry.url if cluster.registry else None)
+    if options.json:
+        return print_json(variables)
+    for name, value in variables.items():
+        print(f"export {name}={shlex.quote(value)}")
+    return 0
+
+
+def _kill(options: Namespace) -> int:
+    with locked():
+        cluster = BackgroundCluster.load(options.name)
+        cluster.broker(options.broker).kill(options.timeout)
+    return _print_change(options, cluster, "is down")
+
+
+def _start(options: Namespace) -> int:
+    with locked():
+        cluster = BackgroundCluster.load(options.name)
+        started = cluster.start(options.timeout, cluster.broker(options.broker))
+    return _print_change(options, cluster, "runs" if started else "was running")
+
+
+def _print_change(options: Namespace, cluster: BackgroundCluster, state: str) -> int:
+    if options.json:
+        return print_json(_document(cluster))
+    note = "" if cluster.has_majority else "; the cluster needs more than half of its brokers"
+    print(f"broker {options.broker} of {cluster.name} {state}{note}")
+    return 0
+
+
 def _document(cluster: BackgroundCluster) -> dict[str, Any]:
     """A cluster as ``--json`` prints it."""
     return {
         "name": cluster.name,
         "cluster_id": cluster.cluster_id,
         "bootstrap_servers": cluster.bootstrap_servers,
+        **({"registry_url": cluster.registry.url} if cluster.registry else {}),
         "brokers": [
             {
                 "id": broker.id,

@@ -18,7 +18,6 @@ from pabal.faults import Fault, Request, on_coordinators, on_network, on_request
 from pabal.faults.catalog import short_name
 from pabal.faults.requests import select_requests
 from pabal.faults.table import FaultTable
-from pabal.faults.target import OWN_CLIENT_ID
 
 __all__ = ["add_options"]
 
@@ -49,14 +48,13 @@ class _Target:
 
     @cached_property
     def _admin(self) -> Client:
-        return Client(self._cluster.bootstrap_servers, OWN_CLIENT_ID)
+        return self._cluster.connect()
 
     def admin(self) -> Client:
         return self._admin
 
     def connect_to(self, broker_id: int) -> Client:
-        address = next(one.address for one in self.brokers if one.id == broker_id)
-        return Client(address, OWN_CLIENT_ID)
+        return self._cluster.connect(self._cluster.broker(broker_id))
 
     def fault(self, number: int) -> Fault:
         """The fault with this id."""

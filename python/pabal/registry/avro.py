@@ -39,6 +39,7 @@ _PROMOTIONS = {
 }
 _NAMED = ("record", "enum", "fixed")
 _ELEMENTS = {"array": "items", "map": "values"}
+_NO_BRANCH = "MISSING_UNION_BRANCH"
 
 
 class AvroSchema:
@@ -140,10 +141,12 @@ class _Resolution(Comparison[Any]):
         elif reader["type"] == "enum":
             missing = sorted(set(writer["symbols"]) - set(reader["symbols"]))
             if missing and reader.get("default") is None:
-                raise Incompatible(path, f"the reader lacks {', '.join(missing)}, and a default")
+                reason = f"the reader lacks {', '.join(missing)}, and a default"
+                raise Incompatible(path, f"{reason} (MISSING_ENUM_SYMBOLS)")
         elif reader["type"] == "fixed" and reader["size"] != writer["size"]:
             size = counted(writer["size"], "byte")
-            raise Incompatible(path, f"{size} cannot be read as {reader['size']}")
+            reason = f"{size} cannot be read as {reader['size']}"
+            raise Incompatible(path, f"{reason} (FIXED_SIZE_MISMATCH)")
         elif reader.get("logicalType") == writer.get("logicalType") == "decimal":
             written, read = writer.get("scale", 0), reader.get("scale", 0)
             if written != read:
@@ -156,10 +159,18 @@ class _Resolution(Comparison[Any]):
             pairs = [(choice, written) for choice in choices if _match(choice, written)]
             if not pairs:
                 expected = " or ".join(map(_label, choices))
-                raise Incompatible(path, f"{_label(written)} cannot be read as {expected}")
+                reason = f"{_label(written)} cannot be read as {expected}"
+                name = _mismatch_name(self._reader.resolve(reader), written)
+                raise Incompatible(path, f"{reason} ({name})")
             # A reader takes the branch of the same name if there is one, even if that then fails.
             exact = [pair for pair in pairs if _label(pair[0]) == _label(written)]
-            self.check_any(exact or pairs, path)
+            try:
+                self.check_any(exact or pairs, path)
+            except Incompatible as failure:
+                # Avro reports only the union, and not what is wrong within its branch.
+                if isinstance(reader, list) and _NO_BRANCH not in str(failure):
+                    failure.args = (f"{failure} ({_NO_BRANCH})",)
+                raise
 
     def _compare_fields(self, reader: Any, writer: Any, path: str) -> None:
         written = {field["name"]: field["type"] for field in writer["fields"]}
@@ -168,7 +179,8 @@ class _Resolution(Comparison[Any]):
             if names := [name for name in (field["name"], *field["aliases"]) if name in written]:
                 self.check(field["type"], written[names[0]], place)
             elif "default" not in field:
-                raise Incompatible(place, "the writer lacks this field, and it has no default")
+                reason = "the writer lacks this field, and it has no default"
+                raise Incompatible(place, f"{reason} (READER_FIELD_MISSING_DEFAULT_VALUE)")
             elif not any(
                 type(field["default"]) in _DEFAULTS[branch["type"]]
                 for branch in self._reader.branches(field["type"])
@@ -184,6 +196,13 @@ def _match(reader: dict[str, Any], writer: dict[str, Any]) -> bool:
         or reader["name"].rpartition(".")[2] == writer["name"].rpartition(".")[2]
         or writer["name"] in reader["aliases"]
     )
+
+
+def _mismatch_name(reader: Any, written: dict[str, Any]) -> str:
+    """Avro's name of the incompatibility, which clients of Confluent's registry look for."""
+    if isinstance(reader, list):
+        return _NO_BRANCH
+    return "NAME_MISMATCH" if reader["type"] == written["type"] else "TYPE_MISMATCH"
 
 
 def _label(node: dict[str, Any]) -> str:

@@ -1,0 +1,72 @@
+"""``pabal run``: runs a command with a temporary cluster in its environment."""
+
+from __future__ import annotations
+
+import os
+import sys
+from argparse import REMAINDER, Namespace
+
+from pabal.cluster.cluster import Cluster, parts_of
+from pabal.command.connection import user_errors
+from pabal.command.equipment import (
+    add_equipment_options,
+    add_variable_option,
+    create_topics,
+    passwords_of,
+    security_for,
+    variables_for,
+)
+from pabal.command.foreground import NotStarted, run_in_foreground
+from pabal.command.parser import CommandParser, broker_count, name_value_pairs, port
+from pabal.errors import PabalError
+
+__all__ = ["add_options"]
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the options of this command."""
+    parser.usage = "%(prog)s [OPTION ...] -- COMMAND [ARGUMENT ...]"
+    parser.epilog = (
+        "The command finds the cluster in $KAFKA_BOOTSTRAP_SERVERS, the first user in "
+        "$KAFKA_SASL_USERNAME and $KAFKA_SASL_PASSWORD, the certificate in $KAFKA_SSL_CA_LOCATION, "
+        "and the registry in $SCHEMA_REGISTRY_URL. The exit status is that of the command."
+    )
+    parser.add_argument(
+        "-n", "--brokers", type=broker_count, default=1, metavar="COUNT", help="default: 1"
+    )
+    parser.add_argument(
+        "-p", "--port", type=port, help="port of the first broker; default: a free one"
+    )
+    add_equipment_options(parser)
+    parser.add_argument("--registry-port", type=port, metavar="PORT", help="default: a free one")
+    add_variable_option(parser)
+    parser.add_argument(
+        "words", nargs=REMAINDER, metavar="COMMAND", help="a program and its arguments"
+    )
+    parser.set_defaults(run=_run)
+
+
+def _run(options: Namespace) -> int:
+    command = options.words[1:] if options.words[:1] == ["--"] else options.words
+    if not command or not command[0]:
+        raise PabalError("the command is missing: write e.g. pabal run -- python -m unittest")
+    passwords = passwords_of(options, {})
+    with user_errors():
+        cluster = Cluster(
+            options.brokers,
+            port=options.port,
+            config=dict(name_value_pairs(options.config)),
+            security=security_for(passwords, tls=options.tls),
+        )
+    with cluster:
+        create_topics(parts_of(cluster).admin(), options.topic)
+        registry_url = None
+        if options.registry or options.registry_port is not None:
+            registry_url = cluster.registry(port=options.registry_port or 0).url
+        settings = cluster.client_settings(next(iter(passwords), None), "librdkafka")
+        environment = os.environ | variables_for(options, settings, registry_url)
+        try:
+            return run_in_foreground(command, environment)
+        except NotStarted as error:
+            print(f"pabal: {error}", file=sys.stderr)
+            return error.status

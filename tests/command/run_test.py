@@ -1,0 +1,106 @@
+"""`pabal run` gives a command a cluster, stands in for it, and leaves nothing behind."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from pabal._base.real_time import is_true_by, monotonic
+from pabal._base.watchdog import start_time
+from pabal.command.cli import main
+
+RUN = [sys.executable, "-m", "pabal", "run", "--"]
+CLIENT = """
+import os, sys, urllib.request
+from confluent_kafka import Producer
+
+settings = {
+    name[6:].lower().replace("_", "."): value
+    for name, value in os.environ.items()
+    if name.startswith(("KAFKA_BOOTSTRAP", "KAFKA_SECURITY", "KAFKA_SASL", "KAFKA_SSL"))
+}
+assert settings["security.protocol"] == sys.argv[1]
+assert os.environ["URL"] == "kafka://" + os.environ["BROKERS"]
+opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+assert opener.open(os.environ["SCHEMA_REGISTRY_URL"] + "/subjects").read() == b"[]"
+sys.exit(len(Producer(settings).list_topics(timeout=60).topics["orders"].partitions))
+"""
+
+
+@pytest.mark.parametrize(
+    ("security", "protocol"),
+    [
+        ("", "PLAINTEXT"),
+        ("--tls", "SSL"),
+        ("--user ann", "SASL_PLAINTEXT"),
+        ("--tls --user ann:secret", "SASL_SSL"),
+    ],
+)
+def test_the_environment_is_enough_to_connect(security: str, protocol: str) -> None:
+    options = "--topic orders:6 --registry -e BROKERS -e URL=kafka://{host}:{port} " + security
+    assert main(["run", *options.split(), "--", sys.executable, "-c", CLIENT, protocol]) == 6
+
+
+def test_arguments_and_output_are_the_commands_own(capfd: pytest.CaptureFixture[str]) -> None:
+    assert main(["run", "--", "echo", "--tls", "--", "$HOME", "--version"]) == 0
+    assert main(["run", "echo", "--tls"]) == 0
+    assert main(["run", "sh", "-c", "yes | head -1"]) == 0
+    assert capfd.readouterr() == ("--tls -- $HOME --version\n--tls\ny\n", "")
+
+
+@pytest.mark.parametrize(
+    ("line", "status", "message"),
+    [
+        ("--", 1, "the command is missing"),
+        ("-- no-such-program", 127, "cannot start no-such-program: No such file"),
+        ("-- /", 126, "cannot start /: Permission denied"),
+        ("-e URL={registry_url} true", 1, "URL uses {registry_url}, but this cluster has only"),
+        ("-e =1 true", 1, "expected NAME or NAME=TEMPLATE"),
+        ("--user ann --user ann true", 1, "given twice"),
+        ("--topic a:1 --topic a:2 true", 1, "exists with 1 partition, not 2"),
+        ("-c num.partitions=many true", 1, "num.partitions"),
+    ],
+)
+def test_bad_input(
+    line: str, status: int, message: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(["run", *line.split()]) == status
+    assert message in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("sent", "status"), [(signal.SIGTERM, 7), (signal.SIGUSR1, 138), (signal.SIGKILL, -9)]
+)
+def test_nothing_is_left_after_a_signal(sent: int, status: int, tmp_path: Path) -> None:
+    # The reply to SIGUSR2 shows that `pabal run` has finished starting the command.
+    script = "trap 'exit 7' TERM; trap echo USR2; sleep 300 & echo $!; wait; wait"
+    environment = os.environ | {"TMPDIR": str(tmp_path)}
+    with subprocess.Popen(
+        [*RUN, "sh", "-c", script], stdout=subprocess.PIPE, env=environment
+    ) as process:
+        assert process.stdout
+        grandchild = int(process.stdout.readline())
+        process.send_signal(signal.SIGUSR2)
+        process.stdout.readline()
+        assert any(tmp_path.iterdir())
+        process.send_signal(sent)
+        assert process.wait(60) == status
+    assert is_true_by(monotonic() + 60, lambda: not start_time(grandchild))
+    assert is_true_by(monotonic() + 60, lambda: not any(tmp_path.iterdir()))
+
+
+def test_the_command_reads_the_terminal_and_gives_it_back() -> None:
+    keyboard, terminal = os.openpty()
+    shell = ["setsid", "--ctty", "sh", "-c", '"$@"; head -1', "sh"]
+    try:
+        os.write(keyboard, b"tea\ncoffee\n")
+        printed = subprocess.check_output([*shell, *RUN, "head", "-1"], stdin=terminal, timeout=60)
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+    assert printed == b"tea\ncoffee\n"
