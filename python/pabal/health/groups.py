@@ -130,6 +130,12 @@ def _offsets(
 def _rest(state: GroupState, stands: GroupOffsets, old: Rest | None, now: float) -> Rest:
     offsets = {place: one.offset for place, one in stands.items()}
     records, _ = _point(state.lag)
+    waits = {
+        one.place: now for one in state.positions if one.members and one.lag and one.lag.records
+    }
+    if old is not None:
+        unmoved = (one for one in waits if old.offsets.get(one) == offsets.get(one))
+        waits |= {one: old.waits.get(one, now) for one in unmoved}
     if old is None or old.offsets != offsets:
-        return Rest(now, old is not None, records, offsets)
-    return old._replace(records=records) if old.records is None else old
+        return Rest(now, old is not None, records, offsets, waits)
+    return old._replace(records=records if old.records is None else old.records, waits=waits)

@@ -74,6 +74,7 @@ class Rest(NamedTuple):
     has_moved: bool  # Whether a reading found other offsets before that.
     records: int | None  # The lag at that time.
     offsets: Mapping[TopicPartition, int]
+    waits: Mapping[TopicPartition, float]  # Since when each has had lag at the same offset.
 
 
 @dataclass(frozen=True)

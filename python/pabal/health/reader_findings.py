@@ -9,6 +9,7 @@ from pabal.display import duration_text
 from pabal.health.disks import Disks
 from pabal.health.finding import Finding, Severity, named, summed, unchecked
 from pabal.health.lag import Groups, GroupState, Position, Rest
+from pabal.health.progress import WAITING_SECONDS, of_progress
 from pabal.health.settings import Settings
 from pabal.health.transactions import OpenTransaction, Transactions
 
@@ -17,13 +18,15 @@ __all__ = ["HANGING_SECONDS", "LONG_SECONDS", "of_group", "of_groups", "of_trans
 LONG_SECONDS = 60.0  # The default of transaction.timeout.ms.
 HANGING_SECONDS = 900.0  # The default of transaction.max.timeout.ms.
 _STILL_SECONDS = 15.0  # Three times the default of auto.commit.interval.ms.
-_WAITING_SECONDS = 300.0
 _NEAR_SHARE = 0.8
 _PLURALS = {
     "overtaken": "groups have lost records to retention",
     "retention": "groups will soon lose records to retention",
     "beyond-end": "groups have offsets beyond the end of the log",
     "no-members": "groups have no members and fall behind",
+    "stuck": "groups are stuck",
+    "growing-lag": "groups fall further behind",
+    "old-lag": "groups have members, but are far behind",
 }
 
 
@@ -74,7 +77,7 @@ def of_group(
         if connector := group.id.startswith("connect-") and group.id.removeprefix("connect-"):
             advice = f"Restart the connector {connector}, or delete the group if that is gone."
         return Finding("warning", "no-members", text, advice, "group", group.id)
-    return None
+    return of_progress(group, groups)
 
 
 def _topics(positions: list[Position]) -> str:
@@ -104,7 +107,7 @@ def _is_deserted(group: GroupState, rest: Rest, now: float) -> bool:
         return False
     is_still = now - rest.since >= _STILL_SECONDS
     has_grown = rest.records is not None and group.lag.records > rest.records
-    has_waited = (group.lag.seconds or 0) >= _WAITING_SECONDS
+    has_waited = (group.lag.seconds or 0) >= WAITING_SECONDS
     return (is_still and has_grown) or (has_waited and (is_still or not rest.has_moved))
 
 

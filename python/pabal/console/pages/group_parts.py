@@ -46,6 +46,9 @@ _TROUBLES = {
     "retention": "near deletion",
     "beyond-end": "beyond the end",
     "no-members": "falls behind",
+    "stuck": "stuck",
+    "growing-lag": "falls behind",
+    "old-lag": "far behind",
 }
 
 
