@@ -195,3 +195,18 @@ def test_a_controller_that_was_silent_for_a_moment_is_not_a_new_one():
     for controller in (None, 0, None, 0, None, 1):
         changes.compare(replace(layout, controller=controller))
     assert [one.text for one in changes.latest] == ["Broker 1 is the active controller"]
+
+
+def test_internal_topics_are_folded_and_readers_are_shown(cluster, viewer):
+    for name in ("_schemas", "loyalty-program"):
+        cluster.create_topic(name, partitions=1)
+    cluster.group("billing").reset("orders", to="earliest")
+    page = viewer.page("#/", until="billing lag 0")
+    names = [one.text for one in page.iterfind(".//tbody/tr/th/a")]
+    assert names == ["loyalty-program", "orders", "2 internal topics"]
+    assert "Topics 2 + 2 internal Partitions 4 +" in text_of(page)
+    assert "_schemas" in text_of(viewer.page("#/?internal=yes"))
+    press(viewer, 1, "Kill")
+    (test,) = with_class(viewer.site.render("#/").tree, "test")
+    assert test.text.splitlines()[6].strip() == "cluster.broker(1).kill()"
+    assert "_schemas" not in test.text

@@ -67,8 +67,9 @@ class Clicks:
         self._source = source
         self._cluster: Breakable = source.cluster
         self._turn = threading.Lock()  # Puts clicks in an order. Pages do not wait for it.
-        self._lock = threading.Lock()  # Guards the next four.
+        self._lock = threading.Lock()  # Guards the next five.
         self._opening = ""
+        self._creation = ""  # The function that creates the topics.
         self._steps: list[str] = []
         self._left = _Condition([], {}, [])  # By the last click.
         self._has_settled = False  # Since the last click.
@@ -86,14 +87,15 @@ class Clicks:
             with suppress(errors.KafkaError), self._source.new_admin() as admin:
                 layout = read_layout(admin, _LOOK_SECONDS, controller_wait=_LOOK_SECONDS / 4)
             now = self._condition()
-            opening, before = self._opening, self._steps
+            opening, creation, before = self._opening, self._creation, self._steps
             if not before or now != self._left:
-                opening, before = self._begin(layout, now)
+                opening, before = self._begin(now)
+                creation = _creation(layout, len(now.brokers))
             if self._is_settled(layout, now) and (before is self._steps or now.outages):
                 before = [*before, _wait(now)]
             yield
             with self._lock:
-                self._opening, self._steps = opening, [*before, python]
+                self._opening, self._creation, self._steps = opening, creation, [*before, python]
                 self._left, self._has_settled = self._condition(), False
 
     def forget(self) -> None:
@@ -106,7 +108,7 @@ class Clicks:
         with self._lock:
             if not self._steps:
                 return ""
-            opening, steps, left = self._opening, self._steps, self._left
+            opening, creation, steps, left = self._opening, self._creation, self._steps, self._left
             if self._condition() == left:
                 self._has_settled = self._is_settled(layout, left)
             has_settled = self._has_settled
@@ -117,17 +119,17 @@ class Clicks:
             write = _WRITE.format(first=min(left.well), brokers=_set_text(left.well))
             lines = [*steps, _wait(left), ending, *write.splitlines()]
         body = "".join(f"        {line}\n" for line in lines)
-        return f"{_HEAD}    {opening}\n{body}" + _IS_SERVED_BY * ("is_served_by(" in body)
+        return f"{_HEAD}    {opening}\n{body}{creation}" + _IS_SERVED_BY * ("is_served_by(" in body)
 
     def _condition(self) -> _Condition:
         cluster = self._cluster
         faults = [fault.id for fault in cluster.faults()]
         return _Condition([one.id for one in cluster.brokers], outages_of(cluster), faults)
 
-    def _begin(self, layout: Layout | None, now: _Condition) -> tuple[str, list[str]]:
+    def _begin(self, now: _Condition) -> tuple[str, list[str]]:
         """The test's cluster has the brokers, topics and outages of this moment."""
         opening, steps = _brokers(self._cluster)
-        steps += _topics(layout, len(now.brokers))
+        steps.append("create_topics(cluster)")
         for fault in map(str, self._cluster.faults()):
             is_between_brokers = fault.startswith(("partition(", "delay("))
             steps.append(f"cluster.{fault}" if is_between_brokers else f"# Not repeated: {fault!r}")
@@ -162,8 +164,13 @@ def _brokers(cluster: Breakable) -> tuple[str, list[str]]:
     return f"with pabal.Cluster(brokers={count}{options}) as cluster:", steps
 
 
+def _creation(layout: Layout | None, broker_count: int) -> str:
+    body = "".join(f"    {line}\n" for line in _topics(layout, broker_count))
+    return f"\n\ndef create_topics(cluster):\n{body}"
+
+
 def _topics(layout: Layout | None, broker_count: int) -> list[str]:
-    topics = [one for one in layout.topics.values() if not one.internal] if layout else []
+    topics = layout.own if layout else []
     steps = []
     for topic in topics[:_MOST_TOPICS]:
         fewest = min(len(state.replicas) for state in topic.partitions)  # Moves add some.

@@ -94,6 +94,11 @@ class Seen(Generic[T]):
         """Whether the first reading has not ended."""
         return self.read_at is None and self.error is None
 
+    @property
+    def present(self) -> T | None:
+        """The value, unless it is out of date."""
+        return None if self.error or self.is_overdue else self.value
+
     def value_or(self, pending: Exception) -> T:
         """Return the value. Without one, raise the error, or else ``pending``."""
         if self.read_at is None:

@@ -8,6 +8,7 @@ from typing import Literal, NamedTuple
 
 from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
+from pabal.health.internal_names import internal_among
 
 __all__ = ["SEVERITIES", "Finding", "named", "partitions_text", "summed", "unchecked"]
 
@@ -64,7 +65,9 @@ def partitions_text(places: Sequence[TopicPartition]) -> tuple[str, str]:
     ('2 partitions of orders have', 'orders')
     """
     # The users' topics say more than the cluster's own.
-    topics = sorted({topic for topic, _ in places}, key=lambda name: (name[:1] == "_", name))
+    names = {topic for topic, _ in places}
+    internal = internal_among(names)
+    topics = sorted(names, key=lambda name: (name in internal, name))
     only = topics[0] if len(topics) == 1 else ""
     if len(places) == 1:
         return f"Partition {places[0].partition} of {only} has", only

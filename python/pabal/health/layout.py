@@ -19,6 +19,7 @@ from pabal.descriptions import (
     TopicDescription,
     TopicPartition,
 )
+from pabal.health.internal_names import internal_among
 
 __all__ = ["Layout", "monitor", "read_layout"]
 
@@ -81,6 +82,18 @@ class Layout:
             for name, places in self.places.items()
             for place, one in zip(places, self.topics[name].partitions, strict=True)
         }
+
+    @cached_property
+    def internal(self) -> list[TopicDescription]:
+        """The topics of the brokers, and those that are named like the topics of services."""
+        names = internal_among(self.topics)
+        return [one for one in self.topics.values() if one.internal or one.name in names]
+
+    @cached_property
+    def own(self) -> list[TopicDescription]:
+        """The topics of users."""
+        names = {one.name for one in self.internal}
+        return [one for one in self.topics.values() if one.name not in names]
 
     @property
     def running(self) -> list[int]:

@@ -4,20 +4,27 @@ from __future__ import annotations
 
 from functools import partial
 
+from pabal.console.actions.groups import group_address
 from pabal.console.local_cluster import outages_of
 from pabal.console.markup.elements import Child, tag
-from pabal.console.markup.parts import count_text, empty, figures, time_text
-from pabal.console.page_request import Visit
+from pabal.console.markup.parts import count_text, empty, figures, link, muted, time_text
+from pabal.console.page_request import Visit, address
 from pabal.console.pages.faults import active_faults, broker_buttons, fault_panels
 from pabal.console.pages.findings import findings_panel
 from pabal.console.pages.frame import Page
+from pabal.console.pages.group_parts import lag_cell
 from pabal.console.pages.picture import picture
+from pabal.console.pages.topic_figures import rate_text
+from pabal.console.pages.topic_parts import Total, total_of
 from pabal.console.readings import subjects
 from pabal.console.readings.changes import Changes
 from pabal.descriptions import BrokerNode
 from pabal.health.layout import Layout
 
 __all__ = ["ROUTES"]
+
+_MOST_MEASURED = 2000  # Partitions. The offsets of more are read only for the pages of topics.
+_MOST_READERS = 3
 
 
 def overview(visit: Visit) -> Page:
@@ -42,14 +49,49 @@ def _cluster(visit: Visit) -> Child:
         drawn = picture(Layout("", None, tuple(brokers), {}, {}), out, buttons)
         return [active_faults(visit), drawn, empty("No broker has named the topics yet.")]
     layout = visit.get(subjects.layout)
-    topics = [topic for topic in layout.topics.values() if not topic.internal]
-    counts = {
+    kinds = layout.own, layout.internal
+    counts: dict[str, Child] = {
         "Brokers up": f"{len(set(layout.running) - out.keys())} of {len(layout.brokers)}",
-        "Topics": count_text(len(topics)),
-        "Partitions": count_text(sum(len(topic.partitions) for topic in topics)),
+        "Topics": _count(*map(len, kinds)),
+        "Partitions": _count(*(sum(len(one.partitions) for one in kind) for kind in kinds)),
     }
+    if (writes := _writes(visit, layout, *(one.name for one in layout.own))).value is not None:
+        counts["Writes"] = writes.show(rate_text)
+    traffic = partial(_traffic, visit, layout)
+    drawn = picture(layout, out, buttons, traffic, with_internal="internal" in visit.query)
     none = None if layout.topics else empty("There are no topics yet.")
-    return [figures(counts), active_faults(visit), picture(layout, out, buttons), none]
+    return [figures(counts), active_faults(visit), drawn, none]
+
+
+def _count(own: int, internal: int) -> Child:
+    return count_text(own), internal > 0 and tag("small", f" + {internal:,} internal")
+
+
+def _writes(visit: Visit, layout: Layout, *topics: str) -> Total:
+    if len(layout.leaders) > _MOST_MEASURED:
+        return total_of([])
+    rates = visit.peek(subjects.rates).present or {}
+    return total_of(rates.get(place) for topic in topics for place in layout.places[topic])
+
+
+def _traffic(visit: Visit, layout: Layout, topic: str) -> Child:
+    """Returns how fast a topic is written to, and the groups that read it."""
+    writes, groups = _writes(visit, layout, topic), visit.peek(subjects.groups).present
+    readers = groups.by_topic.get(topic, []) if groups else []
+    lines = [
+        tag(
+            "li",
+            link(one.id or "(empty id)", group_address(one.id)),
+            muted("lag ", lag_cell(one.topics[topic])),
+        )
+        for one in readers[:_MOST_READERS]
+    ]
+    if rest := readers[_MOST_READERS:]:
+        lines.append(tag("li", link(f"{len(rest):,} more", address("topics", topic))))
+    return [
+        bool(writes.value) and tag("small", writes.show(rate_text), title="Writes"),
+        bool(lines) and tag("ul", lines, class_="readers", aria_label=f"Groups that read {topic}"),
+    ]
 
 
 def _changes(visit: Visit) -> Child:

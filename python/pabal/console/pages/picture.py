@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import groupby
@@ -20,8 +19,6 @@ __all__ = ["picture"]
 _MOST_REPLICAS = 600  # Above this, a tile stands for all replicas of a topic on a broker.
 _MOST_IN_A_ROW = 40  # The same, for one topic's replicas on a broker.
 _MOST_ROWS = 24
-# Topics that are named like those of a registry, of workers or of Streams come last.
-_PLUMBING = re.compile("_.*|connect-.*(configs|offsets|status)|.*-(changelog|repartition|program)")
 
 # Each has a shape of its own, besides its colour.
 _ROLES = {
@@ -36,23 +33,36 @@ _FAILING = ("behind", "offline")
 Roles = dict[int, dict[int, str]]  # By broker and partition.
 
 
-def picture(layout: Layout, outages: Mapping[int, str], controls: Callable[[int], Child]) -> Child:
+def picture(
+    layout: Layout,
+    outages: Mapping[int, str],
+    controls: Callable[[int], Child],
+    traffic: Callable[[str], Child] = lambda _: None,
+    *,
+    with_internal: bool = False,
+) -> Child:
     """Return the picture. ``outages`` has what is known about brokers besides the layout."""
     brokers = sorted(layout.brokers, key=lambda broker: (broker.rack or "", broker.id))
     fenced = {one.id for one in brokers if one.is_fenced}
     states = dict.fromkeys(fenced, "down") | dict(outages)
     down = fenced | {one for one in outages if outages[one] != CUT_OFF}  # Clients reach those.
     roles = {name: _roles(layout, topic, down) for name, topic in layout.topics.items()}
-    own = {name for name, topic in layout.topics.items() if not topic.internal}
-    is_dense = sum(len(held) for name in own for held in roles[name].values()) > _MOST_REPLICAS
-    names = sorted(layout.topics, key=lambda one: (one not in own, bool(_PLUMBING.fullmatch(one))))
+    names, internal = [one.name for one in layout.own], [one.name for one in layout.internal]
+    is_dense = sum(len(held) for name in names for held in roles[name].values()) > _MOST_REPLICAS
+    if with_internal:
+        names += internal
     if len(names) > _MOST_ROWS:
         names.sort(key=lambda name: not _is_failing(roles[name]))
     rows = [
-        _row(layout.topics[name], roles[name], brokers, is_dense) for name in names[:_MOST_ROWS]
+        _row(layout.topics[name], roles[name], brokers, is_dense, traffic(name))
+        for name in names[:_MOST_ROWS]
     ]
     if rest := names[_MOST_ROWS:]:
-        rows.append(_rest([roles[name] for name in rest], brokers))
+        more = link(counted(len(rest), "more topic", commas=True), address("topics"))
+        rows.append(_summed_row(more, [roles[name] for name in rest], brokers))
+    if internal and not with_internal:
+        unfold = link(counted(len(internal), "internal topic"), address(internal="yes"))
+        rows.append(_summed_row(unfold, [roles[name] for name in internal], brokers))
     heads = (
         _head(broker, states.get(broker.id), broker.id == layout.controller, controls(broker.id))
         for broker in brokers
@@ -62,6 +72,7 @@ def picture(layout: Layout, outages: Mapping[int, str], controls: Callable[[int]
     grid = tag("table", columns, head, tag("tbody", rows), class_="picture")
     return [
         tag("div", grid, class_="scroll", tabindex=0, role="group", aria_label="Replicas"),
+        with_internal and tag("nav", link("Fold the internal topics", address())),
         _key() if rows else None,
     ]
 
@@ -115,7 +126,7 @@ def _head(broker: BrokerNode, outage: str | None, is_controller: bool, controls:
 
 
 def _row(
-    topic: TopicDescription, roles: Roles, brokers: list[BrokerNode], is_dense: bool
+    topic: TopicDescription, roles: Roles, brokers: list[BrokerNode], is_dense: bool, traffic: Child
 ) -> Element:
     is_summed = is_dense or topic.internal or any(len(r) > _MOST_IN_A_ROW for r in roles.values())
 
@@ -128,18 +139,17 @@ def _row(
         )
 
     cells = (_cell(broker, tiles(roles.get(broker.id, {}))) for broker in brokers)
-    name = tag("th", link(topic.name, address("topics", topic.name)), scope="row")
+    name = tag("th", link(topic.name, address("topics", topic.name)), traffic, scope="row")
     return tag("tr", name, cells, class_=topic.internal and "internal", data_key=topic.name)
 
 
-def _rest(topics: list[Roles], brokers: list[BrokerNode]) -> Element:
+def _summed_row(name: Child, topics: list[Roles], brokers: list[BrokerNode]) -> Element:
     counts: dict[int, Counter[str]] = {broker.id: Counter() for broker in brokers}
     for roles in topics:
         for broker, held in roles.items():
             counts[broker].update(held.values())
-    name = link(counted(len(topics), "more topic", commas=True), address("topics"))
     cells = (_cell(broker, _sums(counts[broker.id])) for broker in brokers)
-    return tag("tr", tag("th", name, scope="row"), cells)
+    return tag("tr", tag("th", name, scope="row"), cells, class_="internal")
 
 
 def _cell(broker: BrokerNode, tiles: Child) -> Element:

@@ -81,19 +81,19 @@ def summary_of(
 def topics(visit: Visit) -> Page:
     """Return the list of topics."""
     layout = visit.peek(subjects.layout).value
-    has_internal = layout is not None and any(one.internal for one in layout.topics.values())
+    has_internal = layout is not None and bool(layout.internal)
     return Page(
         "Topics",
         [
             visit.panel("", lambda: _own(visit)),
-            has_internal and visit.panel("Internal topics", lambda: _internal(visit)),
+            has_internal and visit.panel("", lambda: _internal(visit)),
         ],
     )
 
 
 def _own(visit: Visit) -> Child:
     layout, measures = visit.get(subjects.layout), Measures(visit)
-    own = [topic for topic in layout.topics.values() if not topic.internal]
+    own = layout.own
     return [
         folded("Create a topic", _creation(visit)),
         measures.gaps(),
@@ -107,8 +107,8 @@ def _own(visit: Visit) -> Child:
 
 
 def _internal(visit: Visit) -> Child:
-    internal = [one for one in visit.get(subjects.layout).topics.values() if one.internal]
-    return _table(visit, "internal topics", internal, Measures(visit))
+    internal = visit.get(subjects.layout).internal
+    return folded("Internal topics", _table(visit, "internal topics", internal, Measures(visit)))
 
 
 def _table(visit: Visit, name: str, listed: list[TopicDescription], measures: Measures) -> Child:

@@ -1,0 +1,28 @@
+"""Tells the topics in which brokers and services keep their state from those of users."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+__all__ = ["internal_among"]
+
+_OF_SERVICES = re.compile(
+    r"__.*|_schemas|_(confluent|pabal).*|connect-(.*-)?(configs|offsets|status)"
+)
+_OF_STREAMS = re.compile(r".+-.+-(changelog|repartition)")
+
+
+def internal_among(names: Collection[str]) -> set[str]:
+    """Return the names like those of brokers, registries, workers and Streams programs.
+
+    Examples
+    --------
+    >>> sorted(internal_among(["_schemas", "loyalty-program", "a-program", "a-sum-changelog"]))
+    ['_schemas', 'a-program', 'a-sum-changelog']
+    """
+    stores = set(filter(_OF_STREAMS.fullmatch, names))
+    programs = {
+        f"{name[: dash.end()]}program" for name in stores for dash in re.finditer("-", name)
+    }
+    return {*filter(_OF_SERVICES.fullmatch, names), *stores, *programs.intersection(names)}
