@@ -38,6 +38,17 @@ def add_options(parser: CommandParser) -> None:
     )
     parser.add_argument("--host", default="127.0.0.1", help="where to listen; default: 127.0.0.1")
     parser.add_argument("--port", type=port, default=0, help="default: a free one")
+    parser.add_argument(
+        "--public-url", metavar="URL", help="the address of a proxy in front of the console"
+    )
+    parser.add_argument(
+        "--allow-host",
+        action="append",
+        default=[],
+        dest="allowed_hosts",
+        metavar="NAME",
+        help="a further host name by which browsers may reach it; can be repeated",
+    )
     parser.add_argument("--no-browser", action="store_true", help="only print the address")
     parser.add_request_options(_run)
     add_http_options(parser, client_of="--registry")
@@ -53,12 +64,15 @@ def _run(options: Namespace) -> int:
 
 
 def _serve(options: Namespace) -> None:
-    served = {"host": options.host, "port": options.port, "read_only": options.read_only}
+    names = ("host", "port", "public_url", "allowed_hosts", "read_only")
+    served = {name: getattr(options, name) for name in names}
     start = _of_demo if options.demo else _of_cluster
     with start(options, served) as console, suppress(KeyboardInterrupt):
         url = console.url
         print(json.dumps({"url": url}) if options.json else f"console at {url}", flush=True)
-        if not options.no_browser and not console.open():
+        if url.startswith("/"):
+            print("pabal: open this path on the host of your hub or proxy", file=sys.stderr)
+        elif not options.no_browser and not console.open():
             print("pabal: no browser was found; open this address in one", file=sys.stderr)
         while True:
             time.sleep(1)  # A signal that another thread received is handled after this.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,12 +13,14 @@ from pabal._base import ending
 from pabal._base.arguments import Connected, flag, text
 from pabal._base.duration import Duration, seconds
 from pabal.console.browser import open_in_browser
-from pabal.console.notebook import View, Views
+from pabal.console.notebook import View, Views, display_link
 from pabal.console.server import Server
 from pabal.console.site import Site
 from pabal.console.source import Source
 from pabal.console.static_pages import still_file
 from pabal.errors import PabalError
+from pabal.http.proxies import hub_url
+from pabal.http.server import is_loopback
 from pabal.registry_client import RegistryClient
 
 if TYPE_CHECKING:
@@ -43,6 +45,11 @@ class Console(Connected):
         The schema registry, for its subjects and to decode records.
     host, port : str, int
         Where the console listens; port 0 picks a free one.
+    public_url : str, optional
+        The address of a proxy in front of it, such as ``"https://example.org/kafka/"``; ``{port}``
+        stands for the console's port. On JupyterHub, the default is that of jupyter-server-proxy.
+    allowed_hosts : iterable of str
+        Further host names by which browsers may reach it.
     cluster : Cluster, optional
         The brokers, if they belong to this process. The console then has buttons for faults.
     **config
@@ -63,11 +70,15 @@ class Console(Connected):
         registry: str | RegistryClient | None = None,
         host: str = "127.0.0.1",
         port: int = 0,
+        public_url: str | None = None,
+        allowed_hosts: Iterable[str] = (),
         cluster: Breakable | None = None,
         **config: Unpack[AdminSettings],
     ) -> None:
         if registry is not None and not isinstance(registry, RegistryClient):
             registry = RegistryClient(text(registry, "registry"), timeout=5)
+        if is_loopback(text(host, "host")) and public_url is None:
+            public_url = hub_url()
         source = Source(
             {"bootstrap_servers": bootstrap_servers, **config},
             cluster=cluster,
@@ -77,7 +88,7 @@ class Console(Connected):
         self._site = Site(source)
         self._views = Views(self._site)
         try:
-            self._server = Server(self._site, text(host, "host"), port)
+            self._server = Server(self._site, host, port, allowed_hosts, public_url)
         except BaseException:
             self._site.close()
             raise
@@ -89,8 +100,14 @@ class Console(Connected):
         return self._server.url
 
     def open(self) -> bool:
-        """Show the console in the default browser, and return whether there is one."""
-        return open_in_browser(self._server.url_for_one_use())
+        """Show the console in the default browser, and return whether there is one.
+
+        In a notebook behind a proxy, the browser runs elsewhere, so this displays a link.
+        """
+        url = self._server.url_for_one_use()
+        if self._server.is_behind_proxy and display_link(url):
+            return True
+        return not url.startswith("/") and open_in_browser(url)
 
     def view(self, page: str = "") -> View:
         """A page for a notebook, which follows the cluster, also while a cell runs.

@@ -16,13 +16,14 @@ from typing import Any
 from pabal._base import real_time
 from pabal._base.libraries import library
 from pabal.console.assets import static_file, style_sheet
-from pabal.console.markup.elements import html_of
+from pabal.console.markup.elements import html_of, tag
 from pabal.console.markup.parts import muted
+from pabal.console.page_request import Screen
 from pabal.console.site import Site
 from pabal.console.static_pages import still_html, still_page
 from pabal.errors import PabalError
 
-__all__ = ["View", "Views"]
+__all__ = ["View", "Views", "display_link"]
 
 _MOST_LIVE = 8  # A cell that is run again does not tell the kernel that its old output is gone.
 _PATIENCE = 1.0  # For the first and the last picture.
@@ -78,6 +79,8 @@ class _Output:
     def __init__(self, site: Site, place: str) -> None:
         self._site, self._place = site, place
         self._id = uuid.uuid4().hex
+        self._screen = Screen(self._id, follows=True)
+        self._trouble = ""
         self._wake = threading.Event()
         self._is_shown, self._has_ended = True, False
         self._display = library("IPython.display", "ipython")
@@ -96,10 +99,11 @@ class _Output:
         self._has_ended = True
         self._wake.set()
         self._thread.join()
+        self._trouble = f"Not live: {reason}"
         self._update_still(patience)
         if self._widget:
             self._push()
-            self._widget.trouble = f"Not live: {reason}"
+            self._widget.trouble = self._trouble
 
     def _follow(self) -> None:
         interval: float | None = _STILL_SECONDS
@@ -116,7 +120,7 @@ class _Output:
 
     def _push(self) -> float:
         place = self._place
-        rendered = self._site.render(place)
+        rendered = self._site.render(place, screen=self._screen)
         self._widget.page = {"address": place, "html": html_of(rendered.tree)}
         return rendered.interval
 
@@ -126,7 +130,9 @@ class _Output:
 
     def _new_still(self, patience: float) -> dict[str, str] | None:
         """Returns None if the page has not changed, so that a saved notebook stays saved."""
-        page = still_page(self._site, self._place, patience)
+        page = still_page(self._site, self._place, patience, self._screen)
+        if self._trouble:
+            page.append(tag("footer", self._trouble))
         before, self._still, self._still_at = self._still, html_of(page), real_time.monotonic()
         if before == self._still:
             return None
@@ -151,6 +157,16 @@ class _Output:
             outcome = self._site.act(message["name"], message["fields"])
         self._widget.send({"id": message["id"], **outcome})
         self._wake.set()
+
+
+def display_link(url: str) -> bool:
+    """Show a link to the console below the running cell, and return whether there is a cell."""
+    if not _is_in_kernel():
+        return False
+    link = tag("a", "Open the console", href=url, target="_blank", rel="noopener")
+    html = html_of(tag("p", link, " (works once; on JupyterHub it needs jupyter-server-proxy)"))
+    library("IPython.display", "ipython").display({"text/html": html}, raw=True)
+    return True
 
 
 def _is_in_kernel() -> bool:

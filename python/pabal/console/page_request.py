@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, NamedTuple, ParamSpec, TypeVar
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 from pabal._base import real_time
@@ -12,7 +12,7 @@ from pabal.console.markup.parts import duration_text, notice
 from pabal.console.source import Source
 from pabal.console.watch import Seen, Subject, Watch
 
-__all__ = ["Visit", "address"]
+__all__ = ["ANY_SCREEN", "Screen", "Visit", "address"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -31,6 +31,16 @@ def address(*segments: object, **query: object) -> str:
     return f"#/{path}?{urlencode(given)}" if given else f"#/{path}"
 
 
+class Screen(NamedTuple):
+    """A browser's tab or a notebook's output. Each has searches of its own."""
+
+    id: str
+    follows: bool  # Its list of records moves with the topic. In a tab, rows wait to be clicked.
+
+
+ANY_SCREEN = Screen("", follows=True)
+
+
 class _Pending(Exception):
     """A panel needs a subject that has not been read yet."""
 
@@ -38,11 +48,14 @@ class _Pending(Exception):
 class Visit:
     """What a page knows. It waits for first readings until ``patience`` has passed, in all."""
 
-    def __init__(self, place: str, source: Source, watch: Watch, patience: float) -> None:
+    def __init__(
+        self, place: str, source: Source, watch: Watch, patience: float, screen: Screen = ANY_SCREEN
+    ) -> None:
         path, _, query = place.removeprefix("#").partition("?")
         self.segments = [unquote(segment) for segment in path.strip("/").split("/")]
         self.query = dict(parse_qsl(query))
         self.source = source
+        self.screen = screen
         self.is_complete = True  # No panel waits for its first reading.
         self.interval = 1.0  # Seconds until the page is rendered again; pages may lower it.
         self._watch = watch

@@ -1,6 +1,7 @@
 """Serves a site to browsers that have its token.
 
 The token is sent as a header, never as a cookie, which other ports of the host would receive too.
+The script uses a header of its own, because a proxy may need ``Authorization`` for its login.
 """
 
 from __future__ import annotations
@@ -8,10 +9,12 @@ from __future__ import annotations
 import hmac
 import logging
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
+from pabal._base.arguments import items
 from pabal.console.assets import static_file, style_sheet
+from pabal.console.page_request import Screen
 from pabal.console.site import Site
 from pabal.http.server import (
     ANY_HOST,
@@ -40,7 +43,9 @@ _log = logging.getLogger("pabal.console")
 class Server:
     """The console's HTTP port. Its files are open to all; they hold nothing of the cluster."""
 
-    def __init__(self, site: Site, host: str, port: int) -> None:
+    def __init__(
+        self, site: Site, host: str, port: int, allowed_hosts: Iterable[str], public_url: str | None
+    ) -> None:
         self._site = site
         self._token = secrets.token_urlsafe(24)
         self._codes: set[str] = set()
@@ -57,13 +62,23 @@ class Server:
             Route("POST", "/page", self._page),
             Route("POST", "/action", self._action),
         ]
-        names = [] if is_loopback(host) else [ANY_HOST]  # A rebinding page lacks the token.
+        names = items(allowed_hosts, "allowed_hosts")
+        if not (names or public_url or is_loopback(host)):
+            names = [ANY_HOST]  # A rebinding page lacks the token.
         self._http = HttpServer(
-            routes, host=host, port=port, allowed_hosts=names, is_public=True, start_page="/"
+            routes,
+            host=host,
+            port=port,
+            allowed_hosts=names,
+            public_url=public_url,
+            is_public=True,
+            start_page="/",
         )
         self.origin = self._http.url
-        self.url = f"{self.origin}/#token={self._token}"
-        if names:
+        self.is_behind_proxy = public_url is not None
+        self._start = f"{self._http.public_url or self.origin}/"
+        self.url = f"{self._start}#token={self._token}"
+        if not is_loopback(host):
             _log.warning(
                 "%s has no TLS, so its token and records cross the network unencrypted; "
                 "prefer an SSH tunnel to the loopback address",
@@ -74,7 +89,7 @@ class Server:
         """Return an address that may stand in a command line, which other users can read."""
         code = secrets.token_urlsafe(24)
         self._codes.add(code)
-        return f"{self.origin}/#code={code}"
+        return f"{self._start}#code={code}"
 
     def close(self) -> None:
         """Stop listening."""
@@ -89,7 +104,8 @@ class Server:
 
     def _page(self, request: Request) -> dict[str, Any]:
         message = self._admitted(request)
-        return self._site.page_message(_text(message, "address"), _text(message, "version"))
+        screen = Screen(_text({"tab": "", **message}, "tab"), follows=False)
+        return self._site.page_message(_text(message, "address"), _text(message, "version"), screen)
 
     def _action(self, request: Request) -> dict[str, Any]:
         message = self._admitted(request)
@@ -99,8 +115,11 @@ class Server:
         return self._site.act(_text(message, "name"), {key: _text(fields, key) for key in fields})
 
     def _admitted(self, request: Request) -> dict[str, Any]:
-        given = request.headers.get("authorization", "").encode(errors="replace")
-        if not hmac.compare_digest(given, f"Bearer {self._token}".encode()):
+        token = request.headers.get("pabal-token")
+        given = f"Bearer {token}" if token else request.headers.get("authorization", "")
+        if not hmac.compare_digest(
+            given.encode(errors="replace"), f"Bearer {self._token}".encode()
+        ):
             raise HttpError(403, "open the whole address that the console printed, with its token")
         return request.json()
 

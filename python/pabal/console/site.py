@@ -14,7 +14,7 @@ from pabal.console.actions import ACTIONS
 from pabal.console.actions.action import Outcome
 from pabal.console.markup.elements import Element, html_of, tag
 from pabal.console.markup.parts import empty, link, notice
-from pabal.console.page_request import Visit, address
+from pabal.console.page_request import ANY_SCREEN, Screen, Visit, address
 from pabal.console.pages import ROUTES
 from pabal.console.pages.frame import Page, framed
 from pabal.console.source import Source
@@ -45,11 +45,16 @@ class Site:
         self._routes = [Route("GET", path, page) for path, page in ROUTES.items()]
 
     def render(
-        self, place: str, patience: float = _PATIENCE, *, with_actions: bool = True
+        self,
+        place: str,
+        patience: float = _PATIENCE,
+        *,
+        with_actions: bool = True,
+        screen: Screen = ANY_SCREEN,
     ) -> Rendered:
         """Return the page at an address, from the last readings."""
         source = self.source if with_actions else self.source.as_read_only()
-        visit = Visit(place, source, self._watch, patience)
+        visit = Visit(place, source, self._watch, patience, screen)
         try:
             page = self._page(visit)
         except Exception as error:  # Outside its panels. The menu stays.
@@ -63,9 +68,11 @@ class Site:
         segments = Visit(place, self.source, self._watch, 0).segments
         return any(route.match(segments) is not None for route in self._routes)
 
-    def page_message(self, place: str, known_version: str) -> dict[str, Any]:
+    def page_message(
+        self, place: str, known_version: str, screen: Screen = ANY_SCREEN
+    ) -> dict[str, Any]:
         """Return a page for the script, without its HTML if the script has that."""
-        title, tree, _, interval = self.render(place)
+        title, tree, _, interval = self.render(place, screen=screen)
         html = html_of(tree)
         version = hashlib.blake2b(html.encode(errors="replace"), digest_size=12).hexdigest()
         message = {"title": title, "version": version, "interval": interval}

@@ -10,6 +10,7 @@ from pabal._base import real_time
 from pabal.console.assets import style_sheet
 from pabal.console.markup.elements import Element, html_of, tag
 from pabal.console.markup.parts import time_text
+from pabal.console.page_request import ANY_SCREEN, Screen
 from pabal.console.site import Site
 
 __all__ = ["still_file", "still_html", "still_page"]
@@ -17,9 +18,9 @@ __all__ = ["still_file", "still_html", "still_page"]
 _LIVE_PARTS = ("header", "footer", "nav", "form", "button")
 
 
-def still_page(site: Site, place: str, patience: float) -> Element:
+def still_page(site: Site, place: str, patience: float, screen: Screen = ANY_SCREEN) -> Element:
     """Return a page without the parts that only work while the console runs."""
-    tree = copy.deepcopy(site.render(place, patience, with_actions=False).tree)
+    tree = copy.deepcopy(site.render(place, patience, with_actions=False, screen=screen).tree)
     for parent in list(tree.iter()):
         parent.attrib.pop("href", None)
         if parent.get("class") == "empty pending":

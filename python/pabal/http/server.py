@@ -26,6 +26,7 @@ from pabal._base.arguments import items, text, whole
 from pabal._base.real_time import backoff
 from pabal.errors import PabalError
 from pabal.http.logins import Logins
+from pabal.http.proxies import public_url_of
 from pabal.http.tls import server_tls
 
 if TYPE_CHECKING:
@@ -136,6 +137,8 @@ class HttpServer:
     allowed_hosts : iterable of str
         The names that clients may use, besides ``host``, ``localhost`` and IP addresses. By
         default there are none, unless the server has a login or TLS; then any name will do.
+    public_url : str, optional
+        The address of a reverse proxy, which may pass on its path and host name or replace them.
     settings : mapping, optional
         Checked `HttpSettings`.
     is_public : bool
@@ -159,6 +162,7 @@ class HttpServer:
         host: str = "127.0.0.1",
         port: int = 0,
         allowed_hosts: Iterable[str] = (),
+        public_url: str | None = None,
         settings: Mapping[str, Any] | None = None,
         is_public: bool = False,
         start_page: str | None = None,
@@ -169,12 +173,16 @@ class HttpServer:
         names = items(allowed_hosts, "allowed_hosts")
         if not names and (self._logins.schemes or self._tls):
             names = [ANY_HOST]  # A rebinding page has neither the login nor the certificate's name.
-        self._names = {text(name, "a host").lower() for name in ("localhost", host, *names)}
+        self._names = {_name_in(text(name, "a host")) for name in ("localhost", host, *names)}
         self._routes = list(routes)
         self._start_page = start_page
         self._content_type = content_type
+        if public_url is not None:  # A mistake must not leave a port open.
+            public_url_of(text(public_url, "public_url"), 0)
         self._listener = _listen(host, whole(port, "port", 0, 65535))
         self.port: int = self._listener.getsockname()[1]
+        self.public_url = None if public_url is None else public_url_of(public_url, self.port)
+        self._prefix = self.public_url.prefix if self.public_url else ""
         self._scheme = "https" if self._tls else "http"
         self.url = f"{self._scheme}://{f'[{host}]' if ':' in host else host}:{self.port}"
         if not is_public and not is_loopback(self._listener.getsockname()[0]):
@@ -268,8 +276,17 @@ class HttpServer:
             raise
         return secured
 
+    def _own_path(self, target: str) -> str:
+        """Returns a request's path without the query, and without the prefix of a proxy."""
+        path = target.partition("?")[0]
+        return (
+            path.removeprefix(self._prefix) if f"{path}/".startswith(f"{self._prefix}/") else path
+        )
+
     def _dispatch(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Response:
-        path, _, query = target.partition("?")
+        path, query = self._own_path(target) or "/", target.partition("?")[2]
+        if method == "GET" and target == self._prefix:  # Relative links need the slash.
+            return Response(status=307, headers={"Location": f"{self._prefix}/"})
         try:
             segments = [unquote(segment, errors="strict") for segment in _segments(path)]
         except UnicodeDecodeError:
@@ -330,18 +347,34 @@ class _Connection(BaseHTTPRequestHandler):
         if self._owner._tls and not isinstance(self.connection, ssl.SSLSocket):
             raise HttpError(400, "this port uses TLS: write https:// instead of http://")
         host = self.headers.get("Host", "localhost").lower()
-        name = re.sub(r":\d*$", "", host).strip("[]")
-        if self._owner._names.isdisjoint((name, ANY_HOST)) and not _is_ip_address(name):
+        if not self._is_known(name := _name_in(host)):
             raise HttpError(
                 403, f"unknown host name {name!r}: use an IP address, or add it to allowed hosts"
             )
-        if (self.command, self.path) == ("GET", self._owner._start_page):
+        path = self._owner._own_path(self.path) or "/"
+        if (self.command, path) == ("GET", self._owner._start_page):
             return
-        own_origin = f"{self._owner._scheme}://{host}"
-        origin = self.headers.get("Origin", own_origin).lower()
         site = self.headers.get("Sec-Fetch-Site", "none")
-        if origin != own_origin or site not in ("none", "same-origin"):
-            raise HttpError(403, "requests from web pages of another origin are refused")
+        origins = [f"{self._owner._scheme}://{host}"]
+        # A proxy may have ended TLS. A page of another origin can set neither header.
+        if site == "same-origin" or self.headers.get("X-Forwarded-Proto", "").startswith("https"):
+            origins.append(f"https://{host}")
+        if (public := self._owner.public_url) and public.origin:
+            origins.append(public.origin)
+        origin = self.headers.get("Origin", origins[0]).lower()
+        if origin not in origins or site not in ("none", "same-origin"):
+            hint = "; a proxy must pass on the header Host" * (site == "same-origin")
+            raise HttpError(403, f"requests from web pages of another origin are refused{hint}")
+
+    def _is_known(self, name: str) -> bool:
+        if not self._owner._names.isdisjoint((name, ANY_HOST)) or _is_ip_address(name):
+            return True
+        if (public := self._owner.public_url) is None:
+            return False
+        if public.host:
+            return name == public.host
+        # A rebinding page that knows the path could send this too, so the routes need a token.
+        return self.headers.get("X-Forwarded-Prefix", "").rstrip("/") == public.prefix
 
     def _check_login(self) -> None:
         logins, header = self._owner._logins, self.headers.get("Authorization")
@@ -429,6 +462,12 @@ def _listen(host: str, port: int) -> socket.socket:
     except OSError as error:
         reason = str(error.strerror).partition(" (while")[0]
         raise OSError(error.errno, f"cannot listen on {host}:{port}: {reason}") from None
+
+
+def _name_in(host: str) -> str:
+    """Returns a host's name without a scheme and a port."""
+    name = host.lower()
+    return name if _is_ip_address(name) else re.sub(r"^https?://|(:\d*)?/?$", "", name).strip("[]")
 
 
 def _segments(path: str) -> list[str]:

@@ -3,7 +3,8 @@
 
 import { View } from "./page.js";
 
-const TOKEN = "pabal-token";
+const TOKEN = `pabal-token ${location.pathname}`; // Behind a proxy, consoles share an origin.
+const TAB = String(Math.random());
 const RETRY_SECONDS = 2;
 const PATIENCE_MS = 10000; // A suspended process or a dead tunnel refuses nothing.
 
@@ -19,11 +20,13 @@ const places = new Map();
  * @param {AbortSignal} [signal]
  */
 async function post(path, message, signal) {
-  const headers = { Authorization: `Bearer ${localStorage.getItem(TOKEN)}` };
-  const body = JSON.stringify(message);
+  const headers = { "Pabal-Token": localStorage.getItem(TOKEN) ?? "" };
+  const body = JSON.stringify({ ...message, tab: TAB });
   const response = await fetch(path, { method: "POST", headers, body, signal })
     .catch(() => Promise.reject(new Error("the console does not answer; is it still running?")));
-  const answer = await response.json();
+  const answer = await response.json().catch(() => {
+    throw new Error(`a proxy answers with ${response.status}; is the console still running?`);
+  });
   if (!response.ok) throw new Error(answer.message);
   return answer;
 }
