@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 import re
 import sys
+import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
@@ -28,6 +29,7 @@ __all__ = [
     "rich_table",
     "size_text",
     "text_table",
+    "text_width",
 ]
 
 # Okabe and Ito's colors, which color-blind people can tell apart.
@@ -142,8 +144,26 @@ def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     payments  7
     """
     lines = [[column.upper() for column in columns], *([*map(printable, row)] for row in rows)]
-    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, line, widths)).rstrip() for line in lines)
+    widths = [max(map(text_width, column)) for column in zip(*lines, strict=True)]
+    return "\n".join("  ".join(map(_padded, line, widths)).rstrip() for line in lines)
+
+
+def text_width(text: str) -> int:
+    """The columns that a text takes in a terminal.
+
+    Examples
+    --------
+    >>> text_width("Seoul"), text_width("서울")
+    (5, 4)
+    """
+    if text.isascii():
+        return len(text)
+    letters = (one for one in unicodedata.normalize("NFC", text) if not unicodedata.combining(one))
+    return sum(2 if unicodedata.east_asian_width(one) in ("W", "F") else 1 for one in letters)
+
+
+def _padded(text: str, width: int) -> str:
+    return text + " " * (width - text_width(text))
 
 
 def percent(share: float) -> str:

@@ -14,6 +14,7 @@ from pabal.cluster.events import (
     PartitionSpan,
 )
 from pabal.display import COLORS, WARNING_COLOR, plot_axes
+from pabal.explore.fonts import make_readable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -86,6 +87,7 @@ def plot_timeline(
         axes.spines[side].set_visible(False)
     _label_brokers(axes, [one for one in events if isinstance(one, BrokerEvent)])
     _add_legend(axes, spans, acknowledgements)
+    make_readable(axes)
     return axes
 
 

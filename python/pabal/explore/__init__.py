@@ -2,6 +2,7 @@
 
 Which partition does a key get, how evenly are keys distributed, which ones move when partitions are
 added, how full are batches? These questions need no broker. `TrialGroup` shows rebalances on one.
+`sketch` draws records in their partitions, and `Playground` adds sliders to that picture.
 
 >>> from pabal import explore
 >>> explore.partition_for("B6", partitions=6)
@@ -30,22 +31,33 @@ from pabal._client.partitioners import murmur2, partition_for, partitions_for
 from pabal.explore.batches import BatchFill, batch_fill
 from pabal.explore.comparison import Comparison, compare
 from pabal.explore.distribution import Spread, spread
+from pabal.explore.exercises import Verdict, check
 from pabal.explore.growth import Growth, add_partitions
+from pabal.explore.lanes import Lane
+from pabal.explore.picture import Picture
+from pabal.explore.sketches import sketch
+from pabal.explore.sliders import Playground
 from pabal.explore.trial_group import Ownership, Pause, TrialGroup
 
 __all__ = [
     "BatchFill",
     "Comparison",
     "Growth",
+    "Lane",
     "Ownership",
     "Pause",
+    "Picture",
+    "Playground",
     "Spread",
     "TrialGroup",
+    "Verdict",
     "add_partitions",
     "batch_fill",
+    "check",
     "compare",
     "murmur2",
     "partition_for",
     "partitions_for",
+    "sketch",
     "spread",
 ]

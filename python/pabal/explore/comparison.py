@@ -11,8 +11,17 @@ from typing import TYPE_CHECKING, Any
 from pabal._base.arguments import items, whole
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
-from pabal.display import COLORS, html_table, legend_below, percent, plot_axes, rich_table
+from pabal.display import (
+    COLORS,
+    html_table,
+    legend_below,
+    percent,
+    plot_axes,
+    rich_table,
+    text_width,
+)
 from pabal.explore.distribution import Spread, spread_of
+from pabal.explore.fonts import make_readable
 from pabal.explore.key_counts import key_text, tally
 from pabal.serializers import Serializer
 from pabal.settings import Partitioner, PartitionerName
@@ -101,12 +110,13 @@ class Comparison:
         axes.set_xlabel("partition")
         axes.set_title(f"disagreement on {percent(self.differing_keys_share)} of the keys")
         legend_below(axes)
+        make_readable(axes)
         return axes
 
     def __str__(self) -> str:
         rows = [self._columns(), *self._rows()]
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        lines = ["  ".join(map(str.rjust, row, widths)).rstrip() for row in rows]
+        widths = [max(map(text_width, column)) for column in zip(*rows, strict=True)]
+        lines = ["  ".join(map(_right_aligned, row, widths)).rstrip() for row in rows]
         return "\n".join([self._headline(), *lines])
 
     __repr__ = __str__
@@ -141,6 +151,10 @@ class Comparison:
             )
             for key, count, places in self.hottest
         ]
+
+
+def _right_aligned(text: str, width: int) -> str:
+    return " " * (width - text_width(text)) + text
 
 
 def compare(

@@ -24,7 +24,7 @@ __all__ = ["Spread", "spread", "spread_of"]
 _HOTTEST_SHOWN = 5
 _BAR_CHARACTERS = 30
 # A partition with this multiple of the mean is drawn as hot.
-_HOT = 1.5
+HOT = 1.5
 
 
 @dataclass(frozen=True, repr=False)
@@ -74,11 +74,11 @@ class Spread:
         """Plot `counts` and their mean, with hot partitions in red. Needs matplotlib."""
         axes = plot_axes(ax)
         mean, share = self.records / self.partitions, self.scattered / self.partitions
-        hot = {at: count for at, count in enumerate(self.counts) if count + share > _HOT * mean}
+        hot = {at: count for at, count in enumerate(self.counts) if count + share > HOT * mean}
         others = {at: count for at, count in enumerate(self.counts) if at not in hot}
         axes.bar(list(others), list(others.values()), color=COLORS[0])
         if hot:
-            label = f"over {_HOT} times the mean"
+            label = f"over {HOT} times the mean"
             axes.bar(list(hot), list(hot.values()), color=WARNING_COLOR, label=label)
         if self.scattered:
             every = range(self.partitions)
@@ -143,7 +143,7 @@ def spread(
     """Count the records of each partition, for one key per record.
 
     The arguments are those of `partitions_for`. A callable partitioner is called once for each
-    different key.
+    different key. ``keys`` may also be a `collections.Counter` with the records of each key.
 
     Examples
     --------

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from numbers import Integral
 from typing import Any
 
 from pabal import _core
+from pabal._base.arguments import whole
 from pabal._base.frame_values import column_items, python_value
 from pabal._client.partitioners import partitions_for, serialized_keys
 from pabal.serializers import Serializer
 from pabal.settings import Partitioner, PartitionerName
 
-__all__ = ["Tally", "key_text", "tally"]
+__all__ = ["Tally", "key_list", "key_text", "tally"]
 
 _LONGEST_TEXT = 40
 
@@ -53,7 +54,10 @@ def tally(keys: Iterable[object], key_serializer: Serializer | None, topic: str)
     >>> tally(["AA", None, b"AA"], None, "flights")
     Tally(keys=['AA', None], serialized=[b'AA', None], counts=[2, 1], topic='flights')
     """
-    given = column_items(keys, "keys", keeps_nan=key_serializer is not None)
+    if isinstance(keys, Counter):
+        counts = _checked(keys)
+        return _merged(counts, serialized_keys(list(counts), key_serializer, topic), topic)
+    given = key_list(keys, key_serializer)
     kinds = set(map(type, given)) - {type(None)}
     is_text = all(issubclass(kind, str | bytes) for kind in kinds)
     # Other keys may be unhashable, or equal although their bytes differ, like 1 and 1.0.
@@ -65,6 +69,28 @@ def tally(keys: Iterable[object], key_serializer: Serializer | None, topic: str)
     data = serialized_keys(distinct, key_serializer, topic)
     if data is distinct and len(kinds) <= 1:
         return Tally(distinct, data, list(counts.values()), topic)
+    return _merged(counts, data, topic)
+
+
+def key_list(keys: Iterable[object], key_serializer: Serializer | None) -> list[Any]:
+    """Return one key for each record."""
+    if isinstance(keys, Counter):
+        return list(_checked(keys).elements())
+    if isinstance(keys, Mapping):
+        raise TypeError(
+            f"keys must be a list, one column or a Counter, not {type(keys).__name__}; "
+            "if it has the number of records for each key, pass collections.Counter(keys)"
+        )
+    return column_items(keys, "keys", keeps_nan=key_serializer is not None)
+
+
+def _checked(counts: Counter[Any]) -> Counter[Any]:
+    """Return the keys that have records."""
+    return +Counter({key: whole(one, f"the count of {key!r}") for key, one in counts.items()})
+
+
+def _merged(counts: Counter[Any], data: list[Any], topic: str) -> Tally:
+    """Return the tally in which keys with the same bytes are one."""
     merged: dict[bytes | None, int] = {}
     first: list[Any] = []
     for (key, count), one in zip(counts.items(), _as_bytes(data), strict=True):
@@ -73,7 +99,7 @@ def tally(keys: Iterable[object], key_serializer: Serializer | None, topic: str)
         else:
             merged[one] = count
             first.append(key)
-    if not kinds <= {str, bytes, int}:
+    if not set(map(type, first)) <= {str, bytes, int, type(None)}:
         first = list(map(python_value, first))
     return Tally(first, list(merged), list(merged.values()), topic)
 

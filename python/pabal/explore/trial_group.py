@@ -14,6 +14,7 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.display import COLORS, legend_below, plot_axes
+from pabal.explore.fonts import make_readable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -245,6 +246,7 @@ class TrialGroup(Connected):
         axes.set_xlabel("seconds")
         axes.set_title(self._group.id, loc="left")
         legend_below(axes)
+        make_readable(axes)
         return axes
 
     def close(self) -> None:

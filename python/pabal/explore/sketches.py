@@ -1,0 +1,104 @@
+"""Predicts the picture of a topic from its keys, without a broker."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import cycle
+
+from pabal._base.arguments import whole
+from pabal._base.plurals import counted
+from pabal._client.partitioners import partitions_for
+from pabal.explore.key_counts import key_list, key_text
+from pabal.explore.lanes import NEWEST_OFFSETS, Lane, fullest
+from pabal.explore.picture import Picture
+from pabal.serializers import Serializer
+from pabal.settings import Partitioner, PartitionerName
+
+__all__ = ["partitioner_name", "sketch"]
+
+_MOST = 100_000  # Partitions or consumers.
+
+
+def sketch(
+    keys: Iterable[object],
+    partitions: int,
+    *,
+    partitioner: PartitionerName | Partitioner = "java",
+    consumers: int = 0,
+    read: int = 0,
+    key_serializer: Serializer | None = None,
+    topic: str = "topic",
+) -> Picture:
+    """Draw where records with these keys would lie, and which consumer would read them.
+
+    Parameters
+    ----------
+    keys, partitions, partitioner, key_serializer, topic
+        As for `spread`.
+    consumers : int
+        The members of a group. They share the partitions as with the assignor ``range``.
+    read : int
+        How many records each consumer has had time to read, from its partitions in turn.
+
+    Examples
+    --------
+    >>> sketch(["AA", "DL", "AA", "UA"], partitions=2, consumers=2, read=1)
+    java: 4 records in 2 partitions, skew 1.50
+    PARTITION  RECORDS                OFFSET:KEY      MEMBER      POSITION
+    0          1        ████          0:UA            consumer 1  at 1, lag 0
+    1          3        ████████████  0:AA 1:DL 2:AA  consumer 2  at 1, lag 2
+    """
+    count = whole(partitions, "partitions", 1, _MOST)
+    names = [f"consumer {one + 1}" for one in range(whole(consumers, "consumers", 0, _MOST))]
+    if whole(read, "read") and not names:
+        raise ValueError("read needs a consumer: pass consumers=1 or more")
+    given = key_list(keys, key_serializer)
+    places = partitions_for(
+        given, count, partitioner=partitioner, key_serializer=key_serializer, topic=topic
+    )
+    logs: list[list[object]] = [[] for _ in range(count)]
+    turns = cycle(range(count))
+    for key, place in zip(given, places, strict=True):
+        logs[next(turns) if place is None else place].append(key)
+    shown = fullest([len(log) for log in logs])
+    lanes = [
+        Lane(index, 0, len(log), len(log), _newest(log) if index in shown else {})
+        for index, log in enumerate(logs)
+    ]
+    notes = []
+    if scattered := places.count(None):
+        records = counted(scattered, "record", commas=True)
+        notes.append(f"The key does not decide for {records}; here the partitions take turns.")
+    return Picture(
+        partitioner_name(partitioner),
+        tuple(_shared(lanes, names, read) if names else lanes),
+        shown,
+        group="group" if names else None,
+        idle_members=tuple(names[count:]),
+        notes=tuple(notes),
+    )
+
+
+def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
+    """Return the label of a partitioner."""
+    return getattr(partitioner, "__name__", str(partitioner))
+
+
+def _newest(log: list[object]) -> dict[int, str]:
+    return {offset: key_text(log[offset]) for offset in range(len(log))[-NEWEST_OFFSETS:]}
+
+
+def _shared(lanes: list[Lane], names: list[str], read: int) -> list[Lane]:
+    each, extra = divmod(len(lanes), len(names))
+    shared: list[Lane] = []
+    for index, name in enumerate(names):
+        own = lanes[len(shared) : len(shared) + each + (index < extra)]
+        left = read
+        # What a short partition does not use of its share goes to the longer ones.
+        for done, lane in enumerate(sorted(own, key=lambda one: one.end)):
+            position = min(lane.end, left // (len(own) - done))
+            left -= position
+            lag = lane.end - position
+            shared.append(replace(lane, readers=(name,), position=position, lag=lag))
+    return sorted(shared, key=lambda one: one.partition)
