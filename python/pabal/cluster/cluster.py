@@ -11,6 +11,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _requests
+from pabal._base import reruns
 from pabal._base.arguments import Connected, items, text, topic_count
 from pabal._base.duration import Duration, seconds
 from pabal._base.properties import property_texts
@@ -59,6 +60,8 @@ T = TypeVar("T")
 
 class Cluster:
     """A cluster of brokers on loopback ports, which runs until it is closed.
+
+    A notebook's cell that runs again closes the cluster that it replaces.
 
     Parameters
     ----------
@@ -121,8 +124,9 @@ class Cluster:
         timeout: Duration = 30.0,
     ) -> None:
         deadline = _deadline(timeout)
-        self._parts = Parts(self, brokers, port, racks, isolation, data_dir, config, security)
-        self._parts.open(deadline, access.add_first_users)
+        with reruns.replacing(self, port=port, folder=data_dir, has_data=True):
+            self._parts = Parts(self, brokers, port, racks, isolation, data_dir, config, security)
+            self._parts.open(deadline, access.add_first_users)
 
     @property
     def cluster_id(self) -> str:
@@ -150,6 +154,7 @@ class Cluster:
         A second call does nothing. Neither does a call in a forked child, since the brokers belong
         to the parent.
         """
+        reruns.forget(self)
         self._parts.close()
 
     # Clients and services

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakValueDictionary
 
 from pabal import _core
-from pabal.streams.cells import Run, current_run
+from pabal._base.cells import Run, current_run
 
 if TYPE_CHECKING:
     from pabal.streams.functions.keyed import KeyedCall
