@@ -12,6 +12,7 @@ from itertools import cycle
 
 from pabal.display import WARNING_COLOR, printable, text_width
 from pabal.explore.distribution import HOT
+from pabal.explore.key_counts import key_text
 from pabal.explore.lanes import NEWEST_OFFSETS, Lane
 
 __all__ = ["draw"]
@@ -21,12 +22,13 @@ _MARGIN = 12
 _LOG_X, _LOG_WIDTH = 52, 552
 _BAR_X, _BAR_WIDTH = 624, 110
 _READER_X, _READER_WIDTH = 756, 150
-_LANE_HEIGHT, _CELL_HEIGHT, _GAP = 50, 26, 4
+_LANE_HEIGHT, _CELL_HEIGHT, _GAP = 54, 26, 4
 _OLDER_WIDTH = 130  # The least for the block that stands for all older offsets.
 _LETTER_WIDTH = 6.8
-_LONGEST_KEY = 12  # Letters.
+_SHORTEST_KEY, _USUAL_KEY = 5, 12  # Letters.
 _OVERVIEW_BARS, _OVERVIEW_HEIGHT = 200, 44
 
+_NO_KEY = key_text(None)
 _INK = "currentColor"
 _BLUE = "#3D8FD9"
 _KEY_COLORS = (
@@ -90,8 +92,12 @@ class _Logs:
         self._lanes = lanes
         keys = sorted({key for lane in lanes for key in lane.keys.values()})
         self._colors = dict(zip(keys, cycle(_KEY_COLORS)))
-        labels = [_shortened(key, _LONGEST_KEY) for key in keys]
-        labels += [f"{lane.end:,}" for lane in lanes]
+        longest = max([1, *(lane.end - lane.start for lane in lanes)])
+        room = int((_LOG_WIDTH / longest - 3 * _GAP) / _LETTER_WIDTH)
+        # Keys are cut shorter if all records fit then.
+        columns = room if room >= _SHORTEST_KEY else _USUAL_KEY
+        self._labels = {key: "null" if key == _NO_KEY else _shortened(key, columns) for key in keys}
+        labels = [*self._labels.values(), *(f"{lane.end:,}" for lane in lanes)]
         letters = max(map(text_width, labels), default=0)
         self._step = max(_LOG_WIDTH / NEWEST_OFFSETS, letters * _LETTER_WIDTH + 3 * _GAP)
 
@@ -138,7 +144,7 @@ class _Logs:
         is_read, color = offset < (lane.position or 0), self._colors[key]
         yield f'<g opacity="{0.65 if is_read else 1}"><title>{_escaped(key)}</title>'
         yield _box(*place, color, 0.2) if is_read else _box(*place, color, 0.35, stroke=color)
-        yield _text(middle, 17, _shortened(key, _LONGEST_KEY), 11, text_anchor="middle")
+        yield _text(middle, 17, self._labels[key], 11, text_anchor="middle")
         yield "</g>"
 
 

@@ -108,6 +108,8 @@ class Picture:
 
     def _notes(self) -> list[str]:
         notes = list(self.notes)
+        if not all(lane.is_exact and lane.is_lag_exact for lane in self.lanes):
+            notes.append("≤ counts offsets, which is exact without transactions and compaction.")
         if self.idle_members:
             notes.append(f"Without a partition here: {', '.join(self.idle_members)}.")
         if len(self.shown) < len(self.lanes):
