@@ -1,4 +1,5 @@
 # make demo   set everything up and run the demonstration
+# make lab    set everything up and open the notebooks in JupyterLab
 # make test   set everything up and run every test
 # make build  set everything up and install pabal into .venv
 # make quick  run the tests of what you changed
@@ -14,7 +15,8 @@ VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
 DATABASES = postgresql mariadb-server-core mariadb-client-core
-SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml
+SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml \
+    $(wildcard notebooks/*.ipynb)
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 
 # Checkouts in other folders find what ccache has kept of this one.
@@ -37,11 +39,14 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
     check-all check-compilers check-wheels check-aarch64 check-databases check-seeds bench \
-    bench-short bench-summary clean
+    bench-short bench-summary lab clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
 	$(BIN)/pabal demo
+
+lab: $(VENV)/.lab $(VENV)/.installed
+	$(BIN)/pabal lab $(LAB_FLAGS)
 
 build: $(VENV)/.installed
 
@@ -175,11 +180,12 @@ $(VENV)/.created: build/.system
 
 # The optional dependencies of pyproject.toml that each of these needs.
 $(VENV)/.demo: EXTRAS = demo
+$(VENV)/.lab: EXTRAS = notebook
 $(VENV)/.lint: EXTRAS = lint
 $(VENV)/.test: EXTRAS = test
 $(VENV)/.wheel: EXTRAS = wheel
 # Most of their modules are never imported, so Python compiles them on demand.
-$(VENV)/.demo $(VENV)/.lint $(VENV)/.test $(VENV)/.wheel: $(VENV)/.created pyproject.toml Makefile
+$(addprefix $(VENV)/.,demo lab lint test wheel): $(VENV)/.created pyproject.toml Makefile
 	@echo "Installing the Python packages for: $(EXTRAS)"
 	@$(BIN)/pip install --quiet --no-compile $$($(BIN)/python cmake/extras.py $(EXTRAS))
 	@touch $@

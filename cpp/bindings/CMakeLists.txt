@@ -42,6 +42,8 @@ endif()
 set(generated ${CMAKE_BINARY_DIR}/generated/python/pabal)
 install(FILES ${generated}/config.py ${generated}/errors.py ${generated}/record_layouts.py
     DESTINATION pabal COMPONENT python)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/notebooks DESTINATION pabal COMPONENT python
+    FILES_MATCHING PATTERN "*.ipynb" REGEX "/(\\.ipynb_checkpoints|__pycache__)$" EXCLUDE)
 install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
     COMMAND [[${Python3_EXECUTABLE}]] [[${CMAKE_SOURCE_DIR}/cmake/earlier_paths.py]]
         \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}\")" COMPONENT python)

@@ -105,6 +105,13 @@ def test_the_programs_in_the_wheel_run(bare: Path) -> None:
         assert re.fullmatch(rf"{program} \d+\.\d+\.\d+\n", done.stdout)
 
 
+def test_the_wheel_has_the_notebooks(bare: Path, tmp_path: Path) -> None:
+    command = [str(bare / "bin" / "pabal"), "lab", "--copy-only", str(tmp_path)]
+    subprocess.run(command, env={}, check=True, timeout=60)
+    names = {path.name for path in ROOT.glob("notebooks/*.ipynb")}
+    assert {path.name for path in tmp_path.iterdir()} == names
+
+
 def test_the_wheel_is_small_and_supports_manylinux(wheel: Path) -> None:
     assert wheel.stat().st_size <= 25_000_000
     with zipfile.ZipFile(wheel) as archive:

@@ -20,6 +20,7 @@ __all__ = ["main"]
 _COMMANDS = {
     "demo": ("demo", "send a year of flights through a cluster and read them back"),
     "console": ("console", "show a cluster in the browser until SIGTERM"),
+    "lab": ("lab", "open the notebooks in JupyterLab"),
     "broker": ("broker", "run a broker in the foreground until SIGTERM"),
     "run": ("run", "run a command with a temporary cluster in its environment"),
     "topic": ("topics", "create, list, describe, alter and delete topics"),
