@@ -38,6 +38,7 @@ from pabal._base.arguments import (
     whole,
 )
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address, located
 from pabal._base.properties import CONFIG_RESOURCES, ConfigOperation, property_texts
 from pabal._client.client_config import bootstrap_text
 from pabal._requests import Client
@@ -116,7 +117,7 @@ class Admin:
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     **config
         Kafka's settings of an admin client; see `AdminSettings`.
@@ -138,12 +139,13 @@ class Admin:
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[AdminSettings],
     ) -> None:
-        self._client = Client.configured(bootstrap_servers, config)
-        self._bootstrap = bootstrap_text(bootstrap_servers)
-        self._given = {**config, "bootstrap_servers": bootstrap_servers}
+        servers, given = located(bootstrap_servers, config)
+        self._client = Client.configured(servers, given)
+        self._bootstrap = bootstrap_text(servers)
+        self._given = {**given, "bootstrap_servers": servers}
         self._closed = False
         _open_admins.add(self)
 
@@ -1196,7 +1198,7 @@ class Admin:
     def create_link(
         self,
         name: str,
-        source: str | Sequence[str],
+        source: Address,
         *,
         topics: str | Iterable[str] = ".*",
         groups: str | Iterable[str] = (),
@@ -1210,7 +1212,7 @@ class Admin:
         ----------
         name : str
             Of the link: letters, digits, hyphens and underscores.
-        source : str or list of str
+        source : str, list of str or Cluster
             ``host:port`` of some brokers of the source, as this cluster's brokers reach them.
         topics, groups : str or list of str
             Regular expressions for whole names, also of topics and groups that are created later.

@@ -23,15 +23,7 @@ import asyncio
 import functools
 import re
 import threading
-from collections.abc import (
-    AsyncIterator,
-    Awaitable,
-    Callable,
-    Coroutine,
-    Iterable,
-    Mapping,
-    Sequence,
-)
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
@@ -42,6 +34,7 @@ from pabal import producer as blocking_producer
 from pabal._base import ending
 from pabal._base.arguments import Connected
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.poller import LONGEST_END, Batch, Poller
 from pabal._client.ranges import RangeReader, Ranges
@@ -58,7 +51,6 @@ from pabal.queues.threads import check_run
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-    from pabal.cluster import Cluster
     from pabal.connect.awaited import Worker
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
     from pabal.streams import Streams, StreamsSettings
@@ -185,7 +177,7 @@ class Producer(_Client[blocking_producer.Producer]):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[ProducerArguments],
     ) -> None:
         super().__init__(lambda: blocking_producer.Producer(bootstrap_servers, **config))
@@ -411,7 +403,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
     def __init__(
         self,
         *topics: str,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[ConsumerArguments],
     ) -> None:
         self._topics = topics
@@ -543,7 +535,7 @@ class Queue(_Client[queue_client.QueueClient]):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str],
+        bootstrap_servers: Address,
         *topics: str,
         group: str,
         **config: Unpack[QueueArguments],
@@ -658,7 +650,7 @@ class Admin(_Client[blocking_admin.Admin]):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[AdminSettings],
     ) -> None:
         super().__init__(lambda: blocking_admin.Admin(bootstrap_servers, **config))
@@ -727,7 +719,7 @@ def __dir__() -> list[str]:
 
 def start(
     program: Streams,
-    servers: str | Sequence[str] | Cluster | None = None,
+    servers: Address | None = None,
     **settings: Unpack[StreamsSettings],
 ) -> AsyncRunning:
     """`pabal.Streams.start` for asyncio. Await the result, or use it in ``async with``.

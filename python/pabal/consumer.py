@@ -26,6 +26,7 @@ from pabal._base.arguments import (
     whole,
 )
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address, located
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
@@ -57,7 +58,7 @@ class Consumer(Connected):
     *topics : str
         Topics to read. With a ``group_id`` the partitions are shared among the group's members;
         without one, the consumer reads all of them.
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     key_deserializer, value_deserializer : str or callable, optional
         Turn bytes into objects; see `pabal.serializers`. They run in `poll`.
@@ -94,7 +95,7 @@ class Consumer(Connected):
     def __init__(
         self,
         *topics: str,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         key_deserializer: Deserializer | Format | None = None,
         value_deserializer: Deserializer | Format | None = None,
         on_assigned: RebalanceListener | None = None,
@@ -106,13 +107,14 @@ class Consumer(Connected):
             if "group_id" in config:
                 raise TypeError("group_id and group are the same setting; give one of them")
             config["group_id"] = config.pop("group")
-        options = resolve("Consumer", CONSUMER, config)
+        servers, given = located(bootstrap_servers, config)
+        options = resolve("Consumer", CONSUMER, given)
         group_options(options)
         self._group: str | None = options["group_id"]
         if self._group == "":
             raise ValueError("group_id must not be empty; leave it out to read without a group")
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
-        self._bootstrap = bootstrap_text(bootstrap_servers)
+        self._bootstrap = bootstrap_text(servers)
         listeners = {
             "assigned": on_assigned,
             "revoked": on_revoked,
@@ -120,7 +122,7 @@ class Consumer(Connected):
         }
         key_deserializer = deserializer_of(key_deserializer, "key_deserializer")
         value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
-        self._security = ClientSecurity(bootstrap_servers, config)
+        self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Consumer(
             self._bootstrap,

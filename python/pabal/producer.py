@@ -15,6 +15,7 @@ from pabal._base import ending
 from pabal._base.arguments import Connected, items, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.frame_values import column_items
+from pabal._base.local_clusters import Address, located
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.callbacks import CallbackThread
@@ -64,7 +65,7 @@ class Producer(Connected):
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     key_serializer, value_serializer : str or callable, optional
         Turn objects into bytes; see `pabal.serializers`. Without them keys and values must be
@@ -107,14 +108,15 @@ class Producer(Connected):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         *,
         key_serializer: Serializer | Format | None = None,
         value_serializer: Serializer | Format | None = None,
         partitioner: PartitionerName | Partitioner = "sticky",
         **config: Unpack[ProducerSettings],
     ) -> None:
-        options = resolve("Producer", PRODUCER, config)
+        servers, given = located(bootstrap_servers, config)
+        options = resolve("Producer", PRODUCER, given)
         acks = {"0": 0, "1": 1, "all": -1, "-1": -1}[str(options["acks"])]
         options["acks"] = acks
         in_flight = options["max_in_flight_requests_per_connection"]
@@ -142,10 +144,10 @@ class Producer(Connected):
         value_serializer = serializer_of(value_serializer, "value_serializer")
         self._key_serializer = key_serializer
         self._value_serializer = value_serializer
-        self._bootstrap = bootstrap_text(bootstrap_servers)
+        self._bootstrap = bootstrap_text(servers)
         self._closed = False
         self._is_overdue = False  # The last flush ran out of time.
-        self._security = ClientSecurity(bootstrap_servers, config)
+        self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Producer(self._bootstrap, options)
         self._send = self._core.send

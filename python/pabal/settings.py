@@ -1,8 +1,8 @@
 """All settings of clients: their types, defaults and limits, and what they do.
 
 A setting has Kafka's name with underscores: ``linger_ms`` is Kafka's ``linger.ms``. Times are
-milliseconds or a `timedelta`. Names may leave out ``_ms``; ``compression`` and ``group`` are short
-for ``compression_type`` and ``group_id``.
+milliseconds, a `timedelta` or a text with a unit. Names may leave out ``_ms``, as in
+``linger="5ms"``; ``compression`` and ``group`` are short for ``compression_type`` and ``group_id``.
 
 >>> from pabal.settings import ConsumerArguments
 >>> reading: ConsumerArguments = {"group_id": "kitchen", "auto_offset_reset": "earliest"}
@@ -256,15 +256,15 @@ class ClientSettings(SecuritySettings, total=False):
 
     client_id: Annotated[str, Setting("str", "pabal")]
     request_timeout_ms: Annotated[Milliseconds, Setting("ms", 30_000, 1)]
-    request_timeout: Milliseconds
+    request_timeout: Milliseconds | str
     socket_connection_setup_timeout_ms: Annotated[Milliseconds, Setting("ms", 10_000, 1, _LONG)]
-    socket_connection_setup_timeout: Milliseconds
+    socket_connection_setup_timeout: Milliseconds | str
     retry_backoff_ms: Annotated[Milliseconds, Setting("ms", 100, 0, _LONG)]
-    retry_backoff: Milliseconds
+    retry_backoff: Milliseconds | str
     retry_backoff_max_ms: Annotated[Milliseconds, Setting("ms", 1_000, 0, _LONG)]
-    retry_backoff_max: Milliseconds
+    retry_backoff_max: Milliseconds | str
     metadata_max_age_ms: Annotated[Milliseconds, Setting("ms", 300_000, 0, _LONG)]
-    metadata_max_age: Milliseconds
+    metadata_max_age: Milliseconds | str
 
 
 class ProducerSettings(ClientSettings, total=False):
@@ -315,7 +315,7 @@ class ProducerSettings(ClientSettings, total=False):
     enable_idempotence: Annotated[bool | None, Setting("bool", None)]
     batch_size: Annotated[int, Setting("int", 131_072)]
     linger_ms: Annotated[Milliseconds, Setting("ms", 5, 0, _LONG)]
-    linger: Milliseconds
+    linger: Milliseconds | str
     compression_type: Annotated[
         Compression, Setting("choice", "none", choices=get_args(Compression))
     ]
@@ -323,16 +323,16 @@ class ProducerSettings(ClientSettings, total=False):
     compression_level: Annotated[int | None, Setting("int", None, -(2**17), 22)]
     buffer_memory: Annotated[int, Setting("int", 33_554_432, 1024, _LONG)]
     max_block_ms: Annotated[Milliseconds, Setting("ms", 60_000, 0, _LONG)]
-    max_block: Milliseconds
+    max_block: Milliseconds | str
     delivery_timeout_ms: Annotated[Milliseconds, Setting("ms", 120_000, 1)]
-    delivery_timeout: Milliseconds
+    delivery_timeout: Milliseconds | str
     retries: Annotated[int, Setting("int", 2**31 - 1)]
     max_in_flight_requests_per_connection: Annotated[int, Setting("int", 5, 1)]
     max_request_size: Annotated[int, Setting("int", 1_048_576, 1)]
     partitioner_ignore_keys: Annotated[bool, Setting("bool", False)]
     transactional_id: Annotated[str | None, Setting("str", None)]
     transaction_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
-    transaction_timeout: Milliseconds
+    transaction_timeout: Milliseconds | str
 
 
 class ProducerArguments(ProducerSettings, total=False):
@@ -404,23 +404,23 @@ class ConsumerSettings(ClientSettings, total=False):
     ]
     enable_auto_commit: Annotated[bool, Setting("bool", True)]
     auto_commit_interval_ms: Annotated[Milliseconds, Setting("ms", 5_000)]
-    auto_commit_interval: Milliseconds
+    auto_commit_interval: Milliseconds | str
     isolation_level: Annotated[
         IsolationLevel, Setting("choice", "read_uncommitted", choices=get_args(IsolationLevel))
     ]
     max_poll_records: Annotated[int, Setting("int", 500, 1)]
     max_poll_interval_ms: Annotated[Milliseconds, Setting("ms", 300_000, 1)]
-    max_poll_interval: Milliseconds
+    max_poll_interval: Milliseconds | str
     fetch_min_bytes: Annotated[int, Setting("int", 1)]
     fetch_max_wait_ms: Annotated[Milliseconds, Setting("ms", 500)]
-    fetch_max_wait: Milliseconds
+    fetch_max_wait: Milliseconds | str
     fetch_max_bytes: Annotated[int, Setting("int", 52_428_800)]
     max_partition_fetch_bytes: Annotated[int, Setting("int", 1_048_576)]
     check_crcs: Annotated[bool, Setting("bool", True)]
     allow_auto_create_topics: Annotated[bool, Setting("bool", True)]
     client_rack: Annotated[str, Setting("str", "")]
     default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
-    default_api_timeout: Milliseconds
+    default_api_timeout: Milliseconds | str
     group_instance_id: Annotated[str | None, Setting("str", None)]
     group_protocol: Annotated[
         GroupProtocol | None, Setting("choice", None, choices=get_args(GroupProtocol))
@@ -431,9 +431,9 @@ class ConsumerSettings(ClientSettings, total=False):
         Setting("names", None, choices=("range", "roundrobin", "sticky", "cooperative-sticky")),
     ]
     session_timeout_ms: Annotated[Milliseconds | None, Setting("ms", None, 1)]
-    session_timeout: Milliseconds | None
+    session_timeout: Milliseconds | str | None
     heartbeat_interval_ms: Annotated[Milliseconds | None, Setting("ms", None, 1)]
-    heartbeat_interval: Milliseconds | None
+    heartbeat_interval: Milliseconds | str | None
 
 
 class ConsumerArguments(ConsumerSettings, total=False):
@@ -466,13 +466,13 @@ class QueueSettings(ClientSettings, total=False):
     """
 
     fetch_max_wait_ms: Annotated[Milliseconds, Setting("ms", 500, 1)]
-    fetch_max_wait: Milliseconds
+    fetch_max_wait: Milliseconds | str
     fetch_max_bytes: Annotated[int, Setting("int", 52_428_800, 1)]
     check_crcs: Annotated[bool, Setting("bool", True)]
     allow_auto_create_topics: Annotated[bool, Setting("bool", True)]
     client_rack: Annotated[str, Setting("str", "")]
     default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
-    default_api_timeout: Milliseconds
+    default_api_timeout: Milliseconds | str
 
 
 class QueueArguments(QueueSettings, total=False):
@@ -503,12 +503,12 @@ class QueueArguments(QueueSettings, total=False):
     """
 
     tries: int | None
-    retry_delay: timedelta | float | None
-    max_retry_delay: timedelta | float | None
+    retry_delay: timedelta | float | str | None
+    max_retry_delay: timedelta | float | str | None
     dead_letters: bool | str | None
     auto_offset_reset: Literal["earliest", "latest"] | None
     isolation_level: IsolationLevel | None
-    job_timeout: timedelta | float | None
+    job_timeout: timedelta | float | str | None
     key_deserializer: Deserializer | Format | None
     value_deserializer: Deserializer | Format | None
 
@@ -528,6 +528,6 @@ class AdminSettings(SecuritySettings, total=False):
 
     client_id: Annotated[str, Setting("str", "pabal-admin")]
     default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
-    default_api_timeout: Milliseconds
+    default_api_timeout: Milliseconds | str
     request_timeout_ms: Annotated[Milliseconds, Setting("ms", 30_000, 1)]
-    request_timeout: Milliseconds
+    request_timeout: Milliseconds | str

@@ -5,18 +5,20 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Protocol, cast
+from typing import Any, Protocol, runtime_checkable
 
 #: The client id of handles such as `pabal.Topic`, with which a test prepares and inspects a
 #: cluster. Brokers neither log the requests of this client nor apply faults to them.
 OWN_CLIENT_ID = "pabal-cluster"
 
 
+@runtime_checkable
 class ClusterHandle(Protocol):
     """A `pabal.Cluster` as an argument."""
 
     @property
     def bootstrap_servers(self) -> str: ...
+    def client_settings(self) -> dict[str, Any]: ...
 
 
 Address = str | Sequence[str] | ClusterHandle
@@ -61,8 +63,8 @@ def located(
     >>> located(cluster, {})[0] == cluster.bootstrap_servers
     True
     """
-    if not hasattr(type(address), "bootstrap_servers"):
-        return cast("str | Sequence[str]", address), dict(settings)
+    if not isinstance(address, ClusterHandle):
+        return address, dict(settings)
     parts = next((one for one in open_clusters if one.owner is address), None)
     if parts is None:
         raise RuntimeError(f"{address!r} is not an open pabal.Cluster")

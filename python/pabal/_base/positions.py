@@ -16,7 +16,17 @@ from pabal._base.arguments import InvalidTextError, timestamp, whole
 from pabal._base.duration import duration_in
 from pabal._base.real_time import since_1970
 
-__all__ = ["Bound", "Position", "bound", "offsets_at", "parse_time", "position_in"]
+__all__ = [
+    "Bound",
+    "Position",
+    "bound",
+    "bounds",
+    "moment",
+    "offsets_at",
+    "parse_time",
+    "position_in",
+    "timestamp_of",
+]
 
 P = TypeVar("P")
 
@@ -49,17 +59,59 @@ def bound(position: object, name: str) -> Bound:
         if isinstance(written, str):
             return written
         position = written
-    if isinstance(position, timedelta):
-        then = max(0.0, since_1970() - position.total_seconds())
-        return datetime.fromtimestamp(then, timezone.utc)
-    if isinstance(position, date):
-        moment = position if isinstance(position, datetime) else datetime.combine(position, time())
-        timestamp(moment, name)
-        return moment
+    if isinstance(position, date | timedelta):
+        return moment(position, name)
     try:
         return whole(position, name)
     except TypeError:
         raise TypeError(f"{name}: a position must be {_FORMS}, not {position!r}") from None
+
+
+def bounds(since: object, until: object) -> tuple[Bound | None, Bound | None]:
+    """Return the `bound` of both, each of which may be None.
+
+    Examples
+    --------
+    >>> bounds("1h", "2h")
+    Traceback (most recent call last):
+    ValueError: since ('1h') is after until ('2h'): swap them
+    """
+    low = None if since is None else bound(since, "since")
+    high = None if until is None else bound(until, "until")
+    if isinstance(low, datetime) and isinstance(high, datetime):
+        is_swapped = timestamp(low) > timestamp(high)
+    else:
+        is_swapped = isinstance(low, int) and isinstance(high, int) and low > high
+    if is_swapped:
+        raise ValueError(f"since ({since!r}) is after until ({until!r}): swap them")
+    return low, high
+
+
+def moment(given: date | timedelta, name: str) -> datetime:
+    """Return a time, the midnight that begins a day, or the time that is a duration ago.
+
+    Examples
+    --------
+    >>> moment(date(2026, 11, 21), "since")
+    datetime.datetime(2026, 11, 21, 0, 0)
+    """
+    if isinstance(given, timedelta):
+        return datetime.fromtimestamp(max(0.0, since_1970() - given.total_seconds()), timezone.utc)
+    found = given if isinstance(given, datetime) else datetime.combine(given, time())
+    timestamp(found, name)
+    return found
+
+
+def timestamp_of(given: object, name: str = "a time") -> int:
+    """Return milliseconds since 1970, for an argument that takes times but no offsets.
+
+    Examples
+    --------
+    >>> timestamp_of("1970-01-01T00:00:02Z"), timestamp_of(2000)
+    (2000, 2000)
+    """
+    place = position_in(given) if isinstance(given, str) else given
+    return timestamp(moment(place, name) if isinstance(place, date | timedelta) else given, name)
 
 
 def position_in(text: str) -> Bound | timedelta | None:

@@ -9,6 +9,7 @@ from typing import TypeVar
 
 from pabal import _core
 from pabal._base.arguments import mapping_of, text
+from pabal._base.duration import duration_in
 
 __all__ = [
     "CONFIG_RESOURCES",
@@ -60,7 +61,8 @@ class ConfigOperation:
 def property_text(name: str, value: object) -> str:
     """Return ``value`` as Kafka writes it in a property.
 
-    A `timedelta` becomes milliseconds, and the items of a list are joined by commas.
+    A `timedelta` becomes milliseconds, as does a text such as ``"7d"`` if the name ends in ``.ms``.
+    The items of a list are joined by commas.
 
     Raises
     ------
@@ -76,6 +78,8 @@ def property_text(name: str, value: object) -> str:
     '86400000'
     """
     text(name, "a property's name")
+    if isinstance(value, str) and name.endswith(".ms") and duration_in(value) is not None:
+        value = duration_in(value)
     if isinstance(value, str):
         return text(value, f"the value of {name}")
     if isinstance(value, bool):

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Any
 
 from pabal._base.arguments import SETTINGS_BY_NAME, secret, text
-from pabal._base.duration import parse_duration, seconds
+from pabal._base.duration import DURATION_TEXTS, duration_in, parse_duration, seconds
 from pabal.settings import (
     AdminSettings,
     ConsumerSettings,
@@ -237,6 +237,8 @@ def _age(name: str, value: object) -> float | None:
             value = parse_duration(value.removeprefix("by_duration:"))
         except ValueError as error:
             raise ValueError(f"{name}: {error}") from None
+    elif isinstance(value, str):
+        value = duration_in(value)
     return seconds(value, name) * 1000 if isinstance(value, timedelta) else None
 
 
@@ -270,10 +272,13 @@ def _names(name: str, setting: Setting, value: object) -> list[str]:
 
 
 def _number(name: str, setting: Setting, value: object) -> float:
+    if setting.kind == "ms" and isinstance(value, str) and duration_in(value) is not None:
+        value = duration_in(value)
     if setting.kind == "ms" and isinstance(value, timedelta):
         value = value.total_seconds() * 1000
     if isinstance(value, bool) or not isinstance(value, int | float):
-        wanted = "milliseconds or a timedelta" if setting.kind == "ms" else "a number"
+        is_time = setting.kind == "ms"
+        wanted = f"milliseconds or a timedelta, or {DURATION_TEXTS}" if is_time else "a number"
         raise TypeError(f"{name} must be {wanted}, not {value!r}")
     if setting.kind == "int" and isinstance(value, float) and not value.is_integer():
         raise ValueError(f"{name} must be an integer, not {value!r}")

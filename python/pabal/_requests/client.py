@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Mapping
 from copy import copy
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
+from pabal._base.local_clusters import Address, located
 from pabal._base.real_time import monotonic, time_until
 
 if TYPE_CHECKING:
@@ -51,11 +52,12 @@ class Client:
         self._security: ClientSecurity | None = None
 
     @classmethod
-    def configured(cls, servers: str | Sequence[str], settings: Mapping[str, Any]) -> Client:
+    def configured(cls, servers: Address, settings: Mapping[str, Any]) -> Client:
         """Return a client with the settings of `pabal.Admin`, and the environment's login."""
         from pabal._client.client_config import ADMIN, bootstrap_text, resolve  # Slow to import.
         from pabal._client.client_security import ClientSecurity
 
+        servers, settings = located(servers, settings)
         options = resolve("Admin", ADMIN, settings)
         addresses = bootstrap_text(servers)
         security = ClientSecurity(servers, settings)

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from pabal._base.guesses import nearest
 from pabal._base.properties import read_properties
 from pabal._client.client_config import SECURITY
 from pabal.settings import Setting
@@ -33,13 +34,11 @@ def settings_of(
     settings = client_settings(properties_of(file, words).items(), known)
     names = {*known, "bootstrap_servers"}
     for unknown in settings.keys() - names:
-        from difflib import get_close_matches
-
         del settings[unknown]
-        if near := get_close_matches(unknown, names, 1, _MISSPELT):
+        if near := nearest(unknown, names, _MISSPELT):
             print(
                 f"WARNING: unknown setting {unknown.replace('_', '.')} is ignored; did you mean "
-                f"{near[0].replace('_', '.')}?",
+                f"{near.replace('_', '.')}?",
                 file=sys.stderr,
             )
     return settings

@@ -8,6 +8,9 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NoReturn
 
+from pabal._base.duration import duration_in
+from pabal._base.guesses import did_you_mean
+
 __all__ = [
     "CommandParser",
     "byte_rate",
@@ -88,8 +91,8 @@ class CommandParser(argparse.ArgumentParser):
             "--timeout",
             type=seconds,
             default=30.0,
-            metavar="SECONDS",
-            help="how long to wait for the cluster; default: 30",
+            metavar="DURATION",
+            help="how long to wait for the cluster; default: 30s",
         )
         self.set_defaults(run=run)
 
@@ -133,22 +136,6 @@ class CommandParser(argparse.ArgumentParser):
     def _print_help(self, _options: argparse.Namespace) -> int:
         self.print_help()
         return 2
-
-
-def did_you_mean(name: str, known: Iterable[str]) -> str:
-    """The end of an error message: the name nearest to a misspelled one, if any is near.
-
-    Examples
-    --------
-    >>> did_you_mean("order", ["orders", "payments"])
-    '; did you mean orders?'
-    >>> did_you_mean("flights", ["orders", "payments"])
-    ''
-    """
-    from difflib import get_close_matches
-
-    close = get_close_matches(name, sorted(known), 1)
-    return f"; did you mean {close[0]}?" if close else ""
 
 
 def name_value_pairs(words: Iterable[str]) -> Iterator[tuple[str, str]]:
@@ -247,19 +234,23 @@ record_size = whole(1, _INT32)
 replication_factor = whole(1, _INT16)
 
 
-def _measure(unit: str, least: float, most: float) -> Callable[[str], float]:
+def _measure(unit: str, least: float, most: float, per_second: int = 0) -> Callable[[str], float]:
+    """A type for argparse: a number. A unit of time, with ``per_second``, also takes ``5m``."""
+    others = ", or a duration such as 500ms, 30s, 5m or 1h" if per_second else ""
+
     def number(text: str) -> float:
         try:
             value = float(text)
         except ValueError:
-            value = math.nan
+            written = duration_in(text) if per_second else None
+            value = math.nan if written is None else written.total_seconds() * per_second
         if not least <= value <= most:
-            _refuse(text, f"a number of {unit} from {least:g} to {most:g}")
+            _refuse(text, f"a number of {unit} from {least:g} to {most:g}{others}")
         return value
 
     return number
 
 
-milliseconds = _measure("milliseconds", 1, _LONGEST * 1000)
+milliseconds = _measure("milliseconds", 1, _LONGEST * 1000, per_second=1000)
 rate = _measure("records per second", 0.001, 1e12)
-seconds = _measure("seconds", 0.001, _LONGEST)
+seconds = _measure("seconds", 0.001, _LONGEST, per_second=1)

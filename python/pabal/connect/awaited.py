@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 from pabal._base.arguments import Connected
+from pabal._base.local_clusters import Address
 from pabal.connect import worker as blocking_worker
 from pabal.display import without_examples
 
@@ -53,7 +54,7 @@ class Worker(Connected):
     """
 
     def __init__(
-        self, bootstrap_servers: str | Sequence[str] = "localhost:9092", **options: Any
+        self, bootstrap_servers: Address = "localhost:9092", **options: Any
     ) -> None:
         pool = ThreadPoolExecutor(1, "pabal-aio")
         self._starting = pool.submit(blocking_worker.Worker, bootstrap_servers, **options)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from pabal import errors
 from pabal._base.arguments import Connected, offset, topic_partition, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address, located
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal.connect.api import ConfigError, Part
 from pabal.connect.claims import Claims
@@ -49,7 +50,7 @@ class Connectors(Connected):
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     group : str, optional
         The group of workers; by default, the workers that run alone.
@@ -73,7 +74,7 @@ class Connectors(Connected):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         *,
         group: str | None = None,
         secret_folders: Iterable[str | os.PathLike[str]] = (),
@@ -94,7 +95,7 @@ class Connectors(Connected):
         self._closed = False
         settings = self._new_secrets().resolve(settings)
         check_settings(settings)
-        self._clients = Clients(bootstrap_servers, settings, self._timeout)
+        self._clients = Clients(*located(bootstrap_servers, settings), self._timeout)
         self._storage = Storage(self._clients, group or STANDALONE, offsets_topic, self._timeout)
 
     def statuses(self) -> dict[str, ConnectorStatus]:

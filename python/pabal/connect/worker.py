@@ -11,13 +11,14 @@ import socket
 import threading
 import time
 import uuid
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
 from pabal._base.duration import Duration
 from pabal._base.ending import interrupted_by_sigterm
+from pabal._base.local_clusters import Address
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.definition import Definition, define
@@ -45,7 +46,7 @@ class Worker(Connectors):
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     group : str, optional
         Workers of one group share all its connectors. Without a group, the worker runs only those
@@ -76,7 +77,7 @@ class Worker(Connectors):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         *,
         group: str | None = None,
         data_folders: Iterable[str | os.PathLike[str]] = (),

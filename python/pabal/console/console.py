@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from pabal._base import ending
 from pabal._base.arguments import Connected, flag, text
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address, located
 from pabal.console.browser import open_in_browser
 from pabal.console.notebook import View, Views, display_link
 from pabal.console.server import Server
@@ -37,7 +38,7 @@ class Console(Connected):
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         Addresses of brokers, as ``host:port``.
     read_only : bool
         Refuse everything that would change the cluster.
@@ -64,7 +65,7 @@ class Console(Connected):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         *,
         read_only: bool = False,
         registry: str | RegistryClient | None = None,
@@ -79,8 +80,9 @@ class Console(Connected):
             registry = RegistryClient(text(registry, "registry"), timeout=5)
         if is_loopback(text(host, "host")) and public_url is None:
             public_url = hub_url()
+        servers, settings = located(bootstrap_servers, config)
         source = Source(
-            {"bootstrap_servers": bootstrap_servers, **config},
+            {"bootstrap_servers": servers, **settings},
             cluster=cluster,
             registry=registry,
             read_only=flag(read_only, "read_only"),

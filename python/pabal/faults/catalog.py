@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from difflib import get_close_matches
 from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.arguments import text
+from pabal._base.guesses import nearest
 
 __all__ = ["REQUESTS", "ErrorChoice", "RequestKind", "error_of", "request_kind", "short_name"]
 
@@ -395,8 +395,8 @@ def short_name(error: type[errors.KafkaError]) -> str:
 
 
 def _choices(given: str, choices: list[str]) -> str:
-    near = get_close_matches(given, choices, 1)
-    return f"{f'did you mean {near[0]}? ' if near else ''}choose one of {', '.join(choices)}"
+    near = nearest(given, choices)
+    return f"{f'did you mean {near}? ' if near else ''}choose one of {', '.join(choices)}"
 
 
 def request_kind(name: str) -> RequestKind:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping
-from difflib import get_close_matches
 from os import PathLike
 from typing import Annotated, Any, Literal, TypedDict
 
+from pabal._base.guesses import did_you_mean, nearest
 from pabal._client.client_config import checked_value
 from pabal.settings import Setting, table_of
 
@@ -129,8 +129,8 @@ def with_environment(given: Mapping[str, object]) -> dict[str, Any]:
             if name not in replaced:
                 settings[name] = _value(variable, HTTP[name], value)
         # Not every unknown name is a mistake: Kubernetes sets PABAL_HTTP_PORT for a service.
-        elif near := get_close_matches(variable.removeprefix(_VARIABLE), endings, 1, 0.8):
-            raise ValueError(f"unknown variable {variable}; did you mean {_VARIABLE}{near[0]}?")
+        elif near := nearest(variable.removeprefix(_VARIABLE), endings, 0.8):
+            raise ValueError(f"unknown variable {variable}; did you mean {_VARIABLE}{near}?")
     return checked(settings)
 
 
@@ -154,9 +154,7 @@ def of_server(given: Mapping[str, object]) -> dict[str, Any]:
 
 def _values(given: Mapping[str, object]) -> dict[str, Any]:
     for name in given.keys() - HTTP.keys():
-        near = get_close_matches(name, HTTP, 1, 0.5)
-        hint = f"; did you mean {near[0]}?" if near else ""
-        raise TypeError(f"there is no setting {name!r} for HTTP{hint}")
+        raise TypeError(f"there is no setting {name!r} for HTTP{did_you_mean(name, HTTP, 0.5)}")
     return {name: _value(name, HTTP[name], one) for name, one in given.items() if one is not None}
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from itertools import chain
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import Connected, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address
 from pabal.errors import PabalError
 from pabal.links import switching
 from pabal.links.broker_status import COPY_STATES, STATE, await_state, name_of, survey
@@ -133,7 +134,7 @@ class Link(Connected):
         topics: Patterns | None = None,
         groups: Patterns | None = None,
         throttle: int | None = None,
-        source: str | Sequence[str] | None = None,
+        source: Address | None = None,
         source_config: Mapping[str, Any] | None = None,
         timeout: Duration = _TIMEOUT,
     ) -> None:

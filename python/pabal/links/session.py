@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
 from pabal._base.arguments import mapping_of
+from pabal._base.local_clusters import ClusterHandle
 from pabal._base.properties import ConfigOperation
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text, resolve
@@ -66,6 +67,9 @@ class Site:
     @classmethod
     def of_source(cls, servers: object, config: Mapping[str, Any] | None) -> Site:
         """A source at these addresses, with a client's security settings."""
+        if isinstance(servers, ClusterHandle):
+            config = servers.client_settings() if config is None else config
+            servers = servers.bootstrap_servers
         given = {} if config is None else {**mapping_of(config, "source_config")}
         given.pop("bootstrap_servers", None)
         resolve("source_config", SECURITY, given)

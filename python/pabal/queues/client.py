@@ -18,7 +18,7 @@ from pabal import _core
 from pabal._base import ending
 from pabal._base.arguments import INT32, text, topic_names, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.local_clusters import open_queues
+from pabal._base.local_clusters import Address, located, open_queues
 from pabal._base.real_time import backoff, monotonic, time_until
 from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
@@ -59,7 +59,7 @@ class QueueClient:
 
     def __init__(
         self,
-        servers: str | Sequence[str],
+        servers: Address,
         topics: tuple[object, ...],
         *,
         group: str,
@@ -74,6 +74,7 @@ class QueueClient:
         value_deserializer: Deserializer | Format | None = None,
         **config: Any,
     ) -> None:
+        servers, config = located(servers, config)
         self.bootstrap = bootstrap_text(servers)
         self.topics = list(dict.fromkeys(topic_names(topics)))
         if not self.topics:

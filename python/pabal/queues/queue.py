@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from types import TracebackType
 from typing import TYPE_CHECKING
 
 from pabal._base import ending
 from pabal._base.arguments import Connected
 from pabal._base.duration import Duration
+from pabal._base.local_clusters import Address
 from pabal.queues.client import BRIEF_END, LONGEST_END, QueueClient
 from pabal.queues.job import Job
 from pabal.queues.threads import POLL_SECONDS, run_in_threads
@@ -30,7 +31,7 @@ class Queue(Connected):
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     *topics : str
         The topics with the jobs.
@@ -62,7 +63,7 @@ class Queue(Connected):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str],
+        bootstrap_servers: Address,
         *topics: str,
         group: str,
         **config: Unpack[QueueArguments],

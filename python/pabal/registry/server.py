@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import Connected, text, topic_name
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address, located
 from pabal.http.server import HttpServer
 from pabal.http.settings import of_server
 from pabal.registry.catalog import LEVELS, Catalog
@@ -54,7 +55,7 @@ class Registry(Connected):
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        bootstrap_servers: Address = "localhost:9092",
         *,
         host: str = "127.0.0.1",
         port: int = 0,
@@ -72,8 +73,9 @@ class Registry(Connected):
         limit = seconds(timeout, "timeout")
         names = [name for name in settings if name.startswith("http_")]
         protection = of_server({name: settings.pop(name) for name in names})
+        servers, settings = located(bootstrap_servers, settings)
         with ExitStack() as parts:
-            store = Store(bootstrap_servers, topic_name(topic), Catalog(level), limit, settings)
+            store = Store(servers, topic_name(topic), Catalog(level), limit, settings)
             parts.enter_context(closing(store))
             server = HttpServer(
                 routes(store),

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from pabal import _core
+from pabal._base.guesses import nearest
 from pabal.rows.annotated_types import value_type
 from pabal.rows.checks import checking, record_reader, unchecked
 from pabal.rows.column_types import Field, Format, Schema, Type
@@ -208,8 +208,8 @@ def _mismatch(schema: Schema, wanted: Schema, prefix: str) -> str | None:
         path = prefix + field.name
         if field.name not in types:
             unused = types.keys() - {each.name for each in wanted}
-            close = difflib.get_close_matches(field.name, unused, 1)
-            return f"there is no column {path!r}" + "".join(f"; did you mean {x!r}?" for x in close)
+            near = nearest(field.name, unused)
+            return f"there is no column {path!r}" + (f"; did you mean {near!r}?" if near else "")
         found, needed = types[field.name], field.type
         while found.kind == needed.kind == "list":
             found, needed = found.fields[0].type, needed.fields[0].type

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable, Mapping, Sequence
+from collections.abc import Generator, Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
 from pabal import _requests
 from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.local_clusters import Address
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
 from pabal.admin import Admin, client_of
@@ -44,7 +45,7 @@ class Reader(ExitStack):
 
     def __init__(
         self,
-        servers: str | Sequence[str],
+        servers: Address,
         topic: str,
         sieve: Sieve,
         isolation_level: str,

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import logging
 import math
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
 
 from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.real_time import monotonic, since_1970
+from pabal._base.local_clusters import Address
+from pabal._base.positions import Position, bounds, moment, offsets_at
+from pabal._base.real_time import monotonic
 from pabal.records import Record
 from pabal.search.filtering import Sieve
 from pabal.search.following import follow
@@ -42,7 +45,7 @@ class Search:
 
     Parameters
     ----------
-    bootstrap_servers : str or list of str
+    bootstrap_servers : str, list of str or Cluster
         ``host:port`` of some brokers of the cluster.
     topic : str
         The topic to read.
@@ -52,9 +55,12 @@ class Search:
         The most records to return.
     order : "newest", "oldest" or "live"
         Partitions are read by offset, and merged by timestamp. ``"live"`` waits for new records.
-    start : int, datetime, timedelta or mapping, optional
-        The first offset to read in each partition, a time, a duration before now, or the
-        ``report.rest`` of an earlier search. ``"newest"`` goes back from there.
+    since, until : int, str, datetime or timedelta, optional
+        The lower and upper bound in every order: an offset, a time, a duration before now such as
+        ``"1h"``, ``"earliest"`` or ``"latest"``. ``since`` is included, and ``until`` is not.
+    start : mapping or position, optional
+        Where to continue within the bounds, usually the ``report.rest`` of an earlier search.
+        ``"newest"`` goes back from there.
     partitions : iterable of int, optional
         By default all.
     key : str or bytes, optional
@@ -86,7 +92,7 @@ class Search:
     --------
     >>> producer.send_many("orders", [b'{"cups": 1}', b'{"cups": 3}']).result()
     2
-    >>> running = Search(cluster.bootstrap_servers, "orders", "cups > 2", order="live", start=0)
+    >>> running = Search(cluster.bootstrap_servers, "orders", "cups > 2", order="live", since=0)
     >>> for record in running:
     ...     running.cancel()
     >>> print(record.value, running.report)
@@ -95,12 +101,14 @@ class Search:
 
     def __init__(
         self,
-        bootstrap_servers: str | Sequence[str],
+        bootstrap_servers: Address,
         topic: str,
         where: str | Expr | None = None,
         *,
         limit: int | None = 20,
         order: Order = "newest",
+        since: Position | None = None,
+        until: Position | None = None,
         start: Start = None,
         partitions: Iterable[int] | None = None,
         key: str | bytes | None = None,
@@ -116,6 +124,9 @@ class Search:
         self._topic = topic_name(topic)
         self._order = order
         self._start = _checked_start(start)
+        self._since, self._until = bounds(since, until)
+        if order == "live" and until is not None:
+            raise ValueError("a live search has no end: leave out until, or use order='oldest'")
         self._chosen = None
         if partitions is not None:
             given = items(partitions, "partitions")
@@ -132,6 +143,8 @@ class Search:
         self._merge: Merge | None = None
         self._stops: dict[int, int] = {}  # Where the oldest records end, and later ones will be.
         self._notes: list[str] = []
+        if order == "newest" and isinstance(start, timedelta):
+            self._notes.append("It went back from start; for the records after it, use since.")
         self._match_count = 0
         self._is_started = False
         self._is_cancelled = False
@@ -179,9 +192,10 @@ class Search:
         if isinstance(self._start, dict):
             chosen = chosen & named
         ends = self._reader.ends(chosen)
-        if isinstance(self._start, int) and self._start > max(ends.values(), default=INT64):
-            self._notes.append(f"No partition has reached offset {self._start}.")
-        if self._order != "live" or self._start is not None:
+        for first in (self._start, self._since):
+            if isinstance(first, int) and first > max(ends.values(), default=INT64):
+                self._notes.append(f"No partition has reached offset {first}.")
+        if self._order != "live" or self._start is not None or self._since is not None:
             ranges = self._ranges(ends)
             if self._order == "oldest":
                 self._stops = {one: max(span.start, span.stop) for one, span in ranges.items()}
@@ -194,17 +208,23 @@ class Search:
     def _ranges(self, ends: Mapping[int, int]) -> dict[int, range]:
         """Return the offsets to read, without the partitions that have a problem."""
         starts = self._reader.offsets(ends, LOG_START)
+        look_up = partial(self._reader.offsets, starts)
+        if self._since is not None:
+            starts = offsets_at(self._since, starts, ends, look_up)
+        if self._until is not None:
+            ends = offsets_at(self._until, starts, ends, look_up)
+            starts = {one: starts[one] for one in ends}
         backwards = self._order == "newest"
         if isinstance(self._start, datetime):
             found = self._reader.offsets(starts, timestamp(self._start) + backwards)
-            bounds = {one: ends[one] if at < 0 else at for one, at in found.items()}
+            cuts = {one: ends[one] if at < 0 else at for one, at in found.items()}
         else:
-            bounds = {one: self._first_offset(one) + backwards for one in starts}
+            cuts = {one: self._first_offset(one) + backwards for one in starts}
         return {
-            one: range(starts[one], min(bound, ends[one]))
+            one: range(starts[one], min(cut, ends[one]))
             if backwards
-            else range(max(bound, starts[one]), ends[one])
-            for one, bound in bounds.items()
+            else range(max(cut, starts[one]), ends[one])
+            for one, cut in cuts.items()
         }
 
     def _first_offset(self, partition: int) -> int:
@@ -237,18 +257,17 @@ class Search:
 
 
 def _checked_start(start: Start) -> int | datetime | dict[int, int] | None:
-    if isinstance(start, timedelta):
-        start = datetime.fromtimestamp(max(0.0, since_1970() - start.total_seconds())).astimezone()
-    if isinstance(start, datetime):
-        timestamp(start, "start")
-        return start
+    if isinstance(start, str):
+        raise TypeError(f"start must be an integer or report.rest; did you mean since={start!r}?")
+    if isinstance(start, datetime | timedelta):
+        return moment(start, "start")
     if isinstance(start, Mapping):
         return {whole(one, "a partition's number"): whole(start[one], "an offset") for one in start}
     return None if start is None else whole(start, "start")
 
 
 def search(
-    bootstrap_servers: str | Sequence[str],
+    bootstrap_servers: Address,
     topic: str,
     where: str | Expr | None = None,
     **options: Any,
@@ -275,7 +294,7 @@ def search(
 
 
 def newest(
-    bootstrap_servers: str | Sequence[str],
+    bootstrap_servers: Address,
     topic: str,
     count: int,
     *,

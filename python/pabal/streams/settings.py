@@ -76,7 +76,7 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
         Guarantee, Setting("choice", "exactly_once_v2", choices=get_args(Guarantee))
     ]
     commit_interval_ms: Annotated[Milliseconds, Setting("ms", 100)]
-    commit_interval: Milliseconds
+    commit_interval: Milliseconds | str
     num_stream_threads: Annotated[int, Setting("int", 1, 1, 256)]
     num_standby_replicas: Annotated[int, Setting("int", 0, 0, 16)]
     memory: Annotated[int, Setting("int", 512 << 20, 16 << 20, 1 << 50)]
@@ -93,11 +93,11 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     compression: Compression
     max_request_size: Annotated[int, Setting("int", 1_000_000, 1024, 1 << 28)]
     session_timeout_ms: Annotated[Milliseconds, Setting("ms", 10_000, 1)]
-    session_timeout: Milliseconds
+    session_timeout: Milliseconds | str
     transaction_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
-    transaction_timeout: Milliseconds
+    transaction_timeout: Milliseconds | str
     default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
-    default_api_timeout: Milliseconds
+    default_api_timeout: Milliseconds | str
 
 
 STREAMS: Mapping[str, Setting] = table_of(StreamsSettings)

@@ -17,6 +17,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
+from pabal._base.duration import duration_in
 from pabal.connect.api import ConfigError
 from pabal.connect.config.kafka_config import comma_separated, suggestion
 
@@ -123,6 +124,8 @@ def _convert(value: Any, hint: Any) -> Any:
 
 
 def _convert_to_any_of(value: object, choices: tuple[Any, ...]) -> Any:
+    if timedelta in choices and isinstance(value, str):
+        return _convert_single(value, timedelta)
     if type(value) in choices and not (bool in choices and value in ("true", "false")):
         return value
     for choice in choices:
@@ -141,7 +144,8 @@ def _convert_single(value: Any, kind: Any) -> Any:
     if kind in (int, float) and is_text or kind is float and is_number:
         return kind(value)
     if kind is timedelta and (is_text or is_number):
-        return timedelta(seconds=float(value))
+        written = duration_in(value) if is_text else None
+        return timedelta(seconds=float(value)) if written is None else written
     if kind in (Path, os.PathLike):
         return Path(value)
     if issubclass(kind, enum.Enum):

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import overload
 
+from pabal._base.guesses import nearest
 from pabal.connect.config.error import ConfigError
 
 
@@ -112,5 +112,5 @@ def comma_separated(text: str) -> list[str]:
 
 def suggestion(name: str, known: Iterable[str]) -> str:
     """Return a remark that names the nearest of ``known``; empty if none is near."""
-    nearest = get_close_matches(name, sorted(known), n=1)
-    return f" (did you mean {nearest[0]}?)" if nearest else ""
+    near = nearest(name, known)
+    return f" (did you mean {near}?)" if near else ""

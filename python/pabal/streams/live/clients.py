@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.local_clusters import ClusterHandle, LocalCluster, open_clusters
+from pabal._base.local_clusters import Address, LocalCluster, located, open_clusters
 from pabal._client.client_config import SECURITY
 from pabal.errors import GroupIdNotFoundError
 from pabal.internal_topics import clients
@@ -15,7 +15,7 @@ from pabal.streams.settings import checked_settings
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    Servers = str | Sequence[str] | ClusterHandle
+    Servers = Address
 
 
 class Clients(clients.Clients):
@@ -29,13 +29,7 @@ class Clients(clients.Clients):
 
     def __init__(self, servers: Servers, given: Mapping[str, Any]) -> None:
         checked_settings(given)
-        if hasattr(servers, "bootstrap_servers"):
-            parts = next((one for one in open_clusters if one.owner is servers), None)
-            if parts is None:
-                raise RuntimeError(f"{servers!r} is not an open pabal.Cluster")
-            given = parts.client_arguments(given)
-        self.given = dict(given)
-        addresses = self.given.pop("bootstrap_servers", servers)
+        addresses, self.given = located(servers, given)
         self.settings = checked_settings(self.given)
         shared = {name: self.given[name] for name in self.given.keys() & SECURITY.keys()}
         shared |= {name: self.settings[name] for name in ("client_id", "request_timeout_ms")}

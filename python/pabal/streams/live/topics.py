@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping
-from difflib import get_close_matches
 from functools import cached_property
 
 from pabal import _core
+from pabal._base.guesses import nearest
 from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
 from pabal.internal_topics import creation
 from pabal.streams.changes import continuation
@@ -142,8 +142,8 @@ class Preparation:
 
 
 def _missing_source(program_id: str, name: str, existing: set[str]) -> UnsuitableTopicError:
-    near = get_close_matches(name, sorted(existing), 1, 0.8)
-    hint = f"did you mean {near[0]}?" if near else f"create it: pabal topic create {name}"
+    near = nearest(name, existing, 0.8)
+    hint = f"did you mean {near}?" if near else f"create it: pabal topic create {name}"
     return UnsuitableTopicError(
         f"{program_id} reads the topic {name}, which does not exist; {hint}"
     )
