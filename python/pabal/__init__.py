@@ -30,6 +30,7 @@ if TYPE_CHECKING:
         serializers,
         simulation,
         streams,
+        tables,
     )
     from pabal._base.version import __version__
     from pabal.acls import Acl, AclFilter
@@ -87,6 +88,7 @@ __all__ = [
     "serializers",
     "simulation",
     "streams",
+    "tables",
 ]
 
 # Modules are imported when a name is first used, because the command line and the pytest plugin are

@@ -64,7 +64,7 @@ from pabal.descriptions import (
     TransactionListing,
 )
 from pabal.errors import ElectionNotNeededError
-from pabal.group import Group
+from pabal.group import Group, group_of
 from pabal.reset import Place
 
 if TYPE_CHECKING:
@@ -157,6 +157,8 @@ class Admin:
         *,
         replicas: Sequence[Sequence[int]] | None = None,
         config: Mapping[str, object] | None = None,
+        exist_ok: bool = False,
+        replace: bool = False,
         validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
@@ -172,6 +174,11 @@ class Admin:
             Instead of both: for each partition the ids of its brokers, the preferred leader first.
         config : mapping, optional
             Settings of the topic under Kafka's names, e.g. ``{"retention.ms": -1}``.
+        exist_ok : bool
+            Keep a topic that exists. If it has fewer partitions, that is still an error; any other
+            difference is a `RuntimeWarning`.
+        replace : bool
+            Delete a topic that exists, with all its records.
         validate_only : bool
             Only check whether the topic can be created.
 
@@ -193,13 +200,15 @@ class Admin:
             raise TypeError(
                 "create_topic() takes either replicas, or partitions and replication_factor"
             )
-        _requests.topics.create(
+        _requests.existing_topics.create(
             self._within(timeout),
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
             property_texts(config, "config"),
             replicas=_replicas(replicas),
+            exist_ok=flag(exist_ok, "exist_ok"),
+            replace=flag(replace, "replace"),
             validate_only=flag(validate_only, "validate_only"),
         )
 
@@ -466,7 +475,7 @@ class Admin:
         >>> admin.group("kitchen").id
         'kitchen'
         """
-        return Group(lambda: self._client, group_id)
+        return group_of(lambda: self._client, group_id)
 
     def delete_group(self, group_id: str, *, timeout: Duration | None = None) -> None:
         """Delete a group and its committed offsets.

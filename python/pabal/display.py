@@ -134,8 +134,10 @@ def duration_text(seconds: float | None) -> str:
     return f"{seconds * 1000:.0f} ms" if 0 < seconds < 1 else f"{seconds:.0f} s"
 
 
-def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """A table as text, with headings in capitals.
+def text_table(
+    columns: Sequence[str], rows: Iterable[Sequence[str]], *, capitals: bool = True
+) -> str:
+    """A table as text, by default with headings in capitals.
 
     Examples
     --------
@@ -143,7 +145,8 @@ def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     TOPIC     RECORDS
     payments  7
     """
-    lines = [[column.upper() for column in columns], *([*map(printable, row)] for row in rows)]
+    headings = [column.upper() for column in columns] if capitals else columns
+    lines = [[*map(printable, row)] for row in (headings, *rows)]
     widths = [max(map(text_width, column)) for column in zip(*lines, strict=True)]
     return "\n".join("  ".join(map(_padded, line, widths)).rstrip() for line in lines)
 

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import html
 from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
 
 from pabal import _requests
 from pabal._base.arguments import INT32, Connected, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import Address
 from pabal._base.plurals import counted
 from pabal._requests import Client
+from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import (
     GroupDescription,
     GroupMember,
@@ -20,6 +23,11 @@ from pabal.descriptions import (
 from pabal.display import html_table
 from pabal.errors import PabalError
 from pabal.reset import Place, new_offsets
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from pabal.settings import AdminSettings
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
 
@@ -35,6 +43,15 @@ class Group(Connected):
 
     It may also be a share group, whose start offsets take the place of committed offsets.
 
+    Parameters
+    ----------
+    group_id : str
+        The ``group.id`` of its members. The group need not exist yet.
+    bootstrap_servers : str, list of str or Cluster
+        ``host:port`` of some brokers of pabal or Apache Kafka.
+    **settings
+        The settings of `pabal.Admin`, such as those for TLS and SASL.
+
     Examples
     --------
     >>> admin.create_topic("orders")
@@ -45,9 +62,14 @@ class Group(Connected):
     ('Empty', 0)
     """
 
-    def __init__(self, admin: Callable[[], Client], group_id: str) -> None:
-        self._admin = admin
+    def __init__(
+        self,
+        group_id: str,
+        bootstrap_servers: Address = "localhost:9092",
+        **settings: Unpack[AdminSettings],
+    ) -> None:
         self._id = text(group_id, "group_id")
+        self._admin: Callable[[], Client] = RemoteCluster(bootstrap_servers, settings).admin
 
     @property
     def id(self) -> str:
@@ -285,3 +307,10 @@ def share_text(partition: SharePartition) -> str:
     """Return the figures of a partition that are known, each with its name."""
     figures = list(zip(SHARE_COLUMNS, share_row(partition), strict=True))[2:]
     return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
+
+
+def group_of(admin: Callable[[], Client], group_id: str) -> Group:
+    """Return a group that shares the connection of a cluster or an admin client."""
+    group = Group.__new__(Group)
+    group._admin, group._id = admin, text(group_id, "group_id")
+    return group

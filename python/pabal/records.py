@@ -38,33 +38,35 @@ def batch_table(batch: ArrowBatch) -> str:
     >>> "<td>&lt;tea&gt;</td>" in batch_table(batch)
     True
     """
-    from datetime import datetime, timezone
-
     def cell(data: bytes | None) -> str:
         if data is None:
             return "–"
         text = data[: 4 * _TEXT_SHOWN + 1].decode(errors="replace")
         return f"{text[:_TEXT_SHOWN]}…" if len(text) > _TEXT_SHOWN else text
 
-    def time(timestamp: int) -> str:
-        if timestamp == -1:
-            return ""  # Records of magic 0 have no timestamp.
-        try:
-            at = datetime.fromtimestamp(timestamp / 1000, timezone.utc)
-        except (ValueError, OverflowError, OSError):
-            return str(timestamp)
-        return at.isoformat(sep=" ", timespec="milliseconds").replace("+00:00", "Z")
-
     table = html_table(
         counted(len(batch), "record", commas=True),
         ("topic", "partition", "offset", "timestamp", "key", "value"),
         [
-            (topic, partition, offset, time(timestamp), cell(key), cell(value))
+            (topic, partition, offset, time_text(timestamp), cell(key), cell(value))
             for topic, partition, offset, timestamp, key, value in batch.head(_ROWS_SHOWN)
         ],
     )
     more = len(batch) - _ROWS_SHOWN
     return f"{table}<p>and {more:,} more</p>" if more > 0 else table
+
+
+def time_text(timestamp: int) -> str:
+    """Return a record's timestamp for a table, in UTC."""
+    from datetime import datetime, timezone
+
+    if timestamp == -1:
+        return ""  # Records of magic 0 have no timestamp.
+    try:
+        at = datetime.fromtimestamp(timestamp / 1000, timezone.utc)
+    except (ValueError, OverflowError, OSError):
+        return str(timestamp)
+    return at.isoformat(sep=" ", timespec="milliseconds").replace("+00:00", "Z")
 
 
 def json_of_record(record: Record) -> dict[str, Any]:

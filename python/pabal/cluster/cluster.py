@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _requests
 from pabal._base import reruns
-from pabal._base.arguments import Connected, items, text, topic_count
+from pabal._base.arguments import Connected, flag, items, text, topic_count
 from pabal._base.duration import Duration, seconds
 from pabal._base.properties import property_texts
 from pabal._base.real_time import monotonic
@@ -28,14 +28,14 @@ from pabal.cluster.parts import Parts
 from pabal.cluster.racks import Rack, rack_name
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
-from pabal.cluster.topic import Topic
+from pabal.cluster.topic import Topic, topic_of
 from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
 from pabal.faults import Fault, on_coordinators, on_network, on_requests
 from pabal.faults.catalog import ErrorChoice
 from pabal.faults.on_requests import Selection
 from pabal.faults.requests import Requests, select_requests
 from pabal.faults.target import OWN_CLIENT_ID
-from pabal.group import Group
+from pabal.group import Group, group_of
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -342,6 +342,8 @@ class Cluster:
         replication_factor: int | None = None,
         *,
         config: Mapping[str, object] | None = None,
+        exist_ok: bool = False,
+        replace: bool = False,
         timeout: Duration = 30.0,
     ) -> Topic:
         """Create a topic, and return when every partition has a leader and all brokers know it.
@@ -356,6 +358,11 @@ class Cluster:
             By default, the brokers' ``num.partitions`` and ``default.replication.factor``.
         config : mapping, optional
             Topic configuration under Kafka's names, e.g. ``{"retention.ms": -1}``.
+        exist_ok : bool
+            Keep a topic that exists. If it has fewer partitions, that is still an error; any other
+            difference is a `RuntimeWarning`.
+        replace : bool
+            Delete a topic that exists, with all its records.
         timeout : timedelta or float
             How long it may take, in seconds.
 
@@ -371,12 +378,14 @@ class Cluster:
         >>> cluster.create_topic("orders", partitions=6, config={"retention.ms": -1}).name
         'orders'
         """
-        topic_id = _requests.topics.create(
+        topic_id = _requests.existing_topics.create(
             self._parts.admin().within(seconds(timeout, "timeout")),
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
             property_texts(config, "config"),
+            exist_ok=flag(exist_ok, "exist_ok"),
+            replace=flag(replace, "replace"),
         )
         wait_for_topic(self.brokers, name, topic_id, self._parts.connect_to)
         return self._topic(name, topic_id)
@@ -409,7 +418,7 @@ class Cluster:
         return {name: self._topic(name, topic_id) for name, topic_id in listing}
 
     def _topic(self, name: str, topic_id: str) -> Topic:
-        return Topic(self._parts.admin, self.broker, name, topic_id, self._parts.client_arguments)
+        return topic_of(self._parts, name, topic_id)
 
     def group(self, group_id: str) -> Group:
         """The consumer group or share group with this id, which need not exist yet.
@@ -419,7 +428,7 @@ class Cluster:
         >>> cluster.group("readers")
         <pabal.Group 'readers'>
         """
-        return Group(self._parts.admin, group_id)
+        return group_of(self._parts.admin, group_id)
 
     def groups(self) -> dict[str, Group]:
         """All groups by id."""

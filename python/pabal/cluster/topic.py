@@ -1,49 +1,90 @@
-"""A topic of a cluster, and the state of its partitions."""
+"""`Topic`: the handle for a topic's records, partitions and settings."""
 
 from __future__ import annotations
 
 import html
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, overload
 
 from pabal import _requests
-from pabal._base.arguments import INT32, LOG_END, LOG_START, Connected, whole
+from pabal._base.arguments import INT32, LOG_END, LOG_START, Connected, topic_name, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import OWN_CLIENT_ID, Address
 from pabal._requests import Client
+from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
 
 if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
     from pabal.cluster.broker import Broker
+    from pabal.cluster.parts import Parts
+    from pabal.producer import Headers
+    from pabal.registry_client import RegistryClient
     from pabal.search import Found
+    from pabal.serializers import Format, Serializer
+    from pabal.settings import AdminSettings, Partitioner, PartitionerName
     from pabal.streams import Expr
+    from pabal.tables import ReadOptions, Row, Rows, TopicConfig
+    from pabal.tables.chunks import Key
+    from pabal.tables.scan import Scan
 
 __all__ = ["PartitionState", "Topic"]
 
 
 class Topic(Connected):
-    """A topic of a cluster.
+    """An existing topic of pabal or Apache Kafka, which can be used like a table.
+
+    A `pabal.Cluster` returns its topics; the constructor is for a cluster that runs elsewhere.
+    Reading joins no group and commits nothing.
+
+    Parameters
+    ----------
+    name : str
+        The topic's name.
+    bootstrap_servers : str, list of str or Cluster
+        ``host:port`` of some brokers of the cluster.
+    registry : str or RegistryClient, optional
+        The schema registry, to read Avro, Protobuf and JSON Schema.
+    **settings
+        The settings of `pabal.Admin`, such as those for TLS and SASL.
+
+    Raises
+    ------
+    pabal.errors.UnknownTopicOrPartitionError
+        If there is no such topic.
 
     Examples
     --------
-    >>> topic = cluster.create_topic("orders", partitions=2)
-    >>> topic.name, topic.partitions, topic.partition(1).leader
-    ('orders', 2, 0)
+    >>> orders = cluster.create_topic("orders", partitions=2)
+    >>> orders.write([{"guest": "ann", "cups": 2}], key="guest")
+    1
+    >>> same = Topic("orders", cluster.bootstrap_servers)
+    >>> same.partitions, len(same), same.tail().values
+    (2, 1, [{'guest': 'ann', 'cups': 2}])
     """
 
     def __init__(
         self,
-        admin: Callable[[], Client],
-        broker: Callable[[int], Broker],
         name: str,
-        topic_id: str,
-        login: Callable[[dict[str, Any]], dict[str, Any]] = dict,
+        bootstrap_servers: Address = "localhost:9092",
+        *,
+        registry: str | RegistryClient | None = None,
+        **settings: Unpack[AdminSettings],
     ) -> None:
-        self._login = login
-        self._admin = admin
-        self._broker = broker
-        self._name = name
-        self._id = topic_id
+        self._name = topic_name(name)
+        self._site: Parts | RemoteCluster = RemoteCluster(bootstrap_servers, settings)
+        self._registry = registry
+        self._id = _requests.topics.describe(self._admin(), name).id
+
+    def _admin(self) -> Client:
+        return self._site.admin()
+
+    def _login(self, options: Mapping[str, object]) -> dict[str, Any]:
+        """The arguments of a client."""
+        self._admin()  # Raises if the cluster is closed.
+        return {"client_id": OWN_CLIENT_ID} | self._site.client_arguments(options)
 
     @property
     def name(self) -> str:
@@ -98,7 +139,12 @@ class Topic(Connected):
         leader = self.partition(partition).leader
         if leader < 0:
             raise IndexError(f"{self._name}-{partition} has no leader")
-        return self._broker(leader)
+        if isinstance(self._site, RemoteCluster):
+            raise TypeError(
+                "leader() needs a topic from cluster.topic(), whose brokers Python controls: "
+                f"partition({partition}).leader is the id of the leader"
+            )
+        return self._site.broker(leader)
 
     def offsets(self, *, timeout: Duration = 30.0) -> tuple[tuple[int, int], ...]:
         """The log start offset and the log end offset of each partition.
@@ -112,6 +158,200 @@ class Topic(Connected):
         starts = _requests.offsets.of_topic(admin, self._name, LOG_START)
         ends = _requests.offsets.of_topic(admin, self._name, LOG_END, starts)
         return tuple(zip(starts.values(), ends.values(), strict=True))
+
+    @overload
+    def partition_for(self, key: str | bytes | int) -> int: ...
+    @overload
+    def partition_for(
+        self,
+        key: object,
+        *,
+        partitioner: PartitionerName | Partitioner = ...,
+        key_serializer: Serializer | Format | None = ...,
+    ) -> int | None: ...
+    def partition_for(
+        self,
+        key: object,
+        *,
+        partitioner: PartitionerName | Partitioner = "java",
+        key_serializer: Serializer | Format | None = None,
+    ) -> int | None:
+        """The partition to which `write` sends a key now; None if the key does not decide it.
+
+        Other clients may hash differently: for confluent-kafka, pass ``partitioner="librdkafka"``.
+
+        Examples
+        --------
+        >>> flights = cluster.create_topic("flights", partitions=6)
+        >>> flights.partition_for("B6"), flights.partition_for("B6", partitioner="librdkafka")
+        (0, 5)
+        """
+        from pabal._client.partitioners import partition_for
+        from pabal.tables.chunks import Recipe
+
+        data = Recipe(self._name, key_serializer=key_serializer).encode_key(key)
+        return partition_for(data, self.partitions, partitioner=partitioner, topic=self._name)
+
+    def write(
+        self,
+        data: object,
+        *,
+        key: Key = None,
+        keys: Iterable[object] | None = None,
+        timestamp: str | None = None,
+        partition: int | None = None,
+        headers: Headers | None = None,
+        key_serializer: Serializer | Format | None = None,
+        value_serializer: Serializer | Format | None = None,
+        **options: Any,
+    ) -> int:
+        """Append a record for each row, and return their number when the brokers have them all.
+
+        Parameters
+        ----------
+        data : frame, iterable, dict or path
+            A frame of Polars, pandas, Arrow or DuckDB; dicts, dataclasses, plain values or records;
+            one dict; or the path of a CSV, JSON lines or Parquet file. Rows become JSON objects,
+            text and bytes stay as they are, and None is a tombstone.
+        key : str, list of str or callable, optional
+            The field or fields with the key, or a function of a row. The value keeps these fields.
+        keys : iterable, optional
+            Instead of ``key``, one key for each row.
+        timestamp : str, optional
+            The field with the record's time, which is local if it has no zone; by default now.
+        partition : int, optional
+            The partition of all records.
+        headers : mapping or pairs, optional
+            The headers of every record.
+        key_serializer, value_serializer : str or callable, optional
+            Other formats than text and JSON, such as a `pabal.schemas.AvroSerializer`.
+        **options
+            `pabal.tables.FileOptions`, and the settings of `pabal.Producer`, e.g. ``partitioner``.
+
+        Raises
+        ------
+        TypeError, ValueError
+            If a row cannot be written. The message has its index or its line.
+        pabal.errors.KafkaError
+            If the brokers refuse a record. Other records may have been written.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> orders.write([{"guest": "ann", "cups": 2}, {"guest": "bob", "cups": 1}], key="guest")
+        2
+        >>> orders.write([None], keys=["ann"])
+        1
+        >>> orders.read(latest=True).keys
+        ['bob']
+        """
+        from pabal.tables import FileOptions, writing
+        from pabal.tables.chunks import Recipe
+
+        self.describe()  # A producer would create a deleted topic again.
+        recipe = Recipe(self._name, key, timestamp, key_serializer, value_serializer)
+        of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
+        if isinstance(data, Topic):
+            data = (
+                data._scan(None, {}).rows() if key or timestamp else data._scan(None, {}).records()
+            )
+        chunks = writing.chunks_of(data, recipe, of_file)
+        if keys is not None:
+            chunks = writing.with_keys(chunks, keys, recipe)
+        return writing.send(self._login(options), self._name, chunks, partition, headers)
+
+    def read(self, where: str | Expr | None = None, **options: Unpack[ReadOptions]) -> Rows:
+        """The records up to the present end, decoded, as a list that displays as a table.
+
+        They are in order of offset within a partition, and of timestamp between partitions.
+
+        Parameters
+        ----------
+        where : str or Expr, optional
+            A filter, as for `search`.
+        **options
+            ``partition``, ``since``, ``until``, ``latest``...: see `pabal.tables.ReadOptions`.
+
+        Raises
+        ------
+        pabal.serializers.SerializationError
+            If a deserializer refuses a record. The message has its partition and offset.
+        pabal.errors.PabalError
+            If a partition cannot be read.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> orders.write([{"cups": 1}, {"cups": 3}])
+        2
+        >>> [(row.offset, row.value) for row in orders.read("cups > 2", since="1h")]
+        [(1, {'cups': 3})]
+        """
+        from pabal.tables import Rows
+
+        return Rows(self._scan(where, options).rows())
+
+    def head(
+        self, n: int = 5, where: str | Expr | None = None, **options: Unpack[ReadOptions]
+    ) -> Rows:
+        """The first ``n`` records of `read`.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", ["tea", "coffee", "mate"]).result()
+        3
+        >>> cluster.topic("orders").head(2).values
+        ['tea', 'coffee']
+        """
+        options.setdefault("limit", whole(n, "n"))
+        return self.read(where, **options)
+
+    def tail(
+        self, n: int = 5, where: str | Expr | None = None, **options: Unpack[ReadOptions]
+    ) -> Rows:
+        """The last ``n`` records, the newest at the end. It reads the partitions backwards.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", ["tea", "coffee", "mate"]).result()
+        3
+        >>> cluster.topic("orders").tail(2).values
+        ['coffee', 'mate']
+        """
+        from pabal.tables import Rows
+
+        options.setdefault("limit", whole(n, "n"))
+        return Rows(self._scan(where, options).rows(backwards=True))[::-1]
+
+    def count(self, where: str | Expr | None = None, **options: Unpack[ReadOptions]) -> int:
+        """The number of records that `read` would return; ``len(topic)`` counts all.
+
+        It fetches the records, because compaction and transactions leave offsets without one.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", ["tea", "coffee", "mate"]).result()
+        3
+        >>> cluster.topic("orders").count(since=1)
+        2
+        """
+        return self._scan(where, options).count()
+
+    def __iter__(self) -> Iterator[Row]:
+        """Yield the records of `read` one by one, without keeping them in memory."""
+        return self._scan(None, {}).rows()
+
+    def __len__(self) -> int:
+        return self.count()
+
+    def __bool__(self) -> bool:
+        return True  # Also without records.
+
+    def _scan(self, where: str | Expr | None, options: ReadOptions) -> Scan:
+        from pabal.tables.scan import Scan
+
+        options.setdefault("registry", self._registry)
+        return Scan(self._name, self._login({}), where, options)
 
     def search(
         self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
@@ -130,6 +370,38 @@ class Topic(Connected):
         from pabal.search import search
 
         return search(topic=self._name, where=where, limit=limit, **self._login(options))
+
+    @property
+    def config(self) -> TopicConfig:
+        """The topic's settings, as a mapping that can be changed.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> orders.config["cleanup.policy"] = "compact"
+        >>> orders.config["cleanup.policy"]
+        'compact'
+        """
+        from pabal.tables import TopicConfig
+
+        return TopicConfig(self._admin, self._name)
+
+    def clear(self, *, timeout: Duration = 30.0) -> None:
+        """Delete all records. The topic keeps its settings, and its offsets continue.
+
+        Kafka refuses this for a compacted topic, so its ``cleanup.policy`` is changed meanwhile.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", ["tea", "coffee"]).result()
+        2
+        >>> cluster.topic("orders").clear()
+        >>> cluster.topic("orders").offsets()
+        ((2, 2),)
+        """
+        from pabal.tables.clearing import clear
+
+        clear(self._admin(), self._name, seconds(timeout, "timeout"))
 
     def add_partitions(self, total: int, *, timeout: Duration = 30.0) -> None:
         """Raise the number of partitions to ``total``, and return when each has a leader.
@@ -167,6 +439,13 @@ class Topic(Connected):
                 for state, (start, end) in partitions
             ],
         )
+
+
+def topic_of(parts: Parts, name: str, topic_id: str) -> Topic:
+    """Return a topic of a cluster in this process, without a request."""
+    topic = Topic.__new__(Topic)
+    topic._site, topic._name, topic._id, topic._registry = parts, name, topic_id, None
+    return topic
 
 
 def _ids(brokers: tuple[int, ...]) -> str:

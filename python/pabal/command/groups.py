@@ -18,7 +18,7 @@ from pabal.command.terminal import (
 )
 from pabal.descriptions import GroupDescription, GroupPartition, SharePartition
 from pabal.errors import PabalError
-from pabal.group import SHARE_COLUMNS, Group, lag_text, share_row
+from pabal.group import SHARE_COLUMNS, group_of, lag_text, share_row
 from pabal.reset import parse_place
 
 __all__ = ["add_options", "topic_partitions"]
@@ -164,7 +164,7 @@ def _reset(options: Namespace) -> int:
         to = parse_place(options.to)
         topics = [topic_partitions(word) for word in options.topics]
         with connected(options) as admin:
-            group = Group(lambda: admin, options.name)
+            group = group_of(lambda: admin, options.name)
             for topic, partitions in topics:
                 with nearest_topic(admin, topic):
                     new = group.reset(

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
-from typing import Literal, NamedTuple, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
-from pabal.rows.json_values import to_json
+from pabal.rows.json_values import from_json, to_json
 
 Part = Literal["key", "value"]
 
@@ -76,9 +76,8 @@ class Decoder:
             kind = self._type_of(schema_id)
             if kind == "JSON":  # Parsing it would change its numbers.
                 return Decoded(data[prefix_bytes:], _FORMATS[kind], schema_id)
-            if kind not in self._readers:
-                self._readers[kind] = self._reader(kind)
-            text = to_json(self._readers[kind](data))
+            value = self.deserialize(*frame)
+            text = to_json(value if kind == "AVRO" else _fields_of(value))
             return Decoded(text.encode(), _FORMATS[kind], schema_id)
         except Exception as error:  # The libraries raise all kinds of errors for damaged data.
             reason = str(error) or type(error).__name__
@@ -88,6 +87,14 @@ class Decoder:
                 self._types.pop(schema_id, None)
                 self._unknown[schema_id] = reason
             raise ValueError(f"schema {schema_id}: {reason}") from error
+
+    def deserialize(self, schema_id: int | uuid.UUID, data: bytes, prefix_bytes: int) -> object:
+        """Return the object for a result of `framed`. The errors of the registry pass through."""
+        if (kind := self._type_of(schema_id)) == "JSON":
+            return from_json(data[prefix_bytes:])
+        if kind not in self._readers:
+            self._readers[kind] = self._reader(kind)
+        return self._readers[kind](data)
 
     def _type_of(self, schema_id: int | uuid.UUID) -> str:
         if schema_id not in self._types:
@@ -103,17 +110,14 @@ class Decoder:
 
         if kind == "AVRO":
             return AvroDeserializer(registry=self._registry)
-        read = ProtobufDeserializer(registry=self._registry)
-        as_dict = library("google.protobuf.json_format", "protobuf").MessageToDict
+        return ProtobufDeserializer(registry=self._registry)
 
-        def fields_of(data: bytes) -> object:
-            message = read(data)
-            # Without the defaults, `amount == 0` would find nothing.
-            return as_dict(
-                message,
-                always_print_fields_with_no_presence=True,
-                preserving_proto_field_name=True,
-                descriptor_pool=message.DESCRIPTOR.file.pool,
-            )
 
-        return fields_of
+def _fields_of(message: Any) -> object:
+    # Without the defaults, `amount == 0` would find nothing.
+    return library("google.protobuf.json_format", "protobuf").MessageToDict(
+        message,
+        always_print_fields_with_no_presence=True,
+        preserving_proto_field_name=True,
+        descriptor_pool=message.DESCRIPTOR.file.pool,
+    )

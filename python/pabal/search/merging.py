@@ -66,9 +66,8 @@ class Merge:
         self._room = room
         self._backwards = backwards
         self._sign = -1 if backwards else 1
-        self._lanes = {
-            one: _Lane(one, span.start, span.stop) for one, span in sorted(ranges.items()) if span
-        }
+        spans = sorted(ranges.items(), reverse=backwards)
+        self._lanes = {one: _Lane(one, span.start, span.stop) for one, span in spans if span}
         self._total = sum(map(len, ranges.values()))
         self._windows: dict[int, tuple[int, Window]] = {}  # Being read, with their first offsets.
         self._slack = self._new_slack()
@@ -109,9 +108,9 @@ class Merge:
         unread -= sum(window.position - first for first, window in self._windows.values())
         return 1 - unread / self._total if self._total else 1.0
 
-    def _place(self, lane: _Lane) -> tuple[float, bool, int]:
+    def _place(self, lane: _Lane) -> tuple[float, int, int]:
         rank = self._sign * lane.matches[0][0].timestamp if lane.matches else lane.rank
-        return rank, not lane.matches, lane.partition
+        return rank, self._sign * lane.partition, lane.partition
 
     def _read(self, lanes: list[_Lane]) -> Iterator[None]:
         """Read the next window of lanes that have no matches left."""

@@ -106,8 +106,12 @@ class Reader(ExitStack):
             self._outage = str(error)
         return sorted(self._leaders)
 
+    def has_leader(self, partition: int) -> bool:
+        """Return whether a partition had a leader in the last call of `partitions`."""
+        return self._leaders.get(partition, -1) >= 0
+
     def _check_leader(self, partition: int) -> None:
-        if self._leaders.get(partition, -1) < 0:
+        if not self.has_leader(partition):
             self.problems.setdefault(partition, "no leader")
 
     def offsets(self, partitions: Iterable[int], timestamp: int) -> dict[int, int]:

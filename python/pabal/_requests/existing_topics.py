@@ -1,0 +1,98 @@
+"""Creates a topic that may exist already."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+
+from pabal import errors
+from pabal._base.notices import warn
+from pabal._base.plurals import counted
+from pabal._requests import configs, topics
+from pabal._requests.client import Client
+from pabal._requests.sending import attempts
+
+__all__ = ["create"]
+
+
+def create(
+    client: Client,
+    name: str,
+    partitions: int,
+    replication_factor: int,
+    config: Mapping[str, str],
+    *,
+    replicas: Sequence[Sequence[int]] = (),
+    validate_only: bool = False,
+    exist_ok: bool = False,
+    replace: bool = False,
+) -> str:
+    """Like `topics.create`, but an existing topic may be kept, or be deleted first."""
+    if replace and (exist_ok or validate_only):
+        raise TypeError("replace=True cannot be combined with exist_ok or validate_only")
+    new = partial(
+        topics.create,
+        client,
+        partitions=partitions,
+        replication_factor=replication_factor,
+        config=config,
+        replicas=replicas,
+    )
+    try:
+        return new(name, validate_only=validate_only)
+    except errors.TopicAlreadyExistsError as error:
+        if not (exist_ok or replace):
+            hint = "exist_ok=True keeps it, and replace=True deletes it first"
+            raise type(error)(f"{str(error).rstrip('.')}; {hint}") from None
+    except errors.TopicAuthorizationFailedError:
+        # A user who may not create topics can still use one that exists.
+        if not (exist_ok and topics.describe_each(client, [name]).found):
+            raise
+    if exist_ok:
+        return _accept(client, name, partitions, replication_factor, config, replicas)
+    # A mistake in the arguments must not cost the records. Brokers check only those of a new name.
+    with suppress(errors.TopicAuthorizationFailedError, errors.TopicAlreadyExistsError):
+        new(f"{name[:240]}-new", validate_only=True)
+    topics.delete(client, name)
+    for _ in attempts(client):
+        if not topics.describe_each(client, [name]).found:
+            break
+    return new(name)
+
+
+def _accept(
+    client: Client,
+    name: str,
+    partitions: int,
+    replication_factor: int,
+    config: Mapping[str, str],
+    replicas: Sequence[Sequence[int]],
+) -> str:
+    """Return the id. What a later step of the same script may have changed is only a warning."""
+    for _ in attempts(client):  # Another client may have created it a moment ago.
+        if topics.describe_each(client, [name]).found:
+            break
+    topic = topics.describe(client, name)
+    placed = [list(one.replicas) for one in topic.partitions]
+    wanted = len(replicas) or partitions
+    size = f"{counted(len(placed), 'partition')}, not {wanted}"
+    if len(placed) < wanted:
+        raise errors.TopicAlreadyExistsError(
+            f"topic {name} exists with {size}: add partitions to it, or pass replace=True to "
+            "delete it first"
+        )
+    differences = [size] if wanted not in (-1, len(placed)) else []
+    if replication_factor not in (-1, len(placed[0])):
+        differences.append(f"{counted(len(placed[0]), 'replica')}, not {replication_factor}")
+    if placed[: len(replicas)] != [list(one) for one in replicas]:
+        differences.append(f"the replicas {placed}")
+    actual = configs.values(client, "topic", [name]).one() if config else {}
+    differences += [
+        f"{setting}={actual.get(setting)}, not {value}"
+        for setting, value in config.items()
+        if actual.get(setting, "").replace(" ", "") != value.replace(" ", "")
+    ]
+    if differences:
+        warn(f"topic {name} exists and stays as it is, with {'; '.join(differences)}")
+    return topic.id

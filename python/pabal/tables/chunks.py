@@ -1,0 +1,124 @@
+"""Records that are ready to be sent together, and how Python's values become them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import date, datetime, time
+from itertools import groupby, islice
+from typing import Any, NamedTuple
+
+from pabal._base.arguments import text, timestamp
+from pabal._base.positions import parse_time
+from pabal.records import Record
+from pabal.rows.changes import Headers
+from pabal.serializers import Format, Serializer, serialized, serializer_of
+from pabal.tables.encoding import as_data, encoded, key_bytes
+from pabal.tables.row import Row
+
+CHUNK_ROWS = 16_384
+
+Key = str | Sequence[str] | Callable[[Any], object] | None
+
+
+class Chunk(NamedTuple):
+    """Consecutive records with the same headers."""
+
+    values: Sequence[bytes | None]
+    keys: Sequence[bytes | None] | None
+    timestamps: Sequence[int] | None
+    headers: Headers
+
+
+class Recipe:
+    """How a row becomes a record: the arguments of `pabal.Topic.write` with these names."""
+
+    def __init__(
+        self,
+        topic: str,
+        key: Key = None,
+        timestamp: str | None = None,
+        key_serializer: Serializer | Format | None = None,
+        value_serializer: Serializer | Format | None = None,
+    ) -> None:
+        self.topic = topic
+        self.key = key
+        self.timestamp = (
+            None if timestamp is None else text(timestamp, "timestamp, a field's name,")
+        )
+        self.key_serializer = serializer_of(key_serializer, "key_serializer")
+        self.value_serializer = serializer_of(value_serializer, "value_serializer")
+        self.key_fields: list[str] = []
+        if key is not None and not callable(key):
+            names = key if isinstance(key, list | tuple) else [key]
+            if not names or not all(isinstance(name, str) for name in names):
+                raise TypeError(f"key must name a field, not {key!r}: keys=[...] takes the keys")
+            self.key_fields = list(map(str, names))
+
+    def check_fields(self, names: Iterable[str]) -> None:
+        """Raise a `ValueError` unless the fields for the key and the timestamp are among these."""
+        for name in (*self.key_fields, self.timestamp):
+            if name is not None and name not in names:
+                known = ", ".join(map(str, names)) or "none"
+                use = "timestamp" if name == self.timestamp else "key"
+                hint = f"; keys=[{name!r}, ...] takes the keys themselves" * (use == "key")
+                raise ValueError(
+                    f"there is no field {name!r} for the {use} (fields: {known}){hint}"
+                )
+
+    def key_of(self, row: Any) -> bytes | None:
+        """Return the key of a row. That of several fields is a JSON object."""
+        if callable(self.key):
+            return self.encode_key(self.key(row))
+        key = {name: row[name] for name in self.key_fields}
+        return self.encode_key(key if len(key) > 1 else next(iter(key.values()), None))
+
+    def encode_key(self, key: object) -> bytes | None:
+        """Return the bytes of a key."""
+        if self.key_serializer is None or key is None:
+            return key_bytes(key)
+        return serialized(self.key_serializer, key, self.topic, "key")
+
+
+def milliseconds(moment: object) -> int:
+    """Return a record's timestamp for a time, a date, their text, or milliseconds since 1970."""
+    if isinstance(moment, str):
+        moment = parse_time(moment)
+    if isinstance(moment, date):
+        clock = moment.timetz() if isinstance(moment, datetime) else time()
+        moment = datetime.combine(moment, clock)  # pandas would take a time without a zone for UTC.
+    return timestamp(moment, "a record's timestamp")
+
+
+def chunks_of_values(
+    values: Iterable[object], recipe: Recipe, declared: Headers = ()
+) -> Iterator[Chunk]:
+    """Yield the records for dicts, plain values and records, with the ``declared`` types if any."""
+    records = (_record(index, value, recipe) for index, value in enumerate(values))
+    for (has_time, headers), run in groupby(records, lambda one: (one[2] >= 0, one[3])):
+        while some := list(islice(run, CHUNK_ROWS)):
+            contents, keys, times, _ = zip(*some, strict=True)
+            yield Chunk(contents, keys, times if has_time else None, declared or headers)
+
+
+def _record(
+    index: int, item: object, recipe: Recipe
+) -> tuple[bytes | None, bytes | None, int, Headers]:
+    try:
+        key, moment, own = None, -1, []
+        if isinstance(item, Row | Record):
+            key, moment, own = recipe.encode_key(item.key), item.timestamp, item.headers
+            item = item.value
+        data = as_data(item)
+        recipe.check_fields(data if isinstance(data, dict) else ())
+        if recipe.key is not None:
+            key = recipe.key_of(item if callable(recipe.key) else data)
+        if recipe.timestamp is not None:
+            moment = milliseconds(data[recipe.timestamp])
+        if recipe.value_serializer and item is not None:
+            value = serialized(recipe.value_serializer, item, recipe.topic, "value")
+            return value, key, moment, own
+        value, headers = encoded(data)
+        return value, key, moment, own + [one for one in headers if one not in own]
+    except (TypeError, ValueError, RecursionError) as error:
+        kind = TypeError if isinstance(error, TypeError) else ValueError
+        raise kind(f"cannot write the row at index {index} to {recipe.topic}: {error}") from error

@@ -1,0 +1,40 @@
+"""Deletes all records of a topic."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from pabal import _requests
+from pabal._base.arguments import LOG_END
+from pabal._base.real_time import attempts, monotonic
+from pabal._requests import Client
+from pabal.descriptions import TopicPartition
+from pabal.errors import PolicyViolationError
+from pabal.tables.topic_config import TopicConfig
+
+_POLICY = "cleanup.policy"
+
+
+def clear(client: Client, topic: str, timeout: float) -> None:
+    """Move each log start offset to the end of its log, also in a compacted topic."""
+    deadline, limited = monotonic() + timeout, client.within(timeout)
+    partitions = _requests.topics.describe(limited, topic).partitions
+    ends = {TopicPartition(topic, one.index): LOG_END for one in partitions}
+
+    def try_to_delete() -> bool:
+        with suppress(PolicyViolationError):
+            _requests.offsets.delete_records(limited, ends).all()
+            return True
+        return False
+
+    if try_to_delete():
+        return
+    config = TopicConfig(lambda: client, topic)
+    policy = config.overrides.get(_POLICY)
+    try:
+        config[_POLICY] = "compact,delete"
+        # Each leader learns of the new policy in its own time.
+        if not any(try_to_delete() for _ in attempts(deadline)):
+            raise PolicyViolationError(f"the brokers refuse to delete the records of {topic}")
+    finally:
+        config[_POLICY] = policy

@@ -1,0 +1,134 @@
+"""Chooses the deserializer for each key and value, and handles the records that are refused."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import timezone
+from functools import partial
+from typing import Any
+
+from pabal._base.notices import warn
+from pabal._base.plurals import counted
+from pabal.records import Record
+from pabal.rows.json_values import from_json
+from pabal.search.decoding import Decoder, Part, framed
+from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
+from pabal.tables.field_types import IS_TEXT
+from pabal.tables.options import ReadOptions
+from pabal.tables.row import Row
+
+_JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
+
+
+class Misfits:
+    """Raises for a record that does not fit, or counts it if the caller has chosen to skip it."""
+
+    def __init__(self, on_error: str) -> None:
+        if on_error not in ("raise", "skip"):
+            raise ValueError(f"on_error must be 'raise' or 'skip', not {on_error!r}")
+        self._skips = on_error == "skip"
+        self._count = 0
+        self._first = ""
+
+    def add(self, topic: str, partition: int, offset: int, part: Part, reason: str) -> None:
+        """Refuse one record."""
+        hint = "" if self._skips else '; on_error="skip" leaves such records out'
+        error = SerializationError(topic, part, reason + hint, partition, offset)
+        if not self._skips:
+            raise error
+        self._count += 1
+        self._first = self._first or str(error)
+
+    def report(self) -> None:
+        """Warn of the skipped records."""
+        if self._count:
+            warn(f"skipped {counted(self._count, 'record', commas=True)}; the first: {self._first}")
+
+
+class RowDecoder:
+    """Decodes records with the caller's deserializers, by their schemas, or as JSON or text."""
+
+    def __init__(self, options: ReadOptions) -> None:
+        self.misfits = Misfits(options.get("on_error", "raise"))
+        self._chosen = {
+            "key": deserializer_of(options.get("key_deserializer"), "key_deserializer"),
+            "value": deserializer_of(options.get("value_deserializer"), "value_deserializer"),
+        }
+        registry = options.get("registry")
+        self._schemas = None if registry is None else Decoder(registry)
+
+    def rows(self, records: Iterable[Record]) -> Iterator[Row]:
+        """Yield the rows of the records that are not skipped."""
+        return filter(None, map(self.row, records))
+
+    def row(self, record: Record) -> Row | None:
+        """Return the row of a record; None if it is skipped."""
+        place = record.topic, record.partition, record.offset
+        part: Part = "key"
+        try:
+            key = self._decoded(record, part)
+            value = self._decoded(record, part := "value")
+        except (RegistryUnavailableError, ImportError):
+            raise
+        except Exception as error:
+            self.misfits.add(*place, part, f"cannot be deserialized: {error}")
+            return None
+        return Row(*place, record.timestamp, key, value, record.headers)
+
+    def _decoded(self, record: Record, part: Part) -> object:
+        if (data := getattr(record, part)) is None:
+            return None
+        if deserializer := self._chosen[part]:
+            return _fields(deserializer(data))
+        # Registries start at the id 1, and small binary numbers with zeros.
+        if self._schemas and (frame := framed(record, part)) and frame[0]:
+            return _fields(self._schemas.deserialize(*frame))
+        text = text_or_bytes(data)
+        if part == "key" or isinstance(text, bytes) or IS_TEXT in record.headers:
+            return text
+        return parsed(text)
+
+
+def text_or_bytes(data: bytes) -> str | bytes:
+    """Return UTF-8 as text, unless it has a zero byte, as binary numbers do."""
+    try:
+        return data if 0 in data else data.decode()
+    except UnicodeDecodeError:
+        return data
+
+
+def parsed(text: str) -> object:
+    """Return the object, array, number or truth value that a text spells in JSON, or the text."""
+    if text.startswith(_JSON_STARTS):
+        with suppress(ValueError):
+            if (value := from_json(text)) is not None and not isinstance(value, str):
+                return value
+    return text
+
+
+def _fields(message: Any) -> object:
+    """Return a Protobuf message as a dict. Its JSON form would have long integers as text."""
+    if not hasattr(message, "DESCRIPTOR"):
+        return message
+    if message.DESCRIPTOR.full_name == "google.protobuf.Timestamp":
+        is_exact = message.nanos % 1000 == 0
+        return message.ToDatetime(timezone.utc) if is_exact else message.ToJsonString()
+    return {
+        one.name: None
+        if one.has_presence and not message.HasField(one.name)
+        else _field(one, getattr(message, one.name))
+        for one in message.DESCRIPTOR.fields
+    }
+
+
+def _field(field: Any, value: Any) -> object:
+    if hasattr(value, "DESCRIPTOR"):
+        return _fields(value)
+    if isinstance(value, Mapping):
+        return {name: _field(field.message_type.fields[1], value[name]) for name in value}
+    if not isinstance(value, str | bytes | int | float):
+        return list(map(partial(_field, field), value))
+    if field.enum_type:
+        return getattr(field.enum_type.values_by_number.get(value), "name", str(value))
+    return value

@@ -1,0 +1,74 @@
+"""Turns Python's values into the keys and values of records."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from enum import Enum
+from typing import Any
+
+from pabal._base.frame_values import is_missing, python_value
+from pabal.rows.changes import Headers
+from pabal.rows.json_values import to_json, to_text
+from pabal.tables.decoding import parsed
+from pabal.tables.field_types import IS_TEXT, declaration, shows_type, type_of
+
+
+def as_data(value: Any, *, keeps_nan: bool = False) -> Any:
+    """Return a value as dicts, lists and Python's scalars, with None for what pandas calls missing.
+
+    Examples
+    --------
+    >>> as_data({"sizes": (1, float("nan"))})
+    {'sizes': [1, None]}
+    """
+    if value is None or type(value) in (str, int, bool, bytes):
+        return value
+    if isinstance(value, float):
+        return None if is_missing(value) and not keeps_nan else value
+    if isinstance(value, Mapping):
+        return {name: as_data(item, keeps_nan=keeps_nan) for name, item in value.items()}
+    if isinstance(value, list | tuple) and not hasattr(value, "_asdict"):
+        return [as_data(item, keeps_nan=keeps_nan) for item in value]
+    if type(content := _content(value)) is not type(value):
+        return as_data(content, keeps_nan=keeps_nan)
+    return None if is_missing(value) else value
+
+
+def _content(value: Any) -> Any:
+    if isinstance(value, Enum):
+        return value.value
+    if dataclasses.is_dataclass(value):
+        return {one.name: getattr(value, one.name) for one in dataclasses.fields(value)}
+    for method in ("_asdict", "model_dump"):  # Of a named tuple, and of pydantic.
+        if hasattr(value, method):
+            return getattr(value, method)()
+    return python_value(value)
+
+
+def key_bytes(key: object) -> bytes | None:
+    """Return text as UTF-8, and a number or any other key as the text that it has in JSON.
+
+    Examples
+    --------
+    >>> key_bytes("UA"), key_bytes(7), key_bytes({"day": 1, "gate": "B"})
+    (b'UA', b'7', b'{"day":1,"gate":"B"}')
+    """
+    data = as_data(key)
+    if isinstance(data, bytes | bytearray | memoryview):
+        return bytes(data)
+    if isinstance(data, float) and data.is_integer():
+        data = int(data)  # pandas turns a column of integers into floats if one is missing.
+    return None if data is None else to_text(data).encode()
+
+
+def encoded(data: Any) -> tuple[bytes | None, Headers]:
+    """Return the value of a record for the result of `as_data`, and the header that it needs."""
+    if isinstance(data, dict):
+        hidden = {name: item for name, item in data.items() if not shows_type(item)}
+        return to_json(data).encode(), declaration(type_of(hidden))
+    if isinstance(data, str):
+        return data.encode(), [] if isinstance(parsed(data), str | dict | list) else [IS_TEXT]
+    if isinstance(data, bytes | bytearray | memoryview):
+        return bytes(data), []
+    return None if data is None else to_text(data).encode(), []

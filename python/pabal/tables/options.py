@@ -1,0 +1,127 @@
+"""The options with which a topic is read and written."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, TypedDict
+
+if TYPE_CHECKING:
+    from pabal._base.duration import Duration
+    from pabal._base.positions import Position
+    from pabal.registry_client import RegistryClient
+    from pabal.serializers import Deserializer, Format
+
+__all__ = ["FileOptions", "FrameOptions", "ReadOptions", "check_options"]
+
+_HINTS = {
+    **dict.fromkeys(("offset", "start"), "since= takes the first offset, a time or a duration"),
+    **dict.fromkeys(("end", "stop"), "until= takes an offset, a time or a duration"),
+}
+
+
+class ReadOptions(TypedDict, total=False):
+    """Which records `pabal.Topic` reads, and how it decodes them.
+
+    Attributes
+    ----------
+    partition, partitions : int, iterable of int
+        One partition, or several; by default all.
+    since, until : int, str, datetime or timedelta
+        An offset, a time, or a duration before now such as ``"1h"``. ``since`` is included and
+        ``until`` is not. A time is compared with the timestamp of each record.
+    key : object
+        Only the records with this key.
+    latest : bool
+        Only the newest record of each key within the range, unless it is a tombstone. A filter
+        applies to these newest records.
+    limit : int
+        The most records to return.
+    isolation_level : "read_committed" or "read_uncommitted"
+        The second also reads the records of aborted and open transactions.
+    registry : str or RegistryClient
+        The schema registry for Avro, Protobuf and JSON Schema; by default that of the cluster.
+    key_deserializer, value_deserializer : str or callable
+        As for `pabal.Consumer`. ``"bytes"`` turns decoding off.
+    on_error : "raise" or "skip"
+        What happens to a record that cannot be decoded, or does not fit its columns. Skipped
+        records are counted in a `RuntimeWarning`.
+    timeout : timedelta, str or float
+        How long to wait without progress; 30 seconds by default.
+
+    Examples
+    --------
+    >>> orders = cluster.create_topic("orders")
+    >>> orders.write(["tea", "coffee", "mate"])
+    3
+    >>> orders.read(partition=0, since=1, until=2).values
+    ['coffee']
+    """
+
+    partition: int | None
+    partitions: Iterable[int] | None
+    since: Position | None
+    until: Position | None
+    key: object
+    latest: bool
+    limit: int | None
+    isolation_level: Literal["read_committed", "read_uncommitted"]
+    registry: str | RegistryClient | None
+    key_deserializer: Deserializer | Format | None
+    value_deserializer: Deserializer | Format | None
+    on_error: Literal["raise", "skip"]
+    timeout: Duration
+
+
+class FrameOptions(ReadOptions, total=False):
+    """The columns of a frame, in addition to `ReadOptions`.
+
+    Attributes
+    ----------
+    metadata : bool
+        Whether partition, offset, timestamp and key come before the fields; true by default. If a
+        field has one of these names, the record's column gets an underscore, as in ``_key``.
+    columns : list of str
+        Only these columns, in this order. ``"headers"`` may be among them.
+    schema : mapping or pyarrow.Schema
+        The types of some fields, as types of Python, Polars or Arrow. `str` takes every value.
+
+    Examples
+    --------
+    >>> orders = cluster.create_topic("orders")
+    >>> orders.write([{"cups": 2}, {"cups": "many"}])
+    2
+    >>> orders.to_arrow(columns=["offset", "cups"], schema={"cups": str}).to_pydict()
+    {'offset': [0, 1], 'cups': ['2', 'many']}
+    """
+
+    metadata: bool
+    columns: Sequence[str] | None
+    schema: Any
+
+
+class FileOptions(TypedDict, total=False):
+    """What `pabal.Topic.write` cannot find out from a CSV file. JSON takes only ``encoding``.
+
+    `pabal.connect.CsvSource` describes these options.
+
+    Examples
+    --------
+    >>> FileOptions(encoding="cp949", date_order="dmy")
+    {'encoding': 'cp949', 'date_order': 'dmy'}
+    """
+
+    encoding: str
+    delimiter: str
+    header_line: int
+    columns: Sequence[str]
+    decimal: Literal[".", ","]
+    date_order: Literal["dmy", "mdy"]
+    types: Mapping[str, str]
+
+
+def check_options(given: Iterable[str], kind: type) -> None:
+    """Raise a `TypeError` for a name that this kind of options lacks."""
+    for name in given:
+        if name not in kind.__annotations__:
+            hint = _HINTS.get(name) or f"the options are {', '.join(kind.__annotations__)}"
+            raise TypeError(f"unknown option {name!r} for reading a topic: {hint}")

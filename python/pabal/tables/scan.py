@@ -1,0 +1,236 @@
+"""One read of a topic: the offsets that its options choose, and the records at these offsets."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Generator, Iterator, Mapping
+from contextlib import closing, contextmanager
+from datetime import datetime
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from pabal._base.arguments import INT32, INT64, LOG_START, flag, items, timestamp, whole
+from pabal._base.duration import seconds
+from pabal._base.notices import warn
+from pabal._base.positions import bound, offsets_at
+from pabal._base.real_time import attempts, monotonic
+from pabal.consumer import Consumer
+from pabal.display import progress_line
+from pabal.errors import PabalError
+from pabal.records import ArrowBatch, Record
+from pabal.search.filtering import Sieve, Sifted
+from pabal.search.merging import Merge, Room
+from pabal.search.reader import Reader, Window
+from pabal.tables.decoding import RowDecoder
+from pabal.tables.encoding import key_bytes
+from pabal.tables.options import ReadOptions, check_options
+from pabal.tables.row import Row
+
+if TYPE_CHECKING:
+    from pabal.streams import Expr
+
+ALL_TIMES = range(-INT64 - 1, INT64 + 1)
+_BATCH_RECORDS = 65_536
+
+
+class Scan:
+    """The chosen records. Their offsets are fixed by the first pass, so that others can follow.
+
+    Unlike a search, it raises an error if a partition cannot be read.
+
+    Attributes
+    ----------
+    ranges : dict of int to range
+        The offsets in each partition.
+    times : range
+        The timestamps. Within a partition, they need not be in order.
+    needs_records : bool
+        Whether the options ask for more than `ranges` and `times`.
+    """
+
+    def __init__(
+        self, topic: str, login: Mapping[str, Any], where: str | Expr | None, options: ReadOptions
+    ) -> None:
+        if isinstance(where, int):
+            raise TypeError(f"where must be a filter such as 'cups > 2': use limit={where}")
+        check_options(options, ReadOptions)
+        self.topic = topic
+        self.options = options
+        self.ranges: dict[int, range] = {}
+        self._settings = dict(login)
+        self._servers = self._settings.pop("bootstrap_servers")
+        self._where = where
+        self._key = key_bytes(options.get("key"))
+        self._partitions = _partitions(options)
+        self._is_latest = flag(options.get("latest", False), "latest")
+        self._timeout = seconds(options.get("timeout", 30.0), "timeout")
+        limit, since, until = options.get("limit"), options.get("since"), options.get("until")
+        self._limit = None if limit is None else whole(limit, "limit")
+        self._since = bound("earliest" if since is None else since, "since")
+        self._until = bound("latest" if until is None else until, "until")
+        self.times = range(
+            timestamp(self._since) if isinstance(self._since, datetime) else ALL_TIMES.start,
+            timestamp(self._until) if isinstance(self._until, datetime) else ALL_TIMES.stop,
+        )
+        choices = (where, self._key, limit)
+        self.needs_records = self._is_latest or any(one is not None for one in choices)
+
+    def rows(self, *, backwards: bool = False) -> Generator[Row, None, None]:
+        """Yield the decoded records: by offset within a partition, by timestamp between them."""
+        decoder = RowDecoder(self.options)
+        with closing(self._records(decoder, backwards)) as records:
+            yield from islice(decoder.rows(records), self._limit)
+        decoder.misfits.report()
+
+    def records(self) -> Iterator[Record]:
+        """Yield the same records without decoding them."""
+        return islice(self._records(RowDecoder(self.options), False), self._limit)
+
+    def count(self) -> int:
+        """Return the number of records. Offsets cannot tell it, since some have no record."""
+        if self._is_latest or self._limit is not None:
+            return sum(1 for _ in self.rows())
+        return sum(len(run.records) for runs in self._polls(self._sieve()) for run in runs)
+
+    def batches(self) -> Generator[ArrowBatch, None, None]:
+        """Yield all records in `ranges`, and maybe some that follow them."""
+        sieve = _BatchSieve()
+        with closing(self._polls(sieve)) as polls:
+            for _ in polls:
+                if sieve.batches:
+                    yield sieve.batches.pop()
+
+    def locate(self) -> None:
+        """Fix `ranges` without reading."""
+        with self._reading(Sieve()):
+            pass
+
+    def _records(self, decoder: RowDecoder, backwards: bool) -> Generator[Record, None, None]:
+        if not self._is_latest:
+            yield from self._merged(self._sieve(), backwards)
+            return
+        sieve = self._sieve()
+        newest: dict[bytes, Record] = {}
+        for record in self._merged(_TimeSieve(self.times, None, self._key, self.options), False):
+            if record.key is None:
+                reason = "is null, so latest=True cannot tell which record it replaces"
+                decoder.misfits.add(self.topic, record.partition, record.offset, "key", reason)
+                continue
+            newest.pop(record.key, None)
+            if record.value is not None:
+                newest[record.key] = record
+        matches = list(filter(sieve.matches, newest.values()))
+        self._warn(sieve.findings()[2])
+        yield from reversed(matches) if backwards else matches
+
+    def _sieve(self) -> Sieve:
+        return _TimeSieve(self.times, self._where, self._key, self.options)
+
+    def _merged(self, sieve: Sieve, backwards: bool) -> Iterator[Record]:
+        with self._reading(sieve) as (reader, advance):
+            merge = Merge(reader, self.ranges, Room(math.inf, math.inf), backwards=backwards)
+            for record in merge:
+                if record is None:
+                    advance(merge.fraction())
+                else:
+                    yield record
+
+    def _polls(self, sieve: Sieve) -> Generator[list[Sifted], None, None]:
+        with self._reading(sieve) as (reader, advance):
+            windows = [Window(one, at.start, at.stop) for one, at in self.ranges.items() if at]
+            total = sum(map(len, self.ranges.values()))
+            with closing(reader.read(windows)) as polls:
+                for sifted, _ in polls:
+                    advance(1 - sum(one.stop - one.position for one in windows) / total)
+                    yield sifted
+
+    @contextmanager
+    def _reading(self, sieve: Sieve) -> Iterator[tuple[Reader, Callable[[float], None]]]:
+        """Yield a reader, and a function to call with the share that is read after each poll."""
+        level = self.options.get("isolation_level", "read_committed")
+        reader = Reader(self._servers, self.topic, sieve, level, self._timeout, self._settings)
+
+        def advance(share: float) -> None:
+            if reader.problems:
+                partition, reason = min(reader.problems.items())
+                raise PabalError(f"cannot read {self.topic}-{partition}: {reason}")
+            show(share, f"reading {self.topic}")
+
+        with reader, progress_line() as show:
+            reader.connect()
+            partitions = self._await_leaders(reader)
+            self.ranges = self.ranges or self._ranges(reader, partitions)
+            advance(0)
+            try:
+                yield reader, advance
+            finally:
+                if not reader.problems:
+                    self._warn([*reader.notes(), *sieve.findings()[2]])
+
+    def _await_leaders(self, reader: Reader) -> list[int]:
+        """Return the chosen partitions, once an election that is under way has ended."""
+        existing = reader.partitions()
+        chosen = existing if self._partitions is None else self._partitions
+        if missing := set(chosen).difference(existing):
+            raise ValueError(
+                f"{self.topic} has no partition {min(missing)}; it has {len(existing)}"
+            )
+        for _ in attempts(monotonic() + self._timeout):
+            if all(map(reader.has_leader, chosen)):
+                break
+            reader.partitions()
+        return chosen
+
+    def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
+        ends = reader.ends(partitions)
+        starts = reader.offsets(ends, LOG_START)
+        look_up = partial(reader.offsets, starts)
+        until = "latest" if isinstance(self._until, datetime) else self._until
+        firsts = offsets_at(self._since, starts, ends, look_up)
+        stops = offsets_at(bound(until, "until"), starts, ends, look_up)
+        return {one: range(firsts[one], stops[one]) for one in sorted(firsts)}
+
+    def _warn(self, notes: list[str]) -> None:
+        for note in notes:
+            warn(f"reading {self.topic}: {note}")
+
+
+class _TimeSieve(Sieve):
+    """Also requires that the timestamp is in a range."""
+
+    def __init__(
+        self, times: range, where: str | Expr | None, key: bytes | None, options: ReadOptions
+    ) -> None:
+        super().__init__(where, key, options.get("registry"))
+        self._times = times
+
+    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
+        runs = super().poll(consumer, timeout, stops)
+        for run in runs if self._times != ALL_TIMES else ():
+            run.records[:] = [one for one in run.records if one.timestamp in self._times]
+        return runs
+
+
+class _BatchSieve(Sieve):
+    """Keeps the last poll in Arrow's format, without an object for each record."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.batches: list[ArrowBatch] = []
+
+    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
+        if not (batch := consumer.poll_arrow(timeout, _BATCH_RECORDS)):
+            return []
+        self.batches.append(batch)
+        _, partition, _, time, _, _ = batch.head(1)[0]
+        return [Sifted(partition, time, time, [])]  # The reader must see that records arrive.
+
+
+def _partitions(options: ReadOptions) -> list[int] | None:
+    one, several = options.get("partition"), options.get("partitions")
+    if one is not None and several is not None:
+        raise TypeError("give either partition or partitions")
+    if several is not None:
+        return sorted({whole(at, "a partition", 0, INT32) for at in items(several, "partitions")})
+    return None if one is None else [whole(one, "partition", 0, INT32)]

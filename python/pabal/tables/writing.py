@@ -1,0 +1,100 @@
+"""Sends whatever `pabal.Topic.write` takes, and waits for the brokers."""
+
+from __future__ import annotations
+
+import os
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping, Sized
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from pabal._base.frame_values import column_items
+from pabal._base.notices import warn
+from pabal._base.plurals import counted
+from pabal.producer import BulkDelivery, Headers, Producer
+from pabal.tables.chunks import Chunk, Recipe, chunks_of_values
+from pabal.tables.text_files import chunks_of_file
+
+
+def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
+    """Return the records for a file, a frame, several values or one row."""
+    is_file = isinstance(data, str | os.PathLike)
+    if is_file and not _is_parquet(data := Path(data).expanduser()):
+        return chunks_of_file(data, recipe, file_options)
+    if file_options:
+        raise TypeError(f"{', '.join(file_options)} can only be given for a CSV file")
+    if is_file or _is_frame(data):
+        from pabal.tables.frame_writing import chunks_of_frame  # It needs pyarrow.
+
+        return chunks_of_frame(data, recipe)
+    is_row = isinstance(data, Mapping) or hasattr(data, "model_dump") or hasattr(data, "_asdict")
+    if is_row or isinstance(data, bytes | bytearray | memoryview) or not isinstance(data, Iterable):
+        data = [data]
+    chunks = chunks_of_values(data, recipe)
+    return list(chunks) if isinstance(data, Sized) else chunks  # A bad row then writes nothing.
+
+
+def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
+    """Yield the records with the caller's keys."""
+    if recipe.key is not None:
+        raise TypeError("write() takes either key, which names a field, or keys")
+    encoded, listed = list(map(recipe.encode_key, column_items(keys, "keys"))), list(chunks)
+    if len(encoded) != (count := sum(len(chunk.values) for chunk in listed)):
+        raise ValueError(f"write() got {counted(len(encoded), 'key')} for {counted(count, 'row')}")
+    start = 0
+    for chunk in listed:
+        yield chunk._replace(keys=encoded[start : start + len(chunk.values)])
+        start += len(chunk.values)
+
+
+def send(
+    settings: Mapping[str, Any],
+    topic: str,
+    chunks: Iterable[Chunk],
+    partition: int | None,
+    headers: Headers | None,
+) -> int:
+    """Return the number of records when the brokers have acknowledged all."""
+    common = list(headers.items() if isinstance(headers, Mapping) else headers or ())
+    pending: deque[BulkDelivery] = deque()
+    count = 0
+    with ExitStack() as stack:
+        producer = stack.enter_context(Producer(**settings))
+        if is_atomic := bool(settings.get("transactional_id")):
+            stack.enter_context(producer.transaction())
+        send_many = partial(producer.send_many, topic, partition=partition)
+        try:
+            for values, keys, times, own in chunks:
+                pending.append(
+                    send_many(values, keys=keys, timestamps=times, headers=[*common, *own])
+                )
+                count += len(values)
+                while pending and pending[0].done():
+                    pending.popleft().result()
+        except Exception:
+            if count and not is_atomic:
+                warn(f"writing to {topic} failed after {counted(count, 'row', commas=True)}")
+            raise
+        producer.flush()
+        for delivery in pending:
+            delivery.result()
+    return count
+
+
+def _is_frame(data: object) -> bool:
+    kind = type(data)  # Asking a lazy frame for its columns would run a part of its query.
+    if hasattr(kind, "dtype") or (hasattr(kind, "type") and hasattr(kind, "to_pylist")):
+        return False  # One column holds plain values.
+    return hasattr(kind, "__arrow_c_stream__") or hasattr(kind, "columns")
+
+
+def _is_parquet(path: Path) -> bool:
+    if not os.path.isfile(path):
+        raise FileNotFoundError(
+            f"there is no file {str(path)!r}: write() takes a text for a path, so put a value "
+            "into a list"
+        )
+    with path.open("rb") as file:
+        return file.read(5) == b"PAR1\x15" or path.suffix.lower() == ".parquet"

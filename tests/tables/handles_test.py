@@ -1,0 +1,62 @@
+"""Getting a topic, also from an address, and changing it through its handle."""
+
+import pytest
+
+import pabal
+from pabal import Cluster, Topic, errors
+
+
+def test_a_topic_and_a_group_from_an_address(servers: str) -> None:
+    with pabal.Admin(servers) as admin:
+        admin.create_topic("table", 2, exist_ok=True)
+        admin.create_topic("table", 2, exist_ok=True)
+        admin.create_topic("table", 3, config={"cleanup.policy": "compact"}, replace=True)
+    topic, group = Topic("table", servers), pabal.Group("table", servers)
+    topic.write([{"id": n} for n in range(9)], key="id")
+    group.reset("table", to="earliest")
+    assert len(topic) == len(topic.tail(20)) == group.lag == 9
+    topic.config["retention.ms"] = 3_600_000
+    topic.clear()
+    assert topic.read() == []
+    assert topic.config.overrides == {"cleanup.policy": "compact", "retention.ms": "3600000"}
+    topic.delete()
+
+
+def test_handles_use_their_login() -> None:
+    with Cluster(security=pabal.Security(users=["alice"])) as secured:
+        secured.create_topic("orders").write(["tea"])
+        secured.allow("alice", "read", topic="orders")
+        topic = Topic("orders", **secured.client_settings("alice"))
+        assert topic.tail().values == Topic("orders", secured).tail().values == ["tea"]
+        with pytest.raises(errors.KafkaError, match=r"(?i)authoriz|may not"):
+            topic.write(["coffee"])
+
+
+def test_a_missing_topic_is_not_created(cluster: Cluster, topic: Topic) -> None:
+    topic.delete()
+    for use in (topic.read, lambda: topic.write([1]), lambda: Topic(topic.name, cluster)):
+        with pytest.raises(errors.UnknownTopicOrPartitionError):
+            use()
+
+
+def test_an_existing_topic_that_differs_is_not_accepted_in_silence(
+    cluster: Cluster, topic: Topic
+) -> None:
+    name, config = topic.name, {"retention.ms": -1}
+    with pytest.raises(errors.TopicAlreadyExistsError, match="exist_ok=True"):
+        cluster.create_topic(name)
+    assert cluster.create_topic(name, 1, config=config, exist_ok=True).id == topic.id
+    topic.add_partitions(2)
+    topic.config["retention.ms"] = 5
+    with pytest.warns(RuntimeWarning, match=r"2 partitions, not 1; retention\.ms=5, not -1"):
+        cluster.create_topic(name, 1, config=config, exist_ok=True)
+    with pytest.raises(errors.TopicAlreadyExistsError, match="2 partitions, not 3"):
+        cluster.create_topic(name, 3, exist_ok=True)
+
+
+def test_a_topic_is_replaced_only_by_a_valid_one(cluster: Cluster, topic: Topic) -> None:
+    topic.write(["tea"])
+    with pytest.raises(errors.InvalidReplicationFactorError):
+        cluster.create_topic(topic.name, replication_factor=2, replace=True)
+    assert len(topic) == 1
+    assert cluster.create_topic(topic.name, 2, replace=True).offsets() == ((0, 0), (0, 0))
