@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from pabal.cluster.broker import Broker
     from pabal.cluster.parts import Parts
+    from pabal.explore.picture import Picture
+    from pabal.group import Group
     from pabal.producer import Headers
     from pabal.registry_client import RegistryClient
     from pabal.search import Found
@@ -370,6 +372,21 @@ class Topic(Connected):
         from pabal.search import search
 
         return search(topic=self._name, where=where, limit=limit, **self._login(options))
+
+    def plot(
+        self, group: str | Group | None = None, *, partitions: Iterable[int] | None = None
+    ) -> Picture:
+        """A picture of the records in the partitions, with the positions of a group.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders", partitions=2)
+        >>> "orders" in repr(orders.plot())
+        True
+        """
+        from pabal.explore.topic_picture import picture_of
+
+        return picture_of(self._admin(), self._login({}), self._name, group, partitions)
 
     @property
     def config(self) -> TopicConfig:

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from pabal._base.frame_values import column_items
-from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.producer import BulkDelivery, Headers, Producer
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values
@@ -73,9 +72,11 @@ def send(
                 count += len(values)
                 while pending and pending[0].done():
                     pending.popleft().result()
-        except Exception:
+        except (TypeError, ValueError) as error:
             if count and not is_atomic:
-                warn(f"writing to {topic} failed after {counted(count, 'row', commas=True)}")
+                error.args = (
+                    f"{error} (after {counted(count, 'row', commas=True)} had been sent)",
+                )
             raise
         producer.flush()
         for delivery in pending:
