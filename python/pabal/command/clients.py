@@ -127,6 +127,7 @@ def open_producer(options: Namespace, client_id: str) -> Iterator[Producer]:
     if options.compression is not None:
         settings["compression_type"] = options.compression
     settings.setdefault("client_id", client_id)
+    settings.setdefault("max_request_size", 100 << 20)  # The topic's own limit decides.
     settings.setdefault("max_block_ms", _timeout_ms(options))
     with user_errors():
         producer = Producer(servers_of(options), **settings)

@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pabal._base import ending
+from pabal._base import ending, reruns
 from pabal._base.arguments import Connected, flag, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located
@@ -90,7 +90,8 @@ class Console(Connected):
         self._site = Site(source)
         self._views = Views(self._site)
         try:
-            self._server = Server(self._site, host, port, allowed_hosts, public_url)
+            with reruns.replacing(self, port=port):
+                self._server = Server(self._site, host, port, allowed_hosts, public_url)
         except BaseException:
             self._site.close()
             raise
@@ -142,6 +143,7 @@ class Console(Connected):
 
     def close(self) -> None:
         """Stop serving, and close the connections. Closing again has no effect."""
+        reruns.forget(self)
         _open_consoles.discard(self)
         with closing(self._server), closing(self._site):
             self._views.close()

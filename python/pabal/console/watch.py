@@ -39,6 +39,8 @@ _HURRY_SECONDS = 2.0
 _HURRIED_INTERVAL = 0.1
 _REST_PER_WORK = 20  # A subject takes at most a twentieth of a core.
 _MOST_SUBJECTS = 64
+_BYTES_PER_SECOND = 1 << 20  # Of the records that a subject reads again and again.
+_KEPT_SECONDS = 60.0
 _OUTAGES = (
     errors.BrokerNotAvailableError,
     errors.NetworkError,
@@ -74,10 +76,10 @@ def subject(
 
 
 def progressive(
-    read: Callable[Concatenate[Reading, P], Generator[T, None, None]],
-) -> Subject[P, T]:
+    *, every: float
+) -> Callable[[Callable[Concatenate[Reading, P], Generator[T, None, None]]], Subject[P, T]]:
     """Make a subject of a generator of results so far, which is closed when its page is."""
-    return Subject(read, None)
+    return lambda read: Subject(read, every)
 
 
 @dataclass(frozen=True)
@@ -111,7 +113,11 @@ class Reading:
 
     def __init__(self, source: Source, watch: Watch, clients: ExitStack) -> None:
         self.source = source
+        self.last: Seen[Any] = Seen()
+        self.fetched_bytes = 0  # Of records, in this reading. The next one waits accordingly.
         self._watch, self._clients = watch, clients
+        self._basis: object = None
+        self._kept_until = 0.0
 
     @cached_property
     def admin(self) -> Admin:
@@ -122,6 +128,21 @@ class Reading:
         """Return `admin` once it is connected to a broker that answers, not to a paused one."""
         monitor(self.admin, TIMEOUT)
         return self.admin
+
+    def is_stale(self, basis: object) -> bool:
+        """Return whether the last value was read on another basis; this reading then replaces it.
+
+        A minute or a `Watch.hurry` also ends a value, because no offset tells of a compaction.
+        """
+        basis, now = (basis, self._watch._outdated_at), real_time.monotonic()
+        if self.last.error is None and basis == self._basis and now < self._kept_until:
+            return False
+        self._basis, self._kept_until = basis, now + _KEPT_SECONDS
+        return True
+
+    def renewed(self, basis: object, read: Callable[[], U]) -> U:
+        """Return the last value, or ``read()`` if that `is_stale`."""
+        return read() if self.is_stale(basis) else cast("U", self.last.value)
 
     def need(self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:
         """Return the last value of another subject, or wait for its first; or raise its error."""
@@ -241,8 +262,11 @@ class Watch:
             while self._is_wanted(entry):
                 entry.wake.clear()
                 began = time.thread_time()
+                reading.last, reading.fetched_bytes = entry.seen, 0
                 self._read(what, what.read(reading, *args), entry)
-                self._rest(what.every, time.thread_time() - began, entry)
+                work = time.thread_time() - began
+                least = max(work * _REST_PER_WORK, reading.fetched_bytes / _BYTES_PER_SECOND)
+                self._rest(what.every, least, entry)
 
     def _read(
         self, what: Subject[..., Any], values: Generator[Any, None, None], entry: _Entry
@@ -261,13 +285,13 @@ class Watch:
             kept = entry.seen if isinstance(error, _OUTAGES) else Seen()
             entry.publish(replace(kept, error=shown), began_at)
 
-    def _rest(self, every: float | None, work: float, entry: _Entry) -> None:
+    def _rest(self, every: float | None, least: float, entry: _Entry) -> None:
         """Return when the next reading is due, or when nobody looks any more."""
         if every is None:
             every = math.inf
         elif self.is_hurried and every <= 1:
             every = _HURRIED_INTERVAL
-        entry.due_at = real_time.monotonic() + max(every, work * _REST_PER_WORK)
+        entry.due_at = real_time.monotonic() + max(every, least)
         while self._is_wanted(entry) and (left := real_time.time_until(entry.due_at)):
             if entry.wake.wait(min(left, _UNWATCHED_SECONDS)):
                 entry.wake.clear()

@@ -1,4 +1,4 @@
-"""Turns keys and values in the wire format of a schema registry into JSON."""
+"""Turns keys and values in the wire format of a schema registry, or of brokers, into JSON."""
 
 from __future__ import annotations
 
@@ -7,6 +7,9 @@ from collections.abc import Callable, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
+from pabal._base.record_codec import Malformed
+from pabal.files import internal_records
+from pabal.files.batches import StoredRecord
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows.json_values import from_json, to_json
 
@@ -21,6 +24,11 @@ class Encoded(Protocol):
     """A record, or anything else that has its headers and the part to decode."""
 
     @property
+    def key(self) -> bytes | None:
+        """In the brokers' own topics, it holds the type of the value."""
+        ...
+
+    @property
     def headers(self) -> Sequence[tuple[str, bytes | None]]:
         """They may hold the id of the schema."""
         ...
@@ -31,12 +39,41 @@ class Decoded(NamedTuple):
 
     json: bytes
     format: str
-    schema_id: int | uuid.UUID
+    schema_id: int | uuid.UUID | None
 
     @property
     def label(self) -> str:
         """The format and the id, for a person."""
-        return f"{self.format}, schema {self.schema_id}"
+        return self.format if self.schema_id is None else f"{self.format}, schema {self.schema_id}"
+
+
+class RecordDecoder(Protocol):
+    """Turns the keys and values of one topic into JSON."""
+
+    def decode(self, record: Encoded, part: Part) -> Decoded | None:
+        """Return None for a part in another format, or raise a `ValueError` with the reason."""
+        ...
+
+
+def decoder_for(topic: str, registry: str | RegistryClient | None) -> RecordDecoder | None:
+    """Return the decoder of a topic of the brokers, or else that of the registry, if any."""
+    if name := internal_records.decoder_of(f"{topic}-0", ""):
+        return _InternalDecoder(name)
+    return None if registry is None else Decoder(registry)
+
+
+class _InternalDecoder:
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def decode(self, record: Encoded, part: Part) -> Decoded | None:
+        value = getattr(record, part) if part == "value" else None
+        try:
+            found = internal_records.DECODERS[self._name](StoredRecord(0, 0, record.key, value, ()))
+        except Malformed as error:
+            raise ValueError(f"record type: {error}") from None
+        fields, kind = getattr(found, part), internal_records.type_name(self._name, found.type)
+        return None if fields is None else Decoded(to_json(fields).encode(), kind, None)
 
 
 def framed(record: Encoded, part: Part) -> tuple[int | uuid.UUID, bytes, int] | None:

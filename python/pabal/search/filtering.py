@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, NamedTuple
+from uuid import UUID
 
 from pabal import _core
 from pabal._base.plurals import counted
 from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
+from pabal.search.number_keys import forms_of
 from pabal.search.terms import KEY, FilterError, Term, call, constant
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
-    from pabal.search.decoding import Decoder, Part
+    from pabal.search.decoding import Part, RecordDecoder
     from pabal.streams import Expr
 
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
@@ -36,13 +38,14 @@ class Sieve:
     def __init__(
         self,
         where: str | Expr | None = None,
-        key: str | bytes | None = None,
+        key: str | bytes | int | UUID | None = None,
         registry: str | RegistryClient | None = None,
+        topic: str = "",
     ) -> None:
         self.read_count = 0
         self.read_bytes = 0
         self._filter: _core.FilteringSieve | None = None
-        self._decoder: Decoder | None = None
+        self._decoder: RecordDecoder | None = None
         self._failure_count = 0
         self._failure = ""
         if where is None and key is None:
@@ -52,15 +55,14 @@ class Sieve:
                 "make demo installs pabal without filters: run make build to add them"
             )
         condition = _condition(where, key)
+        if registry is not None or topic.startswith("__"):
+            from pabal.search.decoding import decoder_for
+
+            self._decoder, self._parts = decoder_for(topic, registry), _decoded_parts(condition)
         try:
-            self._filter = _core.FilteringSieve(condition, registry is not None)
+            self._filter = _core.FilteringSieve(condition, self._decoder is not None)
         except ValueError as error:
             raise FilterError(str(error)) from None
-        if registry is not None:
-            self._parts = _decoded_parts(condition)
-            from pabal.search import decoding
-
-            self._decoder = decoding.Decoder(registry)
 
     def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
         """Return the next matches below the offsets in ``stops``. The consumer has no group."""
@@ -124,7 +126,7 @@ def _records(count: int) -> str:
     return counted(count, "record", commas=True)
 
 
-def _condition(where: str | Expr | None, key: str | bytes | None) -> Term:
+def _condition(where: str | Expr | None, key: str | bytes | int | UUID | None) -> Term:
     from pabal.search import language, terms
 
     conditions = []
@@ -132,8 +134,11 @@ def _condition(where: str | Expr | None, key: str | bytes | None) -> Term:
         conditions.append(terms.compare("equal", KEY, constant(key)))
     elif isinstance(key, bytes):
         conditions.append(call("equal", KEY, constant(key)))
+    elif isinstance(key, int | UUID) and not isinstance(key, bool):
+        binary = (call("equal", KEY, constant(one)) for one in forms_of(key).values())
+        conditions.append(call("any", *binary, terms.compare("equal", KEY, constant(str(key)))))
     elif key is not None:
-        raise TypeError(f"key must be a str or bytes, not {type(key).__name__}")
+        raise TypeError(f"key must be a str, bytes, an int or a UUID, not {type(key).__name__}")
     if isinstance(where, str):
         conditions.append(language.parse(where))
     elif where is not None:

@@ -6,6 +6,7 @@ import ast
 import json
 import re
 import warnings
+from contextlib import suppress
 from decimal import Decimal
 from itertools import pairwise
 
@@ -105,6 +106,29 @@ def parse(text: str) -> Term:
     except (MemoryError, RecursionError):
         raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
     return _Parser(line, indent).condition(tree.body)
+
+
+def as_filter(typed: str) -> str:
+    """Return a condition as it is, and for plain words one that finds them in a key or value.
+
+    Examples
+    --------
+    >>> print(as_filter("Green tea"))
+    value.matches('(?i)Green tea') or key.matches('(?i)Green tea')
+    """
+    words = typed.strip()
+    if re.fullmatch(f"[{_QUOTES}].+[{_QUOTES}]", words) and words[0] not in words[1:-1]:
+        words = words[1:-1]
+    elif not words or re.search(
+        r'[<>=()\[\]"]|&&|\|\||\b(in (key|value|headers)|IS|LIKE)\b', words
+    ):
+        return typed
+    else:
+        with suppress(FilterError):
+            parse(words)
+            return typed
+    pattern = "(?i)" + re.sub(r"[][\\.^$*+?{}|()]", r"\\\g<0>", words)
+    return f"value.matches({pattern!r}) or key.matches({pattern!r})"
 
 
 def _text_hint(words: str) -> str:

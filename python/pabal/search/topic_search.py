@@ -9,6 +9,7 @@ from contextlib import closing
 from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
+from uuid import UUID
 
 from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
 from pabal._base.duration import Duration, seconds
@@ -63,8 +64,8 @@ class Search:
         ``"newest"`` goes back from there.
     partitions : iterable of int, optional
         By default all.
-    key : str or bytes, optional
-        Only records with this key.
+    key : str, bytes, int or UUID, optional
+        Only records with this key. A number or a UUID is found as text and in binary form.
     isolation_level : "read_uncommitted" or "read_committed"
         The first also finds the records of aborted and open transactions.
     registry : str or RegistryClient, optional
@@ -111,7 +112,7 @@ class Search:
         until: Position | None = None,
         start: Start = None,
         partitions: Iterable[int] | None = None,
-        key: str | bytes | None = None,
+        key: str | bytes | int | UUID | None = None,
         isolation_level: IsolationLevel = "read_uncommitted",
         registry: str | RegistryClient | None = None,
         max_bytes: int | None = 256 << 20,
@@ -135,7 +136,7 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
         )
-        self._sieve = Sieve(where, key, registry)
+        self._sieve = Sieve(where, key, registry, self._topic)
         patience = seconds(timeout, "timeout")
         self._reader = Reader(
             bootstrap_servers, self._topic, self._sieve, isolation_level, patience, settings

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import shlex
 
 from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action
-from pabal.console.markup.record_fields import Header, bytes_of, has_damaged_name, headers_of
+from pabal.console.markup.record_fields import Header, has_damaged_name, headers_of
 from pabal.console.page_request import address
+from pabal.console.readings.conventions import Draft, encoded, partition_of
 from pabal.console.readings.searches import Searches, records_at
 from pabal.console.source import TIMEOUT, Source
 from pabal.producer import Producer
@@ -31,8 +33,9 @@ def send_record(
     partition: int | None = None,
 ) -> Outcome:
     """Send what a form holds. An empty text is no key, but it is a value."""
-    key_bytes = None if (key, key_as) == ("", "text") else bytes_of(key, key_as, "key")
-    value_bytes = bytes_of(value, value_as, "value")
+    has_key = key or key_as in ("escapes", "hex")
+    key_bytes = encoded(source, topic, "key", Draft(key_as, key)) if has_key else None
+    value_bytes = encoded(source, topic, "value", Draft(value_as, value))
     return _send(source, topic, partition, key_bytes, value_bytes, headers_of(headers))
 
 
@@ -51,7 +54,7 @@ def download_record(source: Source, topic: str, partition: int, offset: int, par
     record = _record(source, topic, partition, offset)
     name = f"{topic}-{partition}-{offset}"
     if part not in ("key", "value"):
-        return _exported([record], topic, name)
+        return _exported(source, [record], topic, name)
     data = getattr(record, part) or b""
     message = f"Downloaded {counted(len(data), 'byte', commas=True)}."
     return Outcome(message, file=(f"{name}.{part}", data))
@@ -63,7 +66,9 @@ def export_records(source: Source, search: int) -> Outcome:
     _, shown = source.kept(Searches).find(search)
     records = [row.record for row in shown.rows]
     topic = shown.query.topic
-    return _exported(records if shown.query.order == "oldest" else records[::-1], topic, topic)
+    return _exported(
+        source, records if shown.query.order == "oldest" else records[::-1], topic, topic
+    )
 
 
 @action("", writes=False)
@@ -80,13 +85,13 @@ def _record(source: Source, topic: str, partition: int, offset: int) -> Record:
     raise ValueError(f"{topic}-{partition} has no record at offset {offset}")
 
 
-def _exported(records: list[Record], topic: str, name: str) -> Outcome:
+def _exported(source: Source, records: list[Record], topic: str, name: str) -> Outcome:
     lines = "".join(f"{json.dumps(json_of_record(record))}\n" for record in records)
     is_changed = any(has_damaged_name(record.headers) for record in records)
     change = ", with \N{REPLACEMENT CHARACTER} where a header's name is not UTF-8" * is_changed
     return Outcome(
         f"Exported {counted(len(records), 'record')}{change}. This command sends them again:",
-        python=f"pabal produce {topic} {name}.jsonl --format json",
+        python=f"pabal produce {topic} {name}.jsonl --format json -b {shlex.quote(source.servers)}",
         file=(f"{name}.jsonl", lines.encode()),
     )
 
@@ -100,9 +105,18 @@ def _send(
     headers: list[Header],
 ) -> Outcome:
     with source.admin() as admin:
-        count = len(admin.describe_topic(topic, timeout=TIMEOUT).partitions)  # Creates none.
+        described = admin.describe_topic(topic, timeout=TIMEOUT)  # Creates none.
+    count, reason = len(described.partitions), ""
     if partition is not None and not 0 <= partition < count:
         raise ValueError(f"{topic} has no partition {partition}; it has {count}")
+    if key is not None and count > 1:
+        usual, reason = partition_of(source, described, key)
+        if partition is None:
+            partition = usual
+        elif usual in (None, partition):
+            reason = ""
+        else:
+            reason = f"By its key, it would have gone to partition {usual}."
     patience_ms = int(TIMEOUT * 1000)
     with Producer(
         **source.connection,
@@ -113,12 +127,12 @@ def _send(
         max_request_size=_LARGEST_REQUEST,
     ) as producer:
         sent = producer.send(topic, value, key=key, headers=headers, partition=partition).result()
-    source.kept(Searches).sent_count += 1
+    source.kept(Searches).change_count += 1
     given = {"key": key, "headers": headers or None, "partition": partition}
     options = "".join(f", {name}={one!r}" for name, one in given.items() if one is not None)
     python = f"producer.send({topic!r}, {value!r}{options})"
     return Outcome(
-        f"Sent to partition {sent.partition} at offset {sent.offset}.",
+        f"Sent to partition {sent.partition} at offset {sent.offset}. {reason}".strip(),
         python=python if len(python) <= _LONGEST_PYTHON else "",
         go=address("topics", topic, "records", sent.partition, sent.offset),
     )

@@ -5,9 +5,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from pabal.search.number_keys import KINDS, forms_of, typed_key
+
 __all__ = ["SPELLINGS", "bytes_of", "field_of", "has_damaged_name", "headers_of", "lines_of"]
 
-SPELLINGS = {"text": "Text", "escapes": r"Text with \x00", "hex": "Hex", "null": "Null"}
+SPELLINGS = {
+    "text": "Text",
+    "escapes": r"Text with \x00",
+    "hex": "Hex",
+    "int32": "Int32",
+    "int64": "Int64",
+    "uuid": "UUID in 16 bytes",
+    "null": "Null",
+}
 
 Header = tuple[str, bytes | None]
 
@@ -40,6 +50,11 @@ def bytes_of(text: str, spelling: str, name: str) -> bytes | None:
             return bytes.fromhex(text)
         except ValueError:
             raise ValueError(f"the {name} is not hex: write pairs like 00 2a ff") from None
+    if spelling in KINDS.values():
+        number = typed_key(text.strip().lower())
+        if isinstance(number, str) or spelling not in forms_of(number):
+            raise ValueError(f"the {name} {text[:40]!r} is not a valid {spelling}")
+        return forms_of(number)[spelling]
     if spelling != "null":
         raise ValueError(f"the {name} cannot be written as {spelling!r}")
     if text:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import groupby
 
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.records import Record
-from pabal.search.decoding import Decoder, Part, framed
+from pabal.search.decoding import Part, RecordDecoder, framed
+from pabal.search.number_keys import KINDS, number_in
 
 __all__ = ["FORMATS", "MOST_SHOWN", "View", "marked", "view_of", "view_of_bytes"]
 
@@ -26,50 +27,32 @@ MOST_SHOWN = 64 << 10  # Bytes.
 
 _TOKEN = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"(?:\s*:)?|\[\s*\]|\{\s*\}|[][{},]|[^][{},\s]+')
 _MOST_INDENT = 32
+_LARGEST_COUNT = 1 << 24  # From here on, eight bytes may be a schema's id and its data.
 _HEX_COLUMNS = 16
 
 
 @dataclass(frozen=True)
 class View:
-    """Bytes with the way to show them: as ``"json"``, ``"text"`` or ``"hex"``."""
+    """Bytes with the way to show them: as ``"json"``, ``"text"``, ``"number"`` or ``"hex"``."""
 
     data: bytes | None
     kind: str = "text"
     label: str = ""
     problem: str = ""  # Why they are not shown in the format that was expected.
+    spelling: str = ""  # Of a form's field that takes the text that is shown, if that was decoded.
 
     def line(self, length: int, null: str = "null") -> Element:
         """Return the beginning, for a cell of a table."""
         if not self.data:
             return tag("code", tag("i", null if self.data is None else "empty"), class_="muted")
+        if self.kind == "number":
+            return tag("code", self.data.decode(), tag("small", f" {self.label}"))
         start = self.data[: 16 * length]
         text = start.hex(" ") if self.kind == "hex" else _text(start)
         if self.kind == "json":  # There, line ends stand only between tokens.
             text = re.sub(r"\s*\n\s*", " ", text)
         is_cut = len(text) > length or len(self.data) > 16 * length
         return tag("code", marked(text[:length]), is_cut and "…")
-
-    def fields(self, paths: Sequence[Sequence[str]]) -> list[Element]:
-        """Return the beginnings of these fields of a JSON object, as they were written."""
-        if not paths or self.kind == "hex":
-            return [tag("code") for _ in paths]
-        try:
-            text = (self.data or b"").decode("utf-8-sig")  # As the filter reads it.
-            document = json.loads(text, parse_int=str, parse_float=str, parse_constant=str)
-        except (ValueError, RecursionError):
-            return [tag("code") for _ in paths]
-        cells = []
-        for path in paths:
-            found = document
-            for name in path:
-                found = found.get(name) if isinstance(found, dict) else None
-            if isinstance(found, bool):
-                found = json.dumps(found)
-            elif isinstance(found, list | dict):
-                found = "[…]" if isinstance(found, list) else "{…}"
-            data = None if found is None else found.encode(errors="backslashreplace")
-            cells.append(View(data).line(40))
-        return cells
 
     def block(self) -> Element:
         """Return the first 64 KiB."""
@@ -85,7 +68,7 @@ class View:
         return tag("pre", marked(before), marked(lines, keep="\n\t"), marked(after), tabindex=0)
 
 
-def view_of(record: Record, part: Part, wanted: str, decoder: Decoder | None) -> View:
+def view_of(record: Record, part: Part, wanted: str, decoder: RecordDecoder | None) -> View:
     """Return a key or value in one of the `FORMATS`, or in another with the reason."""
     data = getattr(record, part)
     if data is None or wanted in ("text", "hex"):
@@ -96,17 +79,30 @@ def view_of(record: Record, part: Part, wanted: str, decoder: Decoder | None) ->
             if wanted not in ("", "json", decoded.format.lower()):
                 problem = f"It is {decoded.format}, not {FORMATS[wanted]}."
             kind = "json" if _is_json(decoded.json) else "text"
-            return View(decoded.json, kind, decoded.label, problem)
+            spelling = f"schema {decoded.schema_id}" * isinstance(decoded.schema_id, int)
+            if kind == "json" or number_in(data) is None:
+                return View(decoded.json, kind, decoded.label, problem, spelling)
     except ValueError as error:
         problem = f"It cannot be decoded by its {error}"
     view = view_of_bytes(data)
     frame = framed(record, part)
+    if not wanted and (number := _number(data, part)) is not None:
+        return number
     if decoder is None and frame and (wanted or (part == "value" and frame[0] != 0)):
         problem = f"It may have schema {frame[0]}. To decode it, start the console with a registry."
     elif wanted and not problem and view.kind != wanted:
         reason = "is not valid JSON" if wanted == "json" else "does not start with a schema's id"
         problem = f"It {reason}."
     return View(data, view.kind, view.label, problem)
+
+
+def _number(data: bytes, part: Part) -> View | None:
+    """Among values, only the small integers of counts are told from other binary data."""
+    number = number_in(data)
+    if number is None or (part == "value" and abs(int(number)) >= _LARGEST_COUNT):
+        return None
+    kind = KINDS[len(data)]
+    return View(str(number).encode(), "number", kind, spelling=kind)
 
 
 def view_of_bytes(data: bytes | None) -> View:

@@ -21,10 +21,15 @@ _MOST_PARTITIONS = 100_000
 _DOMINANT = 0.8  # A key with this part of the busiest partition leaves little to gain.
 
 
-@subject(every=None)
+@subject(every=0.5)
 def _growth(reading: Reading, asked: Asked, count: int, partitioner: PartitionerName) -> Growth:
-    keys = [one.key for one in reading.need(census, asked).sample.records]
-    return add_partitions(keys, asked.partition_count, count, partitioner=partitioner)
+    sample = reading.need(census, asked).sample
+
+    def compute() -> Growth:
+        keys = [one.key for one in sample.records]
+        return add_partitions(keys, asked.partition_count, count, partitioner=partitioner)
+
+    return reading.renewed(sample.time, compute)
 
 
 def what_if(visit: Visit, asked: Asked, found: Census) -> Child:

@@ -10,13 +10,14 @@ from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import link, muted
 from pabal.console.markup.record_views import View, view_of_bytes
 from pabal.console.page_request import address
-from pabal.console.readings import subjects
+from pabal.console.readings.extents import extent_of
 from pabal.console.readings.key_sample import take_sample
 from pabal.console.readings.key_statistics import Census, Key, census_of
-from pabal.console.readings.searches import decoder_of
 from pabal.console.watch import Reading, subject
+from pabal.descriptions import TopicDescription
 from pabal.display import size_text
-from pabal.errors import UnknownTopicOrPartitionError
+from pabal.search.decoding import decoder_for
+from pabal.search.number_keys import KINDS, number_in
 
 __all__ = ["HOT", "SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
 
@@ -39,15 +40,23 @@ class Asked(NamedTuple):
     turn: int
 
 
-@subject(every=None)
+@subject(every=2.0)
 def census(reading: Reading, asked: Asked) -> Census:
     """The keys of a topic's newest records."""
-    if (topic := reading.need(subjects.layout).topics.get(asked.topic)) is None:
-        raise UnknownTopicOrPartitionError(f"topic {asked.topic} does not exist")
+    extent = extent_of(reading, asked.topic)
+    return reading.renewed(extent, lambda: _census(reading, asked, extent.topic))
+
+
+def _census(reading: Reading, asked: Asked, topic: TopicDescription) -> Census:
     sample = take_sample(reading.source, topic, asked.size)
+    reading.fetched_bytes = sample.read_bytes
     # The topic may have grown while it was read.
     highest = max((one.partition for one in sample.records), default=0)
-    return census_of(sample, max(asked.partition_count, highest + 1), decoder_of(reading.source))
+    return census_of(
+        sample,
+        max(asked.partition_count, highest + 1),
+        decoder_for(topic.name, reading.source.registry),
+    )
 
 
 def share_text(share: float) -> str:
@@ -72,6 +81,9 @@ def key_link(topic: str, key: Key) -> Child:
     if key.decoded:  # The schema is a part of the key: with another one, it may lie elsewhere.
         line = View(key.decoded.json, "json").line(_MOST_LETTERS)
         return link(line, target), muted(f" ({key.decoded.label})")
+    if key.is_usual_size and (number := number_in(data)) is not None:
+        target = address("topics", topic, "records", key=number)
+        return link(tag("code", str(number)), target), muted(f" ({KINDS[len(data)]})")
     text = data.decode(errors="surrogateescape")
     if 0 < len(data) <= _LONGEST_IN_ADDRESS and text.isprintable() and text == text.strip():
         target = address("topics", topic, "records", key=text)

@@ -136,7 +136,11 @@ def _method(found: Census) -> Child:
         tag("p", ways[found.sample.way], "."),
         found.sample.is_cut_by_size
         and tag("p", f"The records are large, and a sample ends at {size_text(MOST_BYTES)}."),
-        bool(times) and facts({"From": times[0], "To": times[1]}),
+        facts(
+            dict(
+                zip(("Sampled", "From", "To"), [time_text(found.sample.time), *times], strict=False)
+            )
+        ),
         footnote("Tombstones and records of aborted transactions count too."),
     ]
 

@@ -21,11 +21,14 @@ from pabal.console.markup.record_views import (
 from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record_form import record_form
-from pabal.console.readings.searches import decoder_of, records_at
+from pabal.console.readings.conventions import Draft, draft_of
+from pabal.console.readings.extents import extent_of
+from pabal.console.readings.searches import records_at
+from pabal.console.source import Source
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text
 from pabal.records import Record
-from pabal.search.decoding import Part
+from pabal.search.decoding import Part, decoder_for
 
 __all__ = ["record_page", "timestamp_text"]
 
@@ -41,18 +44,26 @@ class _Place:
     after: int | None
     record: Record | None
     parts: Mapping[Part, tuple[View, Element]]
+    drafts: Mapping[Part, Draft]
 
 
-@subject(every=None)
+@subject(every=2.0)
 def place(reading: Reading, topic: str, partition: int, offset: int, wanted: str) -> _Place:
     """The record at an offset."""
-    source = reading.source
+    extent = extent_of(reading, topic)
+    # Records far from it change neither the record nor its neighbours.
+    near = [min(max(one - offset, -1), 3) for one in extent.spans.get(partition, ())]
+    basis = extent.topic.id, near
+    return reading.renewed(basis, lambda: _read(reading.source, topic, partition, offset, wanted))
+
+
+def _read(source: Source, topic: str, partition: int, offset: int, wanted: str) -> _Place:
     later = records_at(source, topic, partition, offset, order="oldest", limit=2)
     earlier = records_at(source, topic, partition, offset - 1, limit=1) if offset else []
     record = later.pop(0) if later and later[0].offset == offset else None
     views: dict[Part, View] = {}
     if record is not None:
-        decoder = decoder_of(source)
+        decoder = decoder_for(topic, source.registry)
         views["key"] = view_of(record, "key", "hex" if wanted == "hex" else "", decoder)
         views["value"] = view_of(record, "value", wanted, decoder)
     return _Place(
@@ -60,6 +71,7 @@ def place(reading: Reading, topic: str, partition: int, offset: int, wanted: str
         later[0].offset if later else None,
         record,
         {part: (view, view.block()) for part, view in views.items()},
+        {part: draft_of(source, part, getattr(record, part), view) for part, view in views.items()},
     )
 
 
@@ -92,7 +104,7 @@ def record_page(visit: Visit, topic: str, partition: str, offset: str) -> Page:
     first = visit.panel("", summary, kind="record")
     if not found or (record := found[0].record) is None:
         return topic_page(topic, first)
-    editor = folded("Edit and send again", record_form(visit, topic, record))
+    editor = folded("Edit and send again", record_form(visit, topic, record, found[0].drafts))
     return topic_page(
         topic,
         first,

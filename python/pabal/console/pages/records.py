@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 
 from pabal._base.plurals import counted
 from pabal.console.actions.records import cancel_search, export_records
@@ -10,29 +11,31 @@ from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import button, choice, field, folded, query_form
 from pabal.console.markup.parts import Tone, badge, link, muted, notice, time_text
-from pabal.console.markup.record_views import FORMATS, marked
+from pabal.console.markup.record_columns import columns_of
+from pabal.console.markup.record_views import FORMATS, View, marked
 from pabal.console.markup.tables import Column, table
 from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record import record_page, timestamp_text
 from pabal.console.pages.record_form import record_form
+from pabal.console.readings.query import ORDERS, Query
 from pabal.console.readings.searches import (
-    ORDERS,
     PAGE_COUNT,
-    Query,
     Results,
     Row,
     Searches,
     results,
 )
 from pabal.display import size_text
+from pabal.health.finding import named
 from pabal.search import FilterError
 
 __all__ = ["ROUTES"]
 
 _EXAMPLES = {
     'amount > 100 and customer.country == "KR"': "fields of the value",
-    '"tea" in value': "a text anywhere in the value",
+    "green tea": "a text in the key or value, in any case; quote one that reads like a condition",
+    '"tea" in value': "a text in the value, with this case",
     'status in ["new", "paid"] or coupon is None': "one of several; null or missing",
     'key.startswith("eu-") and headers["try"] > 2': "the key and a header",
     'value["unit price"] < 5 and items[0].sku == "x"': "other names, and items of lists",
@@ -47,8 +50,8 @@ def page(visit: Visit, topic: str) -> Page:
     """The form, and the results for the parameters in the address."""
     query = Query(topic, *(visit.query.get(name, "") for name in Query._fields[1:]))
     is_plain = query == Query(topic)  # The tab itself shows what the viewer has just sent.
-    version = visit.source.kept(Searches).sent_count if is_plain else 0
-    latest = visit.peek(results, query, version).value
+    version = visit.source.kept(Searches).change_count if is_plain else 0
+    latest = visit.peek(results, query, visit.screen, version).value
     # Another number makes the button search again, even if no field has changed.
     run = latest.id if latest else f"{query.run[-20:]}1"
     return topic_page(
@@ -59,7 +62,7 @@ def page(visit: Visit, topic: str) -> Page:
 
 
 def _form(visit: Visit, query: Query, run: object) -> Child:
-    example = f"e.g. {next(iter(_EXAMPLES))}"
+    example = f"a word, or a condition like {next(iter(_EXAMPLES))}"
     examples = (tag("div", tag("dt", tag("code", a)), tag("dd", b)) for a, b in _EXAMPLES.items())
     return [
         query_form(
@@ -68,7 +71,9 @@ def _form(visit: Visit, query: Query, run: object) -> Child:
             field("Filter", "where", query.where, wide=True, placeholder=example, class_="mono"),
             field("Key", "key", query.key, placeholder="any"),
             field("Partitions", "partition", query.partition, placeholder="all"),
-            field("From", "start", query.start, placeholder="offset or time"),
+            field("From", "start", query.start, placeholder="1h, time or offset"),
+            field("Until", "until", query.until, placeholder="the end"),
+            field("Columns", "columns", query.columns, placeholder="all; or a, b.c"),
             choice("Order", "order", ORDERS, query.order),
             choice("Transactions", "committed", _TRANSACTIONS, query.committed),
             choice("Format", "format", FORMATS, query.format),
@@ -84,9 +89,9 @@ def _form(visit: Visit, query: Query, run: object) -> Child:
 
 def _results(visit: Visit, query: Query, version: int) -> Child:
     try:
-        found = visit.get(results, query, version)
+        found = visit.get(results, query, visit.screen, version)
     except FilterError as error:
-        at = error.position
+        at = error.position if query.condition == query.where else None
         place = at is not None and tag(
             "pre",
             query.where[:at],
@@ -108,7 +113,7 @@ def _results(visit: Visit, query: Query, version: int) -> Child:
         ],
         bool(is_decoded)
         and muted("Records with a schema are searched more slowly than plain JSON."),
-        table(visit, "records", found.rows, _columns(found), if_empty=_nothing(found)),
+        _table(visit, found),
         _foot(visit, found),
     ]
 
@@ -135,6 +140,8 @@ def _status(visit: Visit, found: Results) -> Child:
         summary = f"{counted(count, 'match', 'matches', commas=True)} in {read}"
     else:
         summary = counted(count, "record", commas=True)
+    if query.condition not in (None, query.where):
+        summary += ", for this text in the key or value"
     if count > len(found.rows):
         summary += f"; the latest {len(found.rows)} are shown"
     has_part = not is_live and not report.is_complete and bool(query.where or query.key)
@@ -144,6 +151,11 @@ def _status(visit: Visit, found: Results) -> Child:
         tag("span", summary),
         has_part and muted(f"{int(100 * report.fraction)}% read", meter(report.fraction)),
         not is_running and muted(f"at {time_text(found.id / 1e6, '%H:%M:%S')}"),
+        found.is_outdated
+        and [
+            badge("info", "The topic has changed since"),
+            link("Search again", visit.here(run=found.id)),
+        ],
         tag(
             "div",
             bool(found.rows) and button(visit, "Export", export_records, search=found.id),
@@ -162,11 +174,31 @@ def _nothing(found: Results) -> str:
     return "No record matches." if found.report.is_complete else "No match among those read."
 
 
-def _columns(found: Results) -> list[Column[Row]]:
+def _table(visit: Visit, found: Results) -> Child:
+    fields = [row.fields for row in found.rows]
+    names = columns_of(fields, found.query.fields())
+    is_tabular = bool(names) and all(
+        (one.is_whole or (found.query.columns and one.texts)) and one.texts.keys() <= set(names)
+        for one in fields
+    )
+    chosen = names if found.query.columns and fields else []
+    absent = [repr(name) for name in chosen if not any(name in one.texts for one in fields)]
+    grid = table(visit, "records", found.rows, _columns(found, names), if_empty=_nothing(found))
+    return [
+        bool(absent) and notice("warn", f"No record on this page has {named(absent)}."),
+        tag("div", grid, class_="tabular" if is_tabular else "whole"),
+    ]
+
+
+def _columns(found: Results, names: list[str]) -> list[Column[Row]]:
     query = found.query
 
-    def field_column(index: int, path: tuple[str, ...]) -> Column[Row]:
-        return Column(".".join(path), cell=lambda row: row.fields[index])
+    def field_cell(name: str, row: Row) -> Child:
+        if name not in row.fields.texts:
+            return name == names[0] and row.record.value is None and row.value
+        text = row.fields.texts[name]
+        data = None if text is None else text.encode(errors="backslashreplace")
+        return View(data).line(max(40, 120 // len(names)))
 
     def opening(row: Row) -> Child:
         record = row.record
@@ -178,14 +210,14 @@ def _columns(found: Results) -> list[Column[Row]]:
         Column("Partition", cell=lambda row: row.record.partition, is_number=True),
         Column("Offset", cell=opening, is_number=True),
         Column("Key", cell=lambda row: row.key),
-        *(field_column(index, path) for index, path in enumerate(found.paths)),
+        *(Column(name[:60], cell=partial(field_cell, name)) for name in names),
         Column("Value", cell=lambda row: row.value),
     ]
 
 
 def _foot(visit: Visit, found: Results) -> Child:
     query, report = found.query, found.report
-    where = [repr(query.where)] if query.where.strip() else []
+    where = [repr(query.condition)] if query.condition else []
     options = query._replace(rest="").options()
     arguments = [*where, *(f"{name}={value!r}" for name, value in options.items())]
     call = f"search({', '.join([*arguments, f'limit={PAGE_COUNT}'])})"

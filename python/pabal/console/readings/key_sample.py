@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal, NamedTuple
 
 from pabal import _requests
+from pabal._base import real_time
 from pabal.console.source import Source
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.errors import PabalError
@@ -39,6 +40,8 @@ class Sample:
     way: Literal["all", "time", "offsets"]  # "offsets": the same share of each partition.
     is_cut_by_size: bool
     unread: dict[int, str]  # Partitions, each with the reason.
+    time: float  # Seconds since 1970.
+    read_bytes: int
 
 
 class _Running(set[Search]):
@@ -54,9 +57,12 @@ class _Running(set[Search]):
 
 def take_sample(source: Source, topic: TopicDescription, count: int) -> Sample:
     """Return about ``count`` records: those of the last period, if the timestamps tell which."""
+    now = real_time.since_1970()
     records, report = _read(source, topic.name, limit=count)
     is_all, is_cut = report.ending == "end", report.ending == "max_bytes"
-    sample = Sample(records, "all" if is_all else "time", is_cut, dict(report.problems))
+    sample = Sample(
+        records, "all" if is_all else "time", is_cut, dict(report.problems), now, report.read_bytes
+    )
     if is_all or not records or len(topic.partitions) == 1:
         return sample
     leaders = {
@@ -102,7 +108,7 @@ def _by_offsets(source: Source, topic: str, offsets: Offsets, unfair: Sample) ->
     cut_off = [one for one, offset in report.rest.items() if offset < spans[one].end]
     unread |= dict.fromkeys(cut_off, "the records are too large") | dict(report.problems)
     kept = [r for r in records if r.partition not in unread and r.offset < spans[r.partition].end]
-    return Sample(kept, "offsets", unfair.is_cut_by_size, unfair.unread | unread)
+    return replace(unfair, records=kept, way="offsets", unread=unfair.unread | unread)
 
 
 def _sighting(record: Record) -> Sighting:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pabal._client.partitioners import partitions_for
 from pabal.console.readings.key_sample import Sample, Sighting
-from pabal.search.decoding import Decoded, Decoder
+from pabal.search.decoding import Decoded, RecordDecoder
 from pabal.settings import PartitionerName
 
 __all__ = ["HASHES", "MOST_KEYS", "Census", "Key", "Placement", "Rule", "census_of", "explain"]
@@ -36,6 +36,7 @@ class Key(NamedTuple):
     newest: Sighting
     record_count: int
     partitions: dict[int, int]
+    is_usual_size: bool  # Most keys have its size, as binary numbers do.
     decoded: Decoded | None = None
 
 
@@ -72,7 +73,7 @@ class Census:
         return len(self.sample.records)
 
 
-def census_of(sample: Sample, partition_count: int, decoder: Decoder | None = None) -> Census:
+def census_of(sample: Sample, partition_count: int, decoder: RecordDecoder | None = None) -> Census:
     """Count the records of a sample by partition and by key."""
     loads = Counter(one.partition for one in sample.records)
     places: dict[bytes, dict[int, int]] = {}
@@ -82,7 +83,11 @@ def census_of(sample: Sample, partition_count: int, decoder: Decoder | None = No
             counts = places.setdefault(one.key, {})
             counts[one.partition] = counts.get(one.partition, 0) + 1
             newest[one.key] = one
-    keys = [Key(newest[key], sum(counts.values()), counts) for key, counts in places.items()]
+    sizes = Counter(map(len, places))
+    keys = [
+        Key(newest[key], sum(counts.values()), counts, 2 * sizes[len(key)] >= len(places))
+        for key, counts in places.items()
+    ]
     keys.sort(key=lambda key: (-key.record_count, key.newest.key))
     pairs = [(key, one) for key, counts in places.items() for one in counts]
     times = [one.timestamp for one in sample.records if one.timestamp >= 0]
@@ -98,7 +103,7 @@ def census_of(sample: Sample, partition_count: int, decoder: Decoder | None = No
     )
 
 
-def _decoded(keys: list[Key], decoder: Decoder | None) -> list[Key]:
+def _decoded(keys: list[Key], decoder: RecordDecoder | None) -> list[Key]:
     keys = list(keys)
     for at, key in enumerate(keys[:MOST_KEYS]):
         with suppress(ValueError):  # Then its bytes are shown: many binary keys start like an id.

@@ -2,98 +2,44 @@
 
 from __future__ import annotations
 
-import re
 import threading
 from collections import deque
-from collections.abc import Generator, Mapping
+from collections.abc import Generator
 from contextlib import closing
-from dataclasses import dataclass
-from datetime import datetime, timedelta
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from pabal._base import real_time
 from pabal.console.markup.elements import Element
-from pabal.console.markup.record_views import FORMATS, view_of
+from pabal.console.markup.record_columns import Fields, fields_of
+from pabal.console.markup.record_views import view_of
+from pabal.console.page_request import Screen
+from pabal.console.readings.extents import Extent, extent_of
+from pabal.console.readings.query import Query
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, progressive
 from pabal.errors import PabalError
 from pabal.records import Record
-from pabal.reset import parse_place
 from pabal.search import Report, Search
-from pabal.search.decoding import Decoder
-from pabal.search.language import parse
+from pabal.search.decoding import RecordDecoder, decoder_for
 from pabal.search.merging import size_of
-from pabal.search.terms import paths_in
 
-__all__ = ["ORDERS", "Query", "Results", "Row", "Searches", "decoder_of", "records_at", "results"]
+__all__ = ["Results", "Row", "Searches", "records_at", "results"]
 
-
-ORDERS = {"": "Newest first", "oldest": "Oldest first", "live": "Follow live"}
 PAGE_COUNT = 50
 
 _PAGE_BYTES = 16 << 20
-_KEPT_COUNT = 8
-_MOST_FIELDS = 3
+_KEPT_COUNT = 16
 _INTERVAL = 0.2  # Seconds between two results of a running search.
 
 
-class Query(NamedTuple):
-    """The parameters of a page's address. ``run`` tells a new search from an earlier one."""
-
-    topic: str
-    where: str = ""
-    key: str = ""
-    partition: str = ""
-    start: str = ""
-    order: str = ""
-    format: str = ""
-    committed: str = ""
-    rest: str = ""
-    run: str = ""
-
-    def options(self) -> dict[str, Any]:
-        """Return the arguments of `Search` that differ from its defaults."""
-        if self.order not in ORDERS or self.format not in FORMATS:
-            raise ValueError("the address has an unknown order or format: press Search")
-        if not re.fullmatch(r"[\d\s,]*", self.partition):
-            raise ValueError(f"invalid partitions {self.partition!r}: expected numbers like 0, 3")
-        options = {
-            "key": self.key or None,
-            "partitions": [int(one) for one in re.findall(r"\d+", self.partition)] or None,
-            "start": self._start(),
-            "order": self.order or None,
-            "isolation_level": "read_committed" if self.committed else None,
-        }
-        return {name: value for name, value in options.items() if value is not None}
-
-    def _start(self) -> int | datetime | timedelta | dict[int, int] | None:
-        if self.rest:
-            return {int(one): int(at) for one, at in re.findall(r"(\d+)-(\d+)", self.rest)}
-        if not self.start.strip():
-            return None
-        try:
-            if isinstance(place := parse_place(self.start.strip()), int | datetime | timedelta):
-                return place
-        except ValueError:
-            pass
-        raise ValueError(
-            f"invalid start {self.start!r}: expected an offset, a time like 2026-11-21 10:00, "
-            "or a duration before now like PT1H"
-        )
-
-    @staticmethod
-    def rest_text(offsets: Mapping[int, int]) -> str:
-        """Return the parameter ``rest`` that continues at these offsets."""
-        return "_".join(f"{partition}-{offset}" for partition, offset in offsets.items())
-
-
 class Row(NamedTuple):
-    """A record with the beginnings of its key, its value, and the fields that the filter reads."""
+    """A record with the beginnings of its key, its value, and its fields."""
 
     record: Record
     key: Element
     value: Element
-    fields: list[Element]
+    fields: Fields
     problem: str
 
 
@@ -103,16 +49,18 @@ class Results:
 
     id: int
     query: Query
-    paths: list[tuple[str, ...]]  # Of the fields in each row.
+    screen: Screen
+    extent: Extent  # Of the topic when the search began.
     rows: tuple[Row, ...]
     report: Report
+    is_outdated: bool = False  # The topic has changed since.
 
 
 class Searches:
     """Lets actions reach a search, and spares a viewer who comes back a second one."""
 
     def __init__(self, _: Source) -> None:
-        self.sent_count = 0  # Records that the console has sent.
+        self.change_count = 0  # How often the console has sent or deleted records.
         self._lock = threading.Lock()  # Guards _kept.
         self._kept: dict[int, tuple[Search, Results]] = {}
 
@@ -122,7 +70,9 @@ class Searches:
             self._kept.pop(latest.id, None)
             self._kept[latest.id] = running, latest
             ended = [one for one, (_, kept) in self._kept.items() if kept.report.ending]
-            for one in ended[:-_KEPT_COUNT]:
+            # A screen that follows its topic must not push out the results of the others.
+            own = [one for one in ended if self._kept[one][1].screen == latest.screen]
+            for one in {*ended[:-_KEPT_COUNT], *own[: -_KEPT_COUNT // 4]}:
                 del self._kept[one]
 
     def forget(self, search_id: int) -> None:
@@ -130,10 +80,12 @@ class Searches:
         with self._lock:
             self._kept.pop(search_id, None)
 
-    def ended(self, query: Query) -> Results | None:
+    def ended(self, query: Query, screen: Screen) -> Results | None:
         """Return the results of the same press of the button."""
         with self._lock:
-            kept = [one for _, one in self._kept.values() if one.report.ending]
+            kept = [
+                one for _, one in self._kept.values() if one.report.ending and one.screen == screen
+            ]
         return next((one for one in kept if query.run and one.query == query), None)
 
     def find(self, search_id: int) -> tuple[Search, Results]:
@@ -142,11 +94,6 @@ class Searches:
             if search_id not in self._kept:
                 raise PabalError("these results are no longer kept: press Search again")
             return self._kept[search_id]
-
-
-def decoder_of(source: Source) -> Decoder | None:
-    """Return a new decoder, if the console has a registry."""
-    return None if source.registry is None else Decoder(source.registry)
 
 
 def records_at(
@@ -162,17 +109,46 @@ def records_at(
     return found
 
 
-@progressive
-def results(reading: Reading, query: Query, _version: int) -> Generator[Results, None, None]:
-    """A page of matches; of a live search, the latest ones. A new version searches again."""
+@progressive(every=2.0)
+def results(
+    reading: Reading, query: Query, screen: Screen, _version: int
+) -> Generator[Results, None, None]:
+    """A page of matches; of a live search, the latest ones. A new version searches again.
+
+    When the topic changes, the page follows it or says that it is outdated.
+    """
+    searches, extent = reading.source.kept(Searches), extent_of(reading, query.topic)
+    shown: Results | None = reading.last.value or searches.ended(query, screen)
+    is_stale = reading.is_stale(extent)
+    if shown is None or shown.report.ending is None:
+        yield from _search(reading, query, screen, extent)
+    elif _follows(shown):
+        yield from _repeated(reading, shown, extent) if is_stale else [shown]
+    else:
+        yield replace(shown, is_outdated=extent.differs_from(shown.extent))
+
+
+def _follows(shown: Results) -> bool:
+    is_short = shown.report.is_complete and shown.report.read_count < PAGE_COUNT
+    is_held = shown.query.run or shown.report.ending == "cancelled"
+    return not is_held and (shown.screen.follows or is_short)
+
+
+def _repeated(reading: Reading, shown: Results, extent: Extent) -> Generator[Results, None, None]:
+    """The earlier rows stay until the search has ended."""
+    with closing(_search(reading, shown.query, shown.screen, extent)) as steps:
+        for latest in steps:
+            yield latest if latest.report.ending else shown
+
+
+def _search(
+    reading: Reading, query: Query, screen: Screen, extent: Extent
+) -> Generator[Results, None, None]:
     source, searches = reading.source, reading.source.kept(Searches)
-    if earlier := searches.ended(query):
-        yield earlier
-        return
     is_live = query.order == "live"
     running = Search(
         topic=query.topic,
-        where=query.where if query.where.strip() else None,
+        where=query.condition,
         limit=None if is_live else PAGE_COUNT,
         max_bytes=None if is_live else _PAGE_BYTES,
         registry=source.registry,
@@ -181,19 +157,23 @@ def results(reading: Reading, query: Query, _version: int) -> Generator[Results,
         **source.connection,
     )
     search_id = int(real_time.since_1970() * 1e6)
-    decoder = decoder_of(source)
-    paths = paths_in(parse(query.where))[:_MOST_FIELDS] if query.where.strip() else []
+    decoder, wanted = decoder_for(query.topic, source.registry), query.fields()
     fresh: deque[Record] = deque(maxlen=PAGE_COUNT)
     rows: deque[Row] = deque()
 
     def so_far() -> Results:
-        rows.extend(_row(record, query.format, decoder, paths) for record in fresh)
+        rows.extend(_row(record, query, decoder, wanted) for record in fresh)
         fresh.clear()
         size = sum(size_of(row.record) for row in rows)
         while is_live and len(rows) > 1 and (len(rows) > PAGE_COUNT or size > _PAGE_BYTES):
             size -= size_of(rows.popleft().record)
         latest = Results(
-            search_id, query, paths, tuple(reversed(rows) if is_live else rows), running.report
+            search_id,
+            query,
+            screen,
+            extent,
+            tuple(reversed(rows) if is_live else rows),
+            running.report,
         )
         searches.note(running, latest)
         return latest
@@ -210,11 +190,14 @@ def results(reading: Reading, query: Query, _version: int) -> Generator[Results,
     except BaseException:
         searches.forget(search_id)
         raise
-    yield so_far()
+    if _follows(last := so_far()):
+        reading.fetched_bytes = last.report.read_bytes
+    yield last
 
 
-def _row(record: Record, wanted: str, decoder: Decoder | None, paths: list[tuple[str, ...]]) -> Row:
-    key = view_of(record, "key", "hex" if wanted == "hex" else "", decoder)
-    value = view_of(record, "value", wanted, decoder)
-    line = value.line(240, null="tombstone")
-    return Row(record, key.line(60), line, value.fields(paths), value.problem)
+def _row(record: Record, query: Query, decoder: RecordDecoder | None, wanted: list[str]) -> Row:
+    key = view_of(record, "key", "hex" if query.format == "hex" else "", decoder)
+    value = view_of(record, "value", query.format, decoder)
+    with_others = not query.columns and query.format not in ("text", "json", "hex")
+    fields = fields_of(value, wanted, with_others=with_others)
+    return Row(record, key.line(120), value.line(240, null="tombstone"), fields, value.problem)
