@@ -130,3 +130,15 @@ def test_a_missing_right_empties_one_panel():
             assert rows_of(viewer.page("brokers", "not authorized"), "brokers")
             with pytest.raises(RefusedError, match="not authorized"):
                 viewer.press(viewer.page("topics/seen"), "Delete", confirm="seen")
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+def test_a_topic_is_emptied_after_its_name_was_typed(cluster, viewer, policy):
+    topic = cluster.create_topic("full", partitions=1, config={"cleanup.policy": policy})
+    topic.write(["tea"], keys=["ann"])
+    page = viewer.page("topics/full", "Empty this topic")
+    with pytest.raises(RefusedError, match="nothing was deleted"):
+        viewer.press(page, "Empty", confirm="ful")
+    assert topic.offsets() == ((0, 1),)
+    viewer.press(page, "Empty", confirm="full")
+    assert topic.offsets() == ((1, 1),)

@@ -10,8 +10,9 @@ from pabal import _core
 from pabal._base.plurals import counted
 from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
-from pabal.search.number_keys import forms_of
+from pabal.search.number_keys import forms_of, number_in
 from pabal.search.terms import KEY, FilterError, Term, call, constant
+from pabal.serializers import RegistryUnavailableError
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
@@ -90,8 +91,11 @@ class Sieve:
             if decoded := self._decoder.decode(record, part):
                 return decoded.json
         except ValueError as error:
-            self._failure_count += 1
-            self._failure = self._failure or str(error)
+            # A large number starts like the id of a schema.
+            is_number = part == "key" and number_in(record.key or b"") is not None
+            if not is_number or isinstance(error.__cause__, RegistryUnavailableError):
+                self._failure_count += 1
+                self._failure = self._failure or str(error)
         data: bytes | None = getattr(record, part)
         return data
 

@@ -1,15 +1,18 @@
-"""Creates, enlarges and deletes topics."""
+"""Creates, enlarges, empties and deletes topics."""
 
 from __future__ import annotations
 
 from pabal import _core
 from pabal._base.arguments import topic_name, whole
 from pabal._base.plurals import counted
+from pabal.admin import client_of
 from pabal.console.actions.action import Outcome, action, check_confirmed
 from pabal.console.page_request import address
+from pabal.console.readings.searches import Searches
 from pabal.console.source import TIMEOUT, Source
+from pabal.tables.clearing import clear
 
-__all__ = ["add_partitions", "create_topic", "delete_topic"]
+__all__ = ["add_partitions", "clear_topic", "create_topic", "delete_topic"]
 
 
 @action("admin.create_topic({name}, {partitions}, {replication}, config={settings})")
@@ -36,6 +39,16 @@ def add_partitions(source: Source, topic: str, total: int) -> str:
     with source.admin() as admin:
         admin.create_partitions(topic, whole(total, "total", 1), timeout=TIMEOUT)
     return f"Topic {topic} now has {counted(total, 'partition', commas=True)}."
+
+
+@action("pabal.Topic({topic}, servers).clear()", is_dangerous=True)
+def clear_topic(source: Source, topic: str, confirm: str) -> str:
+    """Delete the records of a topic."""
+    check_confirmed(topic, confirm)
+    with source.admin() as admin:
+        clear(client_of(admin), topic, TIMEOUT)
+    source.kept(Searches).change_count += 1
+    return f"Deleted all records of {topic}."
 
 
 @action("admin.delete_topic({topic})", is_dangerous=True)

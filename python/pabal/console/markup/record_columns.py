@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from pabal.console.markup.record_views import View
+from pabal.console.markup.record_views import MOST_SHOWN, View
 
 __all__ = ["Fields", "columns_of", "fields_of"]
 
@@ -41,6 +41,8 @@ def fields_of(value: View, wanted: Sequence[str], *, with_others: bool) -> Field
     >>> fields_of(View(b'{"a": {"b": 1.10}, "c": [1, "x"]}'), [], with_others=True)
     Fields(texts={'a.b': '1.10', 'c': '[1, "x"]'}, is_whole=True)
     """
+    if not wanted and len(value.data or b"") > MOST_SHOWN:
+        return Fields({}, is_whole=False)
     try:
         document = json.loads(
             (value.data or b"").decode("utf-8-sig"),  # As the filter reads it.

@@ -1,8 +1,8 @@
-"""A topic: its figures, partitions and groups, and the forms that enlarge and delete it."""
+"""A topic: its figures, partitions and groups, and the forms that change and delete it."""
 
 from __future__ import annotations
 
-from pabal.console.actions.topics import add_partitions, delete_topic
+from pabal.console.actions.topics import add_partitions, clear_topic, delete_topic
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import field, folded, form
@@ -129,9 +129,12 @@ def _changes(visit: Visit, topic: TopicDescription) -> Child:
     confirm = field("Type the topic's name", "confirm", required=True)
     loss = notice("bad", "All records are deleted for good, with the groups' offsets in them.")
     growth = form(visit, "Add partitions", add_partitions, total, topic=topic.name)
+    kept = notice("bad", "All records are deleted for good. Settings and groups stay.")
+    clearing = form(visit, "Empty", clear_topic, confirm, topic=topic.name)
     deletion = form(visit, "Delete", delete_topic, confirm, topic=topic.name)
     return [
         folded("Add partitions", tag("div", moving, growth, class_="editor")),
+        folded("Empty this topic", tag("div", kept, clearing, class_="editor")),
         folded("Delete this topic", tag("div", loss, deletion, class_="editor")),
     ]
 
