@@ -1,0 +1,1 @@
+"""The waits of `pabal.Topic` and `pabal.Group`: their loop, and its form for asyncio."""

@@ -1,0 +1,57 @@
+"""Turns a blocking wait into a coroutine. The plugin imports this, so it loads no native code."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager
+from functools import partial, wraps
+from typing import Any, ParamSpec, TypeVar
+
+__all__ = ["awaited", "recorded_coroutines"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_recordings: list[list[Coroutine[Any, Any, object]]] = []
+
+
+def awaited(wait: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Return a function with the same arguments, whose coroutine waits in another thread."""
+
+    @wraps(wait)
+    def begin(*arguments: P.args, **options: P.kwargs) -> Coroutine[Any, Any, T]:
+        coroutine = _in_thread(partial(wait, *arguments, **options))
+        coroutine.__qualname__ = wait.__qualname__.lower().replace(".", ".aio.")
+        if _recordings:
+            _recordings[-1].append(coroutine)
+        return coroutine
+
+    return begin
+
+
+@contextmanager
+def recorded_coroutines() -> Iterator[list[Coroutine[Any, Any, object]]]:
+    """Collect the coroutines of the waits in this block, to find those without an ``await``."""
+    _recordings.append([])
+    try:
+        yield _recordings[-1]
+    finally:
+        _recordings.pop()
+
+
+async def _in_thread(wait: Callable[[], T]) -> T:
+    import asyncio
+    import threading
+    from concurrent.futures import ThreadPoolExecutor
+
+    from pabal.waits.loop import cancellation
+
+    __tracebackhide__ = True
+    cancelled = threading.Event()
+    # Not the loop's own pool: a few waits would fill it, and the application needs it too.
+    pool = ThreadPoolExecutor(1, "pabal-wait", partial(cancellation.set, cancelled))
+    try:
+        return await asyncio.get_running_loop().run_in_executor(pool, wait)
+    finally:
+        cancelled.set()
+        pool.shutdown(wait=False)

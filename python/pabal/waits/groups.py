@@ -1,0 +1,100 @@
+"""The conditions that a group listens, and that it has committed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import ExitStack, closing
+
+from pabal import _requests
+from pabal._base.local_clusters import FetchWatch
+from pabal._base.plurals import counted
+from pabal._requests import Client
+from pabal.descriptions import GroupDescription, GroupPartition, TopicPartition
+from pabal.waits.loop import NotYet, Wait
+
+__all__ = ["until_committed", "until_listening"]
+
+_PARTITIONS_SHOWN = 8
+
+
+def until_listening(wait: Wait, group_id: str, topics: Sequence[str], members: int) -> None:
+    """Return when every partition of the group's topics has a member with a position in it."""
+    __tracebackhide__ = True
+    watch: FetchWatch | None = None
+
+    def look(client: Client) -> None:
+        nonlocal watch
+        group = _requests.groups.describe(client, group_id)
+        places = _assigned(client, group, topics, members)
+        if group.type == "share":
+            waiting = places - _requests.group_offsets.starts(client, group_id).keys()
+        elif wait.cluster is not None:
+            watch = watch or stack.enter_context(closing(wait.cluster.watch_fetches()))
+            waiting = watch.unfetched(client, group, places)
+        elif waiting := places - _requests.group_offsets.read(client, group_id).keys():
+            raise RuntimeError(
+                f"cannot tell whether group {group_id} listens: it has no committed offset in "
+                f"{_names(waiting)}, and only the process that started a cluster sees its fetches; "
+                'call group.reset(TOPIC, to="latest") before the application starts'
+            )
+        if waiting:
+            raise NotYet(f"its members do not fetch {_names(waiting)}; check that they poll")
+
+    with ExitStack() as stack:
+        wait.until(look, f"group {group_id} did not listen")
+
+
+def _assigned(
+    client: Client, group: GroupDescription, topics: Sequence[str], members: int
+) -> set[TopicPartition]:
+    """The partitions of these topics or of the group's, once each of them has a member."""
+    if group.state != "Stable" or len(group.members) < members:
+        raise NotYet(f"it is {group.state} with {counted(len(group.members), 'member')}")
+    assigned = {TopicPartition(*place) for one in group.members for place in one.assignment}
+    if not assigned:
+        raise NotYet("its members have no partitions; check that their topics exist")
+    described = _requests.topics.describe_each(client, topics or {one.topic for one in assigned})
+    places = {
+        TopicPartition(topic.name, one.index)
+        for topic in described.all().values()
+        for one in topic.partitions
+    }
+    if missing := places - assigned:
+        raise NotYet(f"no member has {_names(missing)}; they have {_names(assigned)}")
+    return places
+
+
+def until_committed(wait: Wait, group_id: str, topics: Sequence[str]) -> None:
+    """Return when the group has committed offsets, and no record lies behind them."""
+    __tracebackhide__ = True
+
+    def look(client: Client) -> None:
+        group = _requests.groups.describe(client, group_id)
+        partitions = _requests.lag.of_group(client, group, with_work=False)
+        partitions = tuple(one for one in partitions if not topics or one.topic in topics)
+        state = f"it is {group.state} with {counted(len(group.members), 'member')}"
+        if behind := [one for one in partitions if one.lag != 0 and one.end]:
+            raise NotYet(f"{state}; {_listed(map(_position, behind))}")
+        # Without this, a group would pass whose input is still in a producer's buffer.
+        read = {one.topic for one in partitions if one.committed}
+        if not read or not read.issuperset(topics):
+            unread = ", ".join(name for name in topics if name not in read) or "any topic"
+            raise NotYet(f"{state}, and has committed no record of {unread}")
+
+    wait.until(look, f"group {group_id} did not commit all records")
+
+
+def _position(one: GroupPartition) -> str:
+    committed = "no commit" if one.committed is None else f"the commit {one.committed}"
+    return f"{one.topic}-{one.partition} has {committed} and ends at {one.end}"
+
+
+def _names(places: Iterable[TopicPartition]) -> str:
+    return _listed(f"{topic}-{index}" for topic, index in sorted(places))
+
+
+def _listed(texts: Iterable[str]) -> str:
+    shown = list(texts)
+    if len(shown) > _PARTITIONS_SHOWN:
+        shown[_PARTITIONS_SHOWN:] = [f"and {len(shown) - _PARTITIONS_SHOWN} more"]
+    return ", ".join(shown)

@@ -1,0 +1,115 @@
+"""The loop of every wait: it looks until a condition is met, and explains a time-out."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import TypeVar
+
+from pabal import _requests, errors
+from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import LocalCluster, open_clusters
+from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._requests import Client
+
+__all__ = ["NotYet", "Wait", "cancellation"]
+
+T = TypeVar("T")
+
+#: In the thread of an awaited wait: the event that is set when its task is cancelled.
+cancellation: ContextVar[threading.Event | None] = ContextVar("cancellation", default=None)
+
+# The time-out of one look, whatever is left of the wait: a short wait still reports what is there.
+_LOOK_SECONDS = 3.0
+
+
+class NotYet(Exception):
+    """The condition is not met. The argument becomes text only if the wait fails."""
+
+
+class Wait:
+    """One call of a method such as ``topic.wait_for``, with its deadline.
+
+    Attributes
+    ----------
+    cluster : LocalCluster or None
+        During a look, the cluster if this process has started it.
+    """
+
+    def __init__(self, admin: Callable[[], Client], call: str, timeout: Duration) -> None:
+        __tracebackhide__ = True
+        self._admin = admin
+        self._timeout = seconds(timeout, "timeout")
+        self._deadline = monotonic() + self._timeout
+        self._cluster_id: str | None = None
+        self.cluster: LocalCluster | None = None
+        self._hint = ""
+        if _is_in_task():
+            advice = f"{call}() blocks the event loop: write await {call.replace('.', '.aio.')}()"
+            if not _is_in_notebook():
+                raise RuntimeError(advice)
+            self._hint = f"\nIf the application is a task of this notebook, note that {advice}"
+
+    @property
+    def left(self) -> float:
+        """The seconds until the deadline."""
+        return time_until(self._deadline)
+
+    def until(self, look: Callable[[Client], T], failure: str) -> T:
+        """Return the result of the first look that raises neither `NotYet` nor a passing error."""
+        __tracebackhide__ = True
+        seen: Exception | None = None
+        outage: Exception | None = None
+        for _ in attempts(self._deadline, longest=0.003):
+            if (cancelled := cancellation.get()) and cancelled.is_set():
+                break
+            # Read first: what an application did just before it ended still counts.
+            death = self._death()
+            try:
+                return look(self._client())
+            except (NotYet, errors.GroupIdNotFoundError) as error:
+                seen, outage = error, None
+            except (errors.RetriableError, TimeoutError, ConnectionError) as error:
+                outage = error
+            if death is not None:
+                raise death from NotYet(f"{failure}: {outage or seen}")
+        reason = f"{outage}\nBefore that, {seen}" if outage and seen else outage or seen
+        raise TimeoutError(f"{failure} within {self._timeout:g} s: {reason}{self._hint}")
+
+    def _client(self) -> Client:
+        client = self._admin().within(max(_LOOK_SECONDS, 0 if self.cluster else self.left))
+        if self._cluster_id is None:
+            self._cluster_id = _requests.cluster.describe(client).id
+            self.cluster = next(filter(self._is_mine, list(open_clusters)), None)
+        return client
+
+    def _is_mine(self, cluster: LocalCluster) -> bool:
+        try:
+            return cluster.cluster_id == self._cluster_id
+        except RuntimeError:  # None of its brokers is running.
+            return False
+
+    def _death(self) -> Exception | None:
+        try:
+            for check in list(self.cluster.wait_checks if self.cluster else ()):
+                check()
+        except Exception as error:
+            return error
+        return None
+
+
+def _is_in_task() -> bool:
+    asyncio = sys.modules.get("asyncio")
+    try:
+        return asyncio is not None and asyncio.current_task() is not None
+    except RuntimeError:  # No loop is running.
+        return False
+
+
+def _is_in_notebook() -> bool:
+    """Notebooks run every cell in a task, also one without ``await``."""
+    ipython, marimo = sys.modules.get("IPython"), sys.modules.get("marimo")
+    has_kernel = ipython is not None and hasattr(ipython.get_ipython(), "kernel")
+    return has_kernel or (marimo is not None and marimo.running_in_notebook())
