@@ -7,6 +7,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_topic``                   a topic for one test, deleted after it
 ``pabal_topic_factory``           creates more such topics, with a name if the test needs one
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
+``pabal_registry``                a schema registry for one test
 ``pabal_worker``                  runs connectors for one test
 ``pabal_streams``                 runs a `pabal.Streams` in memory, on virtual time
 ``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
@@ -21,6 +22,9 @@ of a test's clusters; tests with equal options share ``pabal_cluster``. The ini 
 defaults. ``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the options of ``pabal_topic``,
 and ``@pytest.mark.pabal_security(…)`` the `pabal.Security` of ``pabal_secure_cluster``. In a test
 without these two fixtures, the markers apply to the factories.
+
+The ini option ``pabal_env`` names environment variables that get the address of ``pabal_cluster``
+before any module of the application is imported.
 
 Before each test, ``pabal_cluster`` gets its brokers, network, clock and settings back as the
 fixtures of wider scope left them, and the open transactions of tests' producers are aborted. With
@@ -55,8 +59,10 @@ if TYPE_CHECKING:
     from pabal.cluster.broker import Isolation
     from pabal.cluster.layout import Ports
     from pabal.connect.worker import Worker
+    from pabal.fixtures.early_cluster import EarlyCluster
     from pabal.fixtures.sharing import SharedClusters
     from pabal.links import Link
+    from pabal.registry import Registry
     from pabal.streams import TestDriver
 
 __all__ = [
@@ -70,6 +76,7 @@ __all__ = [
     "pabal_cluster",
     "pabal_cluster_factory",
     "pabal_linked_clusters",
+    "pabal_registry",
     "pabal_secure_cluster",
     "pabal_streams",
     "pabal_topic",
@@ -168,6 +175,7 @@ class _Used:
 # pluggy 1.0 offer: no stash, and hook wrappers of the older style.
 _used_by: WeakKeyDictionary[pytest.Item, _Used] = WeakKeyDictionary()
 _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
+_EARLY = "pabal-early-cluster"  # The name of the plugin `EarlyCluster`.
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -183,6 +191,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "where pabal's brokers run: thread (in the tests' process) or process",
         default="thread",
     )
+    parser.addini(
+        "pabal_env",
+        "variables for the address of pabal_cluster, one NAME or NAME=TEMPLATE per line",
+        type="linelist",
+        default=[],
+    )
     parser.addini("pabal_brokers", "number of brokers of pabal's clusters", default="1")
     parser.addini("pabal_port", "port of pabal_cluster; by default a free one", default="")
     fresh = "remove the topics, records and groups of earlier tests from pabal_cluster"
@@ -194,15 +208,28 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--pabal-seed", type=int, metavar="NUMBER", help="seed of their faults")
 
 
+@pytest.hookimpl(tryfirst=True)  # In this hook, pytest-django imports the project's settings.
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Start the cluster of ``pabal_env``."""
+    if early_config.getini("pabal_env") and not early_config.pluginmanager.has_plugin(_EARLY):
+        from pabal.fixtures.early_cluster import EarlyCluster
+
+        early_config.pluginmanager.register(EarlyCluster(early_config), _EARLY)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers, and the plugins that keep the shared clusters and search for faults."""
     from pabal.fixtures.fault_search import FaultSearch
+    from pabal.fixtures.forgotten_awaits import ForgottenAwaits
     from pabal.fixtures.options import MARKERS
     from pabal.fixtures.sharing import SharedClusters
 
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
-    config.pluginmanager.register(SharedClusters(config), _SHARING)
+    pytest_load_initial_conftests(config)  # Pytest skips it if a conftest.py loads this plugin.
+    early = cast("EarlyCluster | None", config.pluginmanager.get_plugin(_EARLY))
+    config.pluginmanager.register(SharedClusters(config, early), _SHARING)
+    config.pluginmanager.register(ForgottenAwaits(), "pabal-forgotten-awaits")
     config.pluginmanager.register(FaultSearch(), "pabal-fault-search")
 
 
@@ -330,6 +357,26 @@ def pabal_topic(request: pytest.FixtureRequest, pabal_topic_factory: TopicFactor
     """A `pabal.Topic` for one test, with a unique name, ``pabal_topic.name``."""
     _refuse_parameter(request, "pabal_topic")
     return pabal_topic_factory(**_marked(request, "pabal_topic"))
+
+
+@pytest.fixture
+def pabal_registry(request: pytest.FixtureRequest, pabal_cluster: Cluster) -> Iterator[Registry]:
+    """An empty `pabal.registry.Registry` for one test; connect to its ``url``.
+
+    If ``pabal_env`` uses ``{registry_url}``, it is that registry. Its schemas then stay, because
+    the serializers of the application remember their ids.
+    """
+    from pabal._base.local_clusters import OWN_CLIENT_ID
+    from pabal.cluster.cluster import parts_of
+
+    if (early := _shared(request.config).early) and early.registry:
+        yield early.registry
+        return
+    topic = _unique_name("_schemas")
+    with pabal_cluster.registry(topic=topic, client_id=OWN_CLIENT_ID) as registry:
+        yield registry
+        parts_of(pabal_cluster).repair()
+    _delete(pabal_cluster, topic)
 
 
 @pytest.fixture

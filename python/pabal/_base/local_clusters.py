@@ -24,17 +24,26 @@ class ClusterHandle(Protocol):
 Address = str | Sequence[str] | ClusterHandle
 
 
+class FetchWatch(Protocol):
+    """Tells which partitions a group does not fetch yet; see ``cluster/fetch_counters.py``."""
+
+    def unfetched(self, client: Any, group: Any, places: set[Any]) -> set[Any]: ...
+    def close(self) -> None: ...
+
+
 class LocalCluster(Protocol):
-    """What stream programs and the end of the interpreter need of the parts of a cluster."""
+    """What stream programs, waits and the end of the interpreter need of the parts of a cluster."""
 
     owner: object  # The `pabal.Cluster`.
     services: list[Callable[[], object]]  # Called before the brokers stop.
+    wait_checks: list[Callable[[], None]]  # Each raises if an application has died.
 
     @property
     def cluster_id(self) -> str: ...
     @property
     def data_dir(self) -> Path: ...
     def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]: ...
+    def watch_fetches(self) -> FetchWatch: ...
     def close(self, *, is_interrupted: bool) -> None: ...
 
 

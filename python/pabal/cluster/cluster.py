@@ -746,6 +746,7 @@ class Cluster:
             condition,
             self.brokers,
             what=what or getattr(condition, "__name__", "the condition"),
+            checks=self._parts.wait_checks,
             timeout=seconds(timeout, "timeout"),
         )
 

@@ -21,6 +21,7 @@ from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
+from pabal.cluster.fetch_counters import FetchCounters
 from pabal.cluster.keyring import Keyring
 from pabal.cluster.layout import Layout, Ports
 from pabal.cluster.logins import Logins
@@ -243,6 +244,10 @@ class Parts:
     def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]:
         """The arguments of a client that may do everything, unless ``config`` has a login."""
         return self.logins.arguments(None, config)
+
+    def watch_fetches(self) -> FetchCounters:
+        """Counters of fetches for one wait, which closes them."""
+        return FetchCounters(self.fault_table.file)
 
     def start_service(
         self, kind: Callable[..., S], user: str | None, options: Mapping[str, object]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import closing
 from typing import TypeVar
 
@@ -11,6 +11,7 @@ from pabal import _requests
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 from pabal.cluster.broker import Broker
+from pabal.waits.loop import first_failure
 
 __all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 
@@ -21,7 +22,12 @@ _PARTITIONS_SHOWN = 5
 
 
 def wait_until(
-    condition: Callable[[], T], brokers: Sequence[Broker], *, what: str, timeout: float
+    condition: Callable[[], T],
+    brokers: Sequence[Broker],
+    *,
+    what: str,
+    timeout: float,
+    checks: Sequence[Callable[[], None]] = (),
 ) -> T:
     """Return the result of ``condition`` as soon as it is true. A `PabalError` counts as false."""
     from pabal.errors import PabalError
@@ -29,12 +35,18 @@ def wait_until(
     failure: Exception | None = None
     last = ""
     for _ in attempts(monotonic() + timeout):
+        death = first_failure(checks)
         try:
             if result := condition():
+                if isinstance(result, Coroutine):
+                    result.close()
+                    raise TypeError("the condition returned a coroutine: pass a plain function")
                 return result
             failure, last = None, f"the last result was {result!r}"
         except PabalError as error:
             failure, last = error, f"the last attempt failed: {error}"
+        if death is not None:
+            raise death
     down = [str(broker.id) for broker in brokers if not broker.is_running]
     running = f"brokers down: {', '.join(down)}" if down else "all brokers are running"
     raise TimeoutError(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from typing import TypeVar
 
@@ -14,7 +14,7 @@ from pabal._base.local_clusters import LocalCluster, open_clusters
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 
-__all__ = ["NotYet", "Wait", "cancellation"]
+__all__ = ["NotYet", "Wait", "cancellation", "first_failure"]
 
 T = TypeVar("T")
 
@@ -65,8 +65,7 @@ class Wait:
         for _ in attempts(self._deadline, longest=0.003):
             if (cancelled := cancellation.get()) and cancelled.is_set():
                 break
-            # Read first: what an application did just before it ended still counts.
-            death = self._death()
+            death = first_failure(self.cluster.wait_checks if self.cluster else ())
             try:
                 return look(self._client())
             except (NotYet, errors.GroupIdNotFoundError) as error:
@@ -91,13 +90,18 @@ class Wait:
         except RuntimeError:  # None of its brokers is running.
             return False
 
-    def _death(self) -> Exception | None:
-        try:
-            for check in list(self.cluster.wait_checks if self.cluster else ()):
-                check()
-        except Exception as error:
-            return error
-        return None
+
+def first_failure(checks: Iterable[Callable[[], None]]) -> Exception | None:
+    """Return the error of an application that has died.
+
+    A wait calls this before it looks, so that the application's last write still counts.
+    """
+    try:
+        for check in list(checks):
+            check()
+    except Exception as error:
+        return error
+    return None
 
 
 def _is_in_task() -> bool:
