@@ -23,6 +23,9 @@ from pabal.descriptions import (
 from pabal.display import html_table
 from pabal.errors import PabalError
 from pabal.reset import Place, new_offsets
+from pabal.waits.awaited import awaited
+from pabal.waits.groups import Named, topic_names, until_committed, until_listening
+from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -152,6 +155,70 @@ class Group(Connected):
                 "member has a partition; check that its consumers commit before they close"
             )
         return sum(one.lag or 0 for one in partitions)
+
+    def wait_until_listening(
+        self, *topics: str | Named, members: int = 1, timeout: Duration = 30.0
+    ) -> None:
+        """Return when the group will get every record that is written from now on.
+
+        An assignment is not enough for a consumer that starts at "latest". This waits until the
+        brokers have received a fetch for each partition from the member that has it.
+
+        Parameters
+        ----------
+        *topics : str or Topic
+            The topics that it must read; by default those that its members have been assigned.
+        members : int
+            The fewest members that it must have.
+
+        Raises
+        ------
+        TimeoutError
+            If it does not listen in time. The message says what is missing.
+        RuntimeError
+            If another process started the cluster, and a partition has no committed offset.
+            There, call `reset` before the application starts.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> with cluster.consumer("orders", group="kitchen") as cook:
+        ...     _ = list(cook.read())
+        ...     cluster.group("kitchen").wait_until_listening(orders)
+        """
+        __tracebackhide__ = True
+        wait = Wait(self._admin, "group.wait_until_listening", timeout)
+        until_listening(wait, self._id, topic_names(topics), whole(members, "members", 1, INT32))
+
+    def wait_until_committed(self, *topics: str | Named, timeout: Duration = 30.0) -> None:
+        """Return when the group has committed all records of its topics, and at least one.
+
+        Parameters
+        ----------
+        *topics : str or Topic
+            Only these, with at least one record in each. By default, the topics in which the group
+            has an assignment or a committed offset.
+
+        Raises
+        ------
+        TimeoutError
+            If it has not in time. The message has the partitions that are behind.
+
+        Examples
+        --------
+        >>> _ = cluster.create_topic("orders").write(["tea"])
+        >>> with cluster.consumer("orders", group="kitchen") as cook:
+        ...     _ = list(cook.read())
+        >>> cluster.group("kitchen").wait_until_committed()
+        """
+        __tracebackhide__ = True
+        wait = Wait(self._admin, "group.wait_until_committed", timeout)
+        until_committed(wait, self._id, topic_names(topics))
+
+    @property
+    def aio(self) -> AsyncGroupWaits:
+        """The waits as coroutines: ``await group.aio.wait_until_listening()``."""
+        return AsyncGroupWaits(self)
 
     def reset(
         self,
@@ -287,6 +354,14 @@ class Group(Connected):
                 for one in partitions
             ],
         )
+
+
+class AsyncGroupWaits:
+    """The waits of a `Group` with the same arguments. They do not block the event loop."""
+
+    def __init__(self, group: Group) -> None:
+        self.wait_until_listening = awaited(group.wait_until_listening)
+        self.wait_until_committed = awaited(group.wait_until_committed)
 
 
 def lag_text(partition: GroupPartition) -> str:

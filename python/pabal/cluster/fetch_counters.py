@@ -16,6 +16,7 @@ from pabal._requests import Client
 from pabal.descriptions import GroupDescription, GroupMember, TopicPartition
 from pabal.faults.catalog import request_kind
 from pabal.faults.requests import Request, read_requests
+from pabal.waits.groups import other_groups
 from pabal.waits.loop import NotYet
 
 __all__ = ["FetchCounters"]
@@ -66,8 +67,8 @@ class FetchCounters:
     ) -> None:
         """A fetch names no group, so it may be that of another group with the same client id."""
         shared: dict[TopicPartition, list[str]] = {}
-        for other in _requests.groups.list_all(client):
-            if other.id != group_id and other.state != "Empty":
+        for other in other_groups(client, group_id):
+            if other.state != "Empty":
                 with suppress(errors.GroupIdNotFoundError):
                     theirs = _readers(_requests.groups.describe(client, other.id))
                     for place, _ in theirs.items() & readers.items():

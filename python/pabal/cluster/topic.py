@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import closing
 from typing import TYPE_CHECKING, Any, overload
 
 from pabal import _requests
-from pabal._base.arguments import INT32, LOG_END, LOG_START, Connected, topic_name, whole
+from pabal._base.arguments import INT32, LOG_END, LOG_START, Connected, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address
 from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
+from pabal.group import Group
+from pabal.waits.awaited import awaited
+from pabal.waits.groups import until_committed
+from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -21,14 +26,14 @@ if TYPE_CHECKING:
     from pabal.cluster.broker import Broker
     from pabal.cluster.parts import Parts
     from pabal.explore.picture import Picture
-    from pabal.group import Group
     from pabal.producer import Headers
     from pabal.registry_client import RegistryClient
     from pabal.search import Found
     from pabal.serializers import Format, Serializer
     from pabal.settings import AdminSettings, Partitioner, PartitionerName
     from pabal.streams import Expr
-    from pabal.tables import ReadOptions, Row, Rows, TopicConfig
+    from pabal.tables import ReadOptions, Row, Rows, TopicConfig, WaitOptions
+    from pabal.tables.arrivals import Arrivals, Condition
     from pabal.tables.chunks import Key
     from pabal.tables.scan import Scan
 
@@ -355,6 +360,110 @@ class Topic(Connected):
         options.setdefault("registry", self._registry)
         return Scan(self._name, self._login({}), where, options)
 
+    def wait_for(
+        self,
+        count: int = 1,
+        where: Condition = None,
+        *,
+        timeout: Duration = 30.0,
+        **options: Unpack[WaitOptions],
+    ) -> Rows:
+        """Wait until the topic has at least ``count`` records, and return all that it has.
+
+        Records from before the call count too. They are decoded and ordered as by `read`.
+
+        Parameters
+        ----------
+        count : int
+            The fewest records.
+        where : str, Expr or callable, optional
+            Only the records that match this filter, or for whose `Row` this function is true.
+        timeout : timedelta, str or float
+            How long to wait, in seconds.
+        **options
+            ``key``, ``partition``, ``since``...: see `pabal.tables.WaitOptions`.
+
+        Raises
+        ------
+        TimeoutError
+            If there are too few in time. The message shows what the topic has instead.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> _ = producer.send_many("orders", ['{"cups": 1}', '{"cups": 3}'])
+        >>> orders.wait_for(2).values
+        [{'cups': 1}, {'cups': 3}]
+        >>> orders.wait_for(where="cups > 2")[0].offset
+        1
+        """
+        __tracebackhide__ = True
+        if isinstance(count, str) or callable(count):
+            raise TypeError("count must be a number: pass a filter as where=")
+        if not whole(count, "count"):
+            raise ValueError("wait_for(0) cannot fail: use assert_count(0) for an empty topic")
+        wait = Wait(self._admin, "topic.wait_for", timeout)
+        with closing(self._arrivals(where, options)) as arrivals:
+            return arrivals.at_least(count, wait)
+
+    def assert_count(
+        self,
+        count: int,
+        where: Condition = None,
+        *,
+        after: str | Group | None = None,
+        timeout: Duration = 30.0,
+        **options: Unpack[WaitOptions],
+    ) -> Rows:
+        """Wait for exactly ``count`` records, and return them. It fails if there is another one.
+
+        It also waits until no transaction is open in the topic, since that may add records.
+
+        Parameters
+        ----------
+        after : str or Group, optional
+            The application's group. The records are counted once it has committed all its input.
+            Leave it out only if the application has finished and flushed its producer.
+        where, timeout, **options
+            As for `wait_for`.
+
+        Raises
+        ------
+        AssertionError
+            If there are more records. The message shows them.
+        TimeoutError
+            If there are too few in time, or the group does not commit.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> _ = orders.write(["tea", "tea"])
+        >>> orders.assert_count(1)
+        Traceback (most recent call last):
+          ...
+        AssertionError: orders should have 1 record, but it has 2:...
+        """
+        __tracebackhide__ = True
+        count = whole(count, "count")
+        wait = Wait(self._admin, "topic.assert_count", timeout)
+        with closing(self._arrivals(where, options)) as arrivals:
+            if isinstance(after, Group):
+                after.wait_until_committed(timeout=timeout)  # It may belong to another cluster.
+            elif after is not None:
+                until_committed(wait, text(after, "after, a group or its id,"), ())
+            return arrivals.exactly(count, wait)
+
+    @property
+    def aio(self) -> AsyncTopicWaits:
+        """The waits as coroutines: ``await topic.aio.wait_for(3)``."""
+        return AsyncTopicWaits(self)
+
+    def _arrivals(self, where: Condition, options: WaitOptions) -> Arrivals:
+        from pabal.tables.arrivals import Arrivals
+
+        options.setdefault("registry", self._registry)
+        return Arrivals(self._name, self._login({}), where, options)
+
     def search(
         self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
     ) -> Found:
@@ -456,6 +565,14 @@ class Topic(Connected):
                 for state, (start, end) in partitions
             ],
         )
+
+
+class AsyncTopicWaits:
+    """The waits of a `Topic` with the same arguments. They do not block the event loop."""
+
+    def __init__(self, topic: Topic) -> None:
+        self.wait_for = awaited(topic.wait_for)
+        self.assert_count = awaited(topic.assert_count)
 
 
 def topic_of(parts: Parts, name: str, topic_id: str) -> Topic:

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
     from pabal.serializers import Deserializer, Format
 
-__all__ = ["FileOptions", "FrameOptions", "ReadOptions", "check_options"]
+__all__ = ["FileOptions", "FrameOptions", "ReadOptions", "WaitOptions", "check_options"]
 
 _HINTS = {
     **dict.fromkeys(("offset", "start"), "since= takes the first offset, a time or a duration"),
@@ -97,6 +97,28 @@ class FrameOptions(ReadOptions, total=False):
     metadata: bool
     columns: Sequence[str] | None
     schema: Any
+
+
+class WaitOptions(TypedDict, total=False):
+    """Those of the `ReadOptions` that the waits of `pabal.Topic` take.
+
+    Examples
+    --------
+    >>> orders = cluster.create_topic("orders")
+    >>> orders.write(["tea", "coffee"], keys=["ann", "bob"])
+    2
+    >>> orders.wait_for(key="bob", value_deserializer="bytes").values
+    [b'coffee']
+    """
+
+    key: object
+    partition: int | None
+    since: Position | None
+    isolation_level: Literal["read_committed", "read_uncommitted"]
+    registry: str | RegistryClient | None
+    key_deserializer: Deserializer | Format | None
+    value_deserializer: Deserializer | Format | None
+    on_error: Literal["raise", "skip"]
 
 
 class FileOptions(TypedDict, total=False):

@@ -4,17 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack, closing
+from typing import Protocol
 
-from pabal import _requests
+from pabal import _requests, errors
+from pabal._base.arguments import topic_name
+from pabal._base.guesses import did_you_mean
 from pabal._base.local_clusters import FetchWatch
 from pabal._base.plurals import counted
 from pabal._requests import Client
-from pabal.descriptions import GroupDescription, GroupPartition, TopicPartition
+from pabal.descriptions import GroupDescription, GroupListing, GroupPartition, TopicPartition
 from pabal.waits.loop import NotYet, Wait
 
-__all__ = ["until_committed", "until_listening"]
+__all__ = ["Named", "other_groups", "topic_names", "until_committed", "until_listening"]
 
 _PARTITIONS_SHOWN = 8
+
+
+class Named(Protocol):
+    """A `pabal.Topic` as an argument."""
+
+    @property
+    def name(self) -> str: ...
+
+
+def topic_names(topics: Iterable[str | Named]) -> list[str]:
+    """Return the names of topics that are given by name or as handles."""
+    return [topic_name(getattr(topic, "name", topic)) for topic in topics]
 
 
 def until_listening(wait: Wait, group_id: str, topics: Sequence[str], members: int) -> None:
@@ -24,7 +39,7 @@ def until_listening(wait: Wait, group_id: str, topics: Sequence[str], members: i
 
     def look(client: Client) -> None:
         nonlocal watch
-        group = _requests.groups.describe(client, group_id)
+        group = _described(client, group_id)
         places = _assigned(client, group, topics, members)
         if group.type == "share":
             waiting = places - _requests.group_offsets.starts(client, group_id).keys()
@@ -69,7 +84,7 @@ def until_committed(wait: Wait, group_id: str, topics: Sequence[str]) -> None:
     __tracebackhide__ = True
 
     def look(client: Client) -> None:
-        group = _requests.groups.describe(client, group_id)
+        group = _described(client, group_id)
         partitions = _requests.lag.of_group(client, group, with_work=False)
         partitions = tuple(one for one in partitions if not topics or one.topic in topics)
         state = f"it is {group.state} with {counted(len(group.members), 'member')}"
@@ -82,6 +97,21 @@ def until_committed(wait: Wait, group_id: str, topics: Sequence[str]) -> None:
             raise NotYet(f"{state}, and has committed no record of {unread}")
 
     wait.until(look, f"group {group_id} did not commit all records")
+
+
+def _described(client: Client, group_id: str) -> GroupDescription:
+    try:
+        return _requests.groups.describe(client, group_id)
+    except errors.GroupIdNotFoundError:
+        hint = did_you_mean(group_id, [one.id for one in other_groups(client, group_id)])
+        raise NotYet(f"no consumer has joined it{hint}") from None
+
+
+def other_groups(client: Client, group_id: str) -> list[GroupListing]:
+    """Return the other groups of the brokers that answer, without waiting for those that do not."""
+    brokers = _requests.cluster.running_brokers(client)
+    listed = _requests.groups.list_by_broker(client.without_retries(client.left), brokers)
+    return [one for own in listed.found.values() for one in own if one.id != group_id]
 
 
 def _position(one: GroupPartition) -> str:

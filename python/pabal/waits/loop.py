@@ -29,6 +29,10 @@ class NotYet(Exception):
     """The condition is not met. The argument becomes text only if the wait fails."""
 
 
+class WaitTimeoutError(TimeoutError, AssertionError):
+    """What a test expects has not happened. For unittest, that is a failure and not an error."""
+
+
 class Wait:
     """One call of a method such as ``topic.wait_for``, with its deadline.
 
@@ -68,19 +72,19 @@ class Wait:
             death = first_failure(self.cluster.wait_checks if self.cluster else ())
             try:
                 return look(self._client())
-            except (NotYet, errors.GroupIdNotFoundError) as error:
+            except NotYet as error:
                 seen, outage = error, None
             except (errors.RetriableError, TimeoutError, ConnectionError) as error:
                 outage = error
             if death is not None:
                 raise death from NotYet(f"{failure}: {outage or seen}")
         reason = f"{outage}\nBefore that, {seen}" if outage and seen else outage or seen
-        raise TimeoutError(f"{failure} within {self._timeout:g} s: {reason}{self._hint}")
+        raise WaitTimeoutError(f"{failure} within {self._timeout:g} s: {reason}{self._hint}")
 
     def _client(self) -> Client:
         client = self._admin().within(max(_LOOK_SECONDS, 0 if self.cluster else self.left))
         if self._cluster_id is None:
-            self._cluster_id = _requests.cluster.describe(client).id
+            self._cluster_id = _requests.cluster.describe(client).cluster_id
             self.cluster = next(filter(self._is_mine, list(open_clusters)), None)
         return client
 

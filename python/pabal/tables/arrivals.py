@@ -1,0 +1,191 @@
+"""The waits of a topic: one consumer follows it, so that no record is fetched or decoded twice."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Coroutine, Mapping
+from datetime import datetime
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from pabal import _requests, errors
+from pabal._base.arguments import INT32, LOG_END, LOG_START, timestamp, whole
+from pabal._base.notices import warn
+from pabal._base.plurals import counted
+from pabal._base.positions import bound, offsets_at
+from pabal._requests import Client
+from pabal.consumer import Consumer, poller_of
+from pabal.descriptions import TopicPartition
+from pabal.records import Record
+from pabal.search.filtering import Sieve
+from pabal.tables.decoding import RowDecoder
+from pabal.tables.encoding import key_bytes
+from pabal.tables.options import ReadOptions, WaitOptions, check_options
+from pabal.tables.row import Row, Rows
+from pabal.waits.loop import NotYet, Wait
+
+if TYPE_CHECKING:
+    from pabal.streams import Expr
+
+__all__ = ["Arrivals", "Condition"]
+
+Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
+
+_IDLE_POLL = 0.02  # Seconds. A record ends the poll at once.
+_BUSY_POLL = 0.001  # A marker moves the position without ending the poll.
+_OTHERS_SHOWN = 10
+
+
+class Arrivals:
+    """The matching records of a topic so far. As text, it shows what the topic has."""
+
+    def __init__(
+        self, topic: str, login: Mapping[str, Any], where: Condition, options: WaitOptions
+    ) -> None:
+        check_options(options, WaitOptions)
+        self._topic = topic
+        self._topic_id = ""
+        partition, since = options.get("partition"), options.get("since")
+        self._partition = None if partition is None else whole(partition, "partition", 0, INT32)
+        self._since = bound("earliest" if since is None else since, "since")
+        if self._since == "latest":
+            raise ValueError(
+                'since="latest" would miss a record that arrives just before the wait: '
+                "pass an offset or a time from before the application wrote"
+            )
+        self._function = where if callable(where) else None
+        key = key_bytes(options.get("key"))
+        self._sieve = Sieve(None if callable(where) else where, key, options.get("registry"))
+        self._noun = "record" if where is None and key is None else "matching record"
+        self._decoder = RowDecoder(ReadOptions(**options))
+        self._matches: dict[TopicPartition, list[Row]] = {}
+        self._others: list[Record] = []  # The last ones that do not match.
+        self._other_count = 0
+        self._open: list[TopicPartition] = []  # The partitions with an open transaction.
+        level = options.get("isolation_level", "read_committed")
+        self._reads_committed = level == "read_committed"
+        own = {"isolation_level": level, "auto_offset_reset": "earliest", "fetch_max_wait_ms": 50}
+        settings: dict[str, Any] = {**login, **own, "allow_auto_create_topics": False}
+        self._consumer = Consumer(**settings)
+
+    def close(self) -> None:
+        """Close the consumer."""
+        self._consumer.close()
+
+    def at_least(self, count: int, wait: Wait) -> Rows:
+        """Return all matches once there are so many."""
+        __tracebackhide__ = True
+
+        def look(client: Client) -> Rows:
+            if self._catch_up(client) < count:
+                raise NotYet(self)
+            return self._result()
+
+        return wait.until(look, f"{self._topic} did not get {counted(count, self._noun)}")
+
+    def exactly(self, count: int, wait: Wait) -> Rows:
+        """Return the matches once there are so many and no transaction may add more."""
+        __tracebackhide__ = True
+        expected = counted(count, self._noun)
+
+        def look(client: Client) -> Rows:
+            __tracebackhide__ = True
+            if (found := self._catch_up(client)) > count:
+                raise AssertionError(f"{self._topic} should have {expected}, but {self}")
+            if found < count or self._open:
+                raise NotYet(self)
+            return self._result()
+
+        return wait.until(look, f"{self._topic} did not settle at {expected}")
+
+    def _catch_up(self, client: Client) -> int:
+        """Read up to the present end of every partition, and return the number of matches."""
+        if self._matches:
+            self._poll(_IDLE_POLL)
+        self._follow_partitions(client)
+        ends = marks = _requests.offsets.at(client, self._matches, LOG_END).all()
+        if self._reads_committed:
+            ends = _requests.offsets.at(client, self._matches, LOG_END, committed=True).all()
+        self._open = [place for place in sorted(ends) if ends[place] < marks[place]]
+        fetcher = poller_of(self._consumer).core
+        while any(fetcher.state(place)[0] < end for place, end in ends.items()):
+            if not client.left:
+                raise TimeoutError(fetcher.outages.explain("it could not be read to its end"))
+            self._poll(_BUSY_POLL)
+        return sum(map(len, self._matches.values()))
+
+    def _follow_partitions(self, client: Client) -> None:
+        """Begin to read the partitions that are new."""
+        described = _requests.topics.describe_each(client, [self._topic])
+        topic = described.all(errors.UnknownTopicOrPartitionError).get(self._topic)
+        if topic is None or self._topic_id not in ("", topic.id):
+            raise errors.PabalError(f"cannot wait for {self._topic}: the topic was deleted")
+        self._topic_id, total = topic.id, len(topic.partitions)
+        if self._partition is not None and self._partition >= total:
+            raise ValueError(f"{self._topic} has no partition {self._partition}; it has {total}")
+        indexes = range(total) if self._partition is None else [self._partition]
+        places = [TopicPartition(self._topic, index) for index in indexes]
+        if new := [place for place in places if place not in self._matches]:
+            firsts = self._first_offsets(client, new)
+            self._consumer.assign(places)
+            for place in new:
+                self._consumer.seek(place, firsts[place])
+                self._matches[place] = []
+
+    def _first_offsets(
+        self, client: Client, places: list[TopicPartition]
+    ) -> dict[TopicPartition, int]:
+        def listed(time: int) -> dict[TopicPartition, int]:
+            return _requests.offsets.at(client, places, time).all()
+
+        starts = listed(LOG_START)
+        if self._since == "earliest" or self._matches:  # All of an added partition is new.
+            return starts
+        return offsets_at(self._since, starts, listed(LOG_END), listed)
+
+    def _poll(self, timeout: float) -> None:
+        for record in filter(self._is_since, self._consumer.poll(timeout)):
+            row = self._decoder.row(record) if self._sieve.matches(record) else None
+            if row is not None and self._is_wanted(row):
+                self._matches[TopicPartition(row.topic, row.partition)].append(row)
+            else:
+                self._other_count += 1
+                self._others.append(record)
+        del self._others[:-_OTHERS_SHOWN]
+
+    def _is_since(self, record: Record) -> bool:
+        """``since`` may lie beyond the end of the log, where no consumer can start."""
+        if isinstance(self._since, datetime):
+            return record.timestamp >= timestamp(self._since)
+        return not isinstance(self._since, int) or record.offset >= self._since
+
+    def _is_wanted(self, row: Row) -> bool:
+        verdict = self._function is None or self._function(row)
+        if isinstance(verdict, Coroutine):
+            verdict.close()
+            raise TypeError("where returned a coroutine: pass a plain function")
+        return bool(verdict)
+
+    def _rows(self) -> Rows:
+        return Rows(heapq.merge(*self._matches.values(), key=attrgetter("timestamp")))
+
+    def _result(self) -> Rows:
+        self._decoder.misfits.report()
+        for note in self._sieve.findings()[2]:
+            warn(f"reading {self._topic}: {note}")
+        return self._rows()
+
+    def __str__(self) -> str:
+        rows = self._rows()
+        lines = [f"it has {len(rows)}:\n{rows!r}" if rows else "it has none"]
+        if self._others:
+            try:
+                others = Rows(self._decoder.rows(self._others))
+            except errors.PabalError:
+                others = Rows(RowDecoder({}).rows(self._others))
+            which = ", the last of them" if self._other_count > len(others) else ""
+            lines += [f"{counted(self._other_count, 'record')} did not match{which}:", repr(others)]
+        if self._open:
+            names = ", ".join(f"{topic}-{index}" for topic, index in self._open)
+            lines.append(f"A transaction is open in {names}, and hides all later records.")
+        return "\n".join([*lines, *self._sieve.findings()[2]])
