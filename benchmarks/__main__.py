@@ -15,7 +15,7 @@ from benchmarks.servers import Kafka, makers
 TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions"),
     *("many_leaders", "failover", "groups", "group_scale", "clients", "simulator"),
-    *("security", "lake", "change_capture", "verify", "faults", "balancing"),
+    *("security", "lake", "change_capture", "verify", "faults", "waits", "balancing"),
 )
 # Modules with a function run(options) that prints a table.
 TABLES_WITH_OPTIONS = {

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from freezegun import freeze_time
@@ -140,6 +141,12 @@ def test_a_dead_application_ends_a_wait(pabal_cluster: Cluster, pabal_topic: Top
         meanwhile(pabal_cluster, write_and_die)
         with pytest.raises(ChildProcessError, match="out of beans"):
             wait()
+
+
+def test_an_error_that_passes_loses_no_record(pabal_topic: Topic) -> None:
+    pabal_topic.write(["tea", "mate"])
+    where = Mock(side_effect=[TimeoutError, True, True])
+    assert pabal_topic.wait_for(2, where).values == ["tea", "mate"]
 
 
 def test_the_registry_of_the_test_decodes(pabal_topic: Topic, pabal_registry: Registry) -> None:

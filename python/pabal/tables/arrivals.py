@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import heapq
+from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from datetime import datetime
 from operator import attrgetter
@@ -33,6 +34,7 @@ Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
 
 _IDLE_POLL = 0.02  # Seconds. A record ends the poll at once.
 _BUSY_POLL = 0.001  # A marker moves the position without ending the poll.
+_PAUSE = 0.001  # Between looks, for other greenlets.
 _OTHERS_SHOWN = 10
 
 
@@ -59,7 +61,8 @@ class Arrivals:
         self._noun = "record" if where is None and key is None else "matching record"
         self._decoder = RowDecoder(ReadOptions(**options))
         self._matches: dict[TopicPartition, list[Row]] = {}
-        self._others: list[Record] = []  # The last ones that do not match.
+        self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
+        self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last ones that do not match.
         self._other_count = 0
         self._open: list[TopicPartition] = []  # The partitions with an open transaction.
         level = options.get("isolation_level", "read_committed")
@@ -81,7 +84,7 @@ class Arrivals:
                 raise NotYet(self)
             return self._result()
 
-        return wait.until(look, f"{self._topic} did not get {counted(count, self._noun)}")
+        return wait.until(look, f"{self._topic} did not get {counted(count, self._noun)}", _PAUSE)
 
     def exactly(self, count: int, wait: Wait) -> Rows:
         """Return the matches once there are so many and no transaction may add more."""
@@ -96,7 +99,7 @@ class Arrivals:
                 raise NotYet(self)
             return self._result()
 
-        return wait.until(look, f"{self._topic} did not settle at {expected}")
+        return wait.until(look, f"{self._topic} did not settle at {expected}", _PAUSE)
 
     def _catch_up(self, client: Client) -> int:
         """Read up to the present end of every partition, and return the number of matches."""
@@ -144,14 +147,16 @@ class Arrivals:
         return offsets_at(self._since, starts, listed(LOG_END), listed)
 
     def _poll(self, timeout: float) -> None:
-        for record in filter(self._is_since, self._consumer.poll(timeout)):
+        self._unjudged.extend(filter(self._is_since, self._consumer.poll(timeout)))
+        while self._unjudged:
+            record = self._unjudged[0]
             row = self._decoder.row(record) if self._sieve.matches(record) else None
             if row is not None and self._is_wanted(row):
                 self._matches[TopicPartition(row.topic, row.partition)].append(row)
             else:
                 self._other_count += 1
                 self._others.append(record)
-        del self._others[:-_OTHERS_SHOWN]
+            self._unjudged.popleft()
 
     def _is_since(self, record: Record) -> bool:
         """``since`` may lie beyond the end of the log, where no consumer can start."""

@@ -23,6 +23,7 @@ cancellation: ContextVar[threading.Event | None] = ContextVar("cancellation", de
 
 # The time-out of one look, whatever is left of the wait: a short wait still reports what is there.
 _LOOK_SECONDS = 3.0
+_PASSING = (errors.RetriableError, errors.BrokerNotAvailableError, TimeoutError)
 
 
 class NotYet(Exception):
@@ -61,12 +62,12 @@ class Wait:
         """The seconds until the deadline."""
         return time_until(self._deadline)
 
-    def until(self, look: Callable[[Client], T], failure: str) -> T:
+    def until(self, look: Callable[[Client], T], failure: str, pause: float = 0.005) -> T:
         """Return the result of the first look that raises neither `NotYet` nor a passing error."""
         __tracebackhide__ = True
         seen: Exception | None = None
         outage: Exception | None = None
-        for _ in attempts(self._deadline, longest=0.003):
+        for _ in attempts(self._deadline, longest=pause):
             if (cancelled := cancellation.get()) and cancelled.is_set():
                 break
             death = first_failure(self.cluster.wait_checks if self.cluster else ())
@@ -74,7 +75,7 @@ class Wait:
                 return look(self._client())
             except NotYet as error:
                 seen, outage = error, None
-            except (errors.RetriableError, TimeoutError, ConnectionError) as error:
+            except _PASSING as error:
                 outage = error
             if death is not None:
                 raise death from NotYet(f"{failure}: {outage or seen}")
