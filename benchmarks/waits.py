@@ -60,7 +60,7 @@ def unrelated_run(report: Report) -> None:
     """Runs a test that uses no fixture."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "test_nothing.py").write_text(UNRELATED_TEST)
-        command = [sys.executable, "-m", "pytest", "-qs"]
+        command = [sys.executable, "-m", "pytest", "-qs", "-p", "no:asyncio"]
         words = subprocess.check_output(command, cwd=folder, text=True).split()
     loaded = int(words[words.index("native:") + 1])
     report.add("native modules in an unrelated pytest run", "pabal", loaded, "0")

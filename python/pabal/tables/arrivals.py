@@ -80,7 +80,9 @@ class Arrivals:
         __tracebackhide__ = True
 
         def look(client: Client) -> Rows:
+            self._await_record(client)
             if self._catch_up(client) < count:
+                self._note_open_transactions(client)
                 raise NotYet(self)
             return self._result()
 
@@ -93,6 +95,8 @@ class Arrivals:
 
         def look(client: Client) -> Rows:
             __tracebackhide__ = True
+            self._await_record(client)
+            self._note_open_transactions(client)
             if (found := self._catch_up(client)) > count:
                 raise AssertionError(f"{self._topic} should have {expected}, but {self}")
             if found < count or self._open:
@@ -101,15 +105,24 @@ class Arrivals:
 
         return wait.until(look, f"{self._topic} did not settle at {expected}", _PAUSE)
 
+    def _await_record(self, client: Client) -> None:
+        """Wait briefly for the next record, except in the first look."""
+        is_first = not self._matches
+        self._follow_partitions(client)
+        if not is_first:
+            self._poll(_IDLE_POLL)
+
+    def _ends(self, client: Client, *, committed: bool) -> dict[TopicPartition, int]:
+        return _requests.offsets.at(client, self._matches, LOG_END, committed=committed).all()
+
+    def _note_open_transactions(self, client: Client) -> None:
+        if self._reads_committed:
+            marks, stable = self._ends(client, committed=False), self._ends(client, committed=True)
+            self._open = [place for place in sorted(marks) if stable[place] < marks[place]]
+
     def _catch_up(self, client: Client) -> int:
         """Read up to the present end of every partition, and return the number of matches."""
-        if self._matches:
-            self._poll(_IDLE_POLL)
-        self._follow_partitions(client)
-        ends = marks = _requests.offsets.at(client, self._matches, LOG_END).all()
-        if self._reads_committed:
-            ends = _requests.offsets.at(client, self._matches, LOG_END, committed=True).all()
-        self._open = [place for place in sorted(ends) if ends[place] < marks[place]]
+        ends = self._ends(client, committed=self._reads_committed)
         fetcher = poller_of(self._consumer).core
         while any(fetcher.state(place)[0] < end for place, end in ends.items()):
             if not client.left:
