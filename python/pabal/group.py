@@ -183,7 +183,8 @@ class Group(Connected):
         --------
         >>> orders = cluster.create_topic("orders")
         >>> with cluster.consumer("orders", group="kitchen") as cook:
-        ...     _ = list(cook.read())
+        ...     while not cook.assignment():
+        ...         _ = cook.poll(timeout=0.01)
         ...     cluster.group("kitchen").wait_until_listening(orders)
         """
         __tracebackhide__ = True

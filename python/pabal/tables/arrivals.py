@@ -62,7 +62,9 @@ class Arrivals:
         self._decoder = RowDecoder(ReadOptions(**options))
         self._matches: dict[TopicPartition, list[Row]] = {}
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
-        self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last ones that do not match.
+        self._others: deque[Record] = deque(
+            maxlen=_OTHERS_SHOWN
+        )  # The last ones that do not match.
         self._other_count = 0
         self._open: list[TopicPartition] = []  # The partitions with an open transaction.
         level = options.get("isolation_level", "read_committed")
