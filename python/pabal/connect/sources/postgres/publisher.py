@@ -91,10 +91,14 @@ class Publisher:
             if listing.harm and listing.is_member and listing.is_owned:
                 self._alter(f"drop table only {quoted(listing.schema, listing.name)}")
 
-    def remove(self) -> None:
-        """Drop the publication if it is the connector's own."""
+    def remove(self) -> bool:
+        """Drop the publication if it is the connector's own. Return False if the role may not."""
         if self._is_own:
-            self._run(f"drop publication if exists {quoted(self._name)}")
+            try:
+                self._run(f"drop publication if exists {quoted(self._name)}")
+            except ConfigError:
+                return False
+        return True
 
     def _alter(self, action: str) -> bool:
         """Return False if DDL of the application was in the way. The next look tries again."""

@@ -201,7 +201,8 @@ class PostgresSource(LogSource):
                 return
             self._drop_slot()
             self.context.claims.discard(self._claim)
-            self._publisher.remove()
+            if not self._publisher.remove():
+                self._warn("the publication is kept: only its owner may drop it")
 
     def _disk_warnings(self) -> list[str]:
         if self._catalog.value("current_setting('max_slot_wal_keep_size')") != "-1":
