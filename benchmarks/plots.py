@@ -29,7 +29,7 @@ STYLE: dict[Any, Any] = {
     "figure.constrained_layout.use": True,
 }
 MARK: dict[str, Any] = {"color": "grey", "linestyle": "--", "linewidth": 1}
-VERDICT_COLORS = {"ahead": "#2b7bba", "level": "#a0a0a0", "behind": "#e07b39"}
+VERDICT_COLORS = {"ahead": "#2b7bba", "inconclusive": "#a0a0a0", "behind": "#e07b39"}
 
 
 @dataclass(frozen=True)
@@ -127,7 +127,8 @@ def ranges(path: Path, titles: Sequence[str], rows: Mapping[str, Sequence[Range 
                 axes.axhspan(y - 0.44, y + 0.44, color="#f3f3f3", zorder=0, linewidth=0)
             elif index == 0:
                 axes.get_yticklabels()[y].set_fontweight("bold")
-    keys = [Patch(color=color, label=f"pabal is {name}") for name, color in VERDICT_COLORS.items()]
+    labels = {"ahead": "pabal is ahead", "behind": "pabal is behind"}
+    keys = [Patch(color=color, label=labels.get(one, one)) for one, color in VERDICT_COLORS.items()]
     figure.legend(handles=keys, loc="outside lower right", ncols=len(keys))
     figure.savefig(path, metadata={"Date": None, "Creator": None} if path.suffix == ".svg" else {})
 

@@ -61,7 +61,7 @@ def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
     run_benchmarks("page", "--output", tmp_path, "--page", tmp_path / "docs" / "speed.md")
     page = " ".join((tmp_path / "docs" / "speed.md").read_text(encoding="utf-8").split())
-    assert "*Java producer*, beside Kafka: level in throughput (1.20)." in page
+    assert "*Java producer*, beside Kafka: inconclusive in throughput (1.20)." in page
     assert "*Java consumer*, beside Kafka: behind in throughput (0.60)." in page
     assert "*3 replicas, full speed*" not in page
     assert "**0.25 to 0.25 times the processor time** of a warm Kafka's" in page
