@@ -5,7 +5,7 @@
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
 # make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
-# make docs   the documents and the API reference as pages, in build/docs
+# make docs   renew the generated reference, and build the manual as a site in build/docs
 #
 # docs/internals/developing.md describes these and the other targets. Set-up is repeated only when
 # something that it depends on changed.
@@ -71,7 +71,8 @@ wheels: $(VENV)/.wheel $(VENV)/.installed
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
-	$(BIN)/python docs/make/pages.py
+	$(BIN)/python docs/make/reference.py
+	$(BIN)/python docs/make/website.py
 
 # The second compiler, with AddressSanitizer and UndefinedBehaviorSanitizer, on the unit tests and
 # short simulations. Without -O1, the tests with random histories would take twenty times as long.

@@ -1,4 +1,4 @@
-# Prometheus alerting rules for pabal; docs/guides/monitoring.md explains them.
+# Prometheus alerting rules for pabal; docs/reference/alerts.md explains them.
 # They expect a scrape job named "pabal" with one target for each broker and controller.
 groups:
   - name: pabal

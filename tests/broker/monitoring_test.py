@@ -11,9 +11,12 @@ import pytest
 
 import pabal
 from support.kafka import free_ports
+from support.manual import read_page
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE = (DOCS / "guides/monitoring.md").read_text(encoding="utf-8")
+METRICS = read_page("reference/metrics")
+ADVICE = METRICS.partition("### Interpreting them")[2].partition("## Stream programs")[0]
+PAGE = read_page("guides/monitoring") + read_page("reference/alerts") + ADVICE
 ALERTS = (DOCS / "monitoring" / "alerts.yml").read_text(encoding="utf-8")
 DASHBOARD = (DOCS / "monitoring" / "dashboard.json").read_text(encoding="utf-8")
 
@@ -52,6 +55,11 @@ def test_only_served_metrics_are_named(text: str, served: str) -> None:
     assert set(re.findall(r"\bpabal_\w+", text)) <= series | families
     apis = set(re.findall(r'api=\\?"(\w+)\\?"', text))
     assert apis <= set(re.findall(r'api="(\w+)"', served))
+
+
+def test_the_reference_has_every_served_metric(served: str) -> None:
+    for name, text in re.findall(r"^# HELP (\S+) (.+)", served, re.MULTILINE):
+        assert f"| `{name}` | {text} |" in METRICS
 
 
 def test_the_page_explains_every_alert() -> None:

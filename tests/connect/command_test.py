@@ -1,4 +1,4 @@
-"""The command ``pabal connect``, and the examples of docs/guides/connect.md."""
+"""The command ``pabal connect``."""
 
 from __future__ import annotations
 
@@ -18,8 +18,6 @@ from pabal import Cluster
 from pabal.connect import Connectors, Worker
 
 Run = Callable[..., str]
-
-PAGE = (Path(__file__).parents[2] / "docs/guides/connect.md").read_text(encoding="utf-8")
 
 
 @pytest.fixture
@@ -147,21 +145,3 @@ def test_a_single_run_fails_for_rejected_rows_and_for_tables_that_it_leaves_out(
     shop.run("create table u (id int)")
     assert "shop has a problem with public.u" in run("run shop.toml --once", 1)
     run("delete shop --release --file shop.toml")
-
-
-def test_the_examples_of_the_manual_run(tmp_path: Path) -> None:
-    examples = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
-    (tmp_path / "test_manual.py").write_text("\n".join(examples), encoding="utf-8")
-    command = [
-        sys.executable,
-        "-m",
-        "pytest",
-        "-q",
-        "-p",
-        "no:asyncio",
-        "-W",
-        "error",
-        "--rootdir",
-        ".",
-    ]
-    subprocess.run(command, cwd=tmp_path, check=True, timeout=120)

@@ -1,96 +1,136 @@
-"""The pages of `make docs` have every public name, and no broken links."""
+"""The reference is current and complete, and the manual has no broken links."""
 
 from __future__ import annotations
 
 import html
 import importlib
-import importlib.util
 import inspect
 import re
-import sys
+from collections.abc import Iterator
 from pathlib import Path
-from types import ModuleType
-from urllib.parse import unquote, urlparse
+from typing import Any
 
+import griffe
 import pytest
 
-from pabal import config
+from pabal import config, settings
+from pabal.connect import ConnectorOptions
+from pabal.streams.settings import StreamsSettings
+from support.manual import ROOT, read_page
 
-ROOT = Path(__file__).parents[2]
+DOCS = ROOT / "docs"
+
+
+def script(name: str) -> Any:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(DOCS / "make")
+        return importlib.import_module(name)
+
+
+def prose(path: Path) -> str:
+    return re.sub(r"```.*?```", "", path.read_text(encoding="utf-8"), flags=re.DOTALL)
 
 
 @pytest.fixture(scope="module")
-def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    target = tmp_path_factory.mktemp("docs")
-    spec = importlib.util.spec_from_file_location("pages", ROOT / "docs" / "make" / "pages.py")
-    assert spec is not None
-    assert spec.loader is not None
-    pages = importlib.util.module_from_spec(spec)
-    sys.modules["pages"] = pages
-    try:
-        spec.loader.exec_module(pages)
-        pages.build(target)
-    finally:
-        del sys.modules["pages"]
-    return target
+def pages() -> dict[str, str]:
+    return dict(script("website").pages())
 
 
-def test_every_public_name_has_an_entry(directory: Path) -> None:
-    for name in ("pabal", "pabal.explore", "pabal.errors"):
-        page = (directory / "reference" / f"{name}.html").read_text(encoding="utf-8")
-        module = importlib.import_module(name)
-        for public in module.__all__:
-            value = getattr(module, public)
-            if callable(value) and not isinstance(value, ModuleType):
-                assert f'id="{name}.{public}"' in page, public
-                document = inspect.getdoc(value) or ""
-                assert document.split("\n")[0].split("`")[0][:20] in page.replace("&#x27;", "'")
+@pytest.fixture(scope="module")
+def package() -> Any:
+    """The package as mkdocstrings sees it. Rendering all of it takes too long for a test."""
+    extensions = griffe.load_extensions(script("docstrings").Docstrings)
+    return griffe.load("pabal", extensions=extensions, docstring_parser="numpy")
 
 
-def test_every_public_member_of_a_class_has_an_entry(directory: Path) -> None:
+def public_names() -> Iterator[tuple[str, Any]]:
+    for module in script("reference").MODULES:
+        yield from script("reference").public_names(module).items()
+
+
+def members_of(owner: Any) -> set[str]:
+    if not inspect.isclass(owner):
+        return set()
+    foreign = [one for one in owner.__mro__ if not one.__module__.startswith("pabal")]
+    native_tuple = ("n_fields", "n_sequence_fields", "n_unnamed_fields")
+    own = set(dir(owner)).difference(native_tuple, *map(dir, foreign))
+    return {name for name in own if not name.startswith("_")}
+
+
+def test_the_generated_pages_are_current() -> None:
+    reference = script("reference")
+    stale = [n for n in reference.PAGES if reference.renewed(n) != read_page(f"reference/{n}")]
+    assert stale == [], "run `python docs/make/reference.py`"
+
+
+def test_every_public_name_and_member_has_an_entry(pages: dict[str, str], package: Any) -> None:
+    entries = set(re.findall(r"^::: (\S+)", "\n".join(pages.values()), re.MULTILINE))
     missing = []
-    for path in (directory / "reference").glob("*.html"):
-        anchors = set(re.findall(r' id="([^"]*)"', path.read_text(encoding="utf-8")))
-        module = importlib.import_module(path.stem)
-        for name in getattr(module, "__all__", ()):
-            if inspect.isclass(owner := getattr(module, name)):
-                foreign = [one for one in owner.__mro__ if not one.__module__.startswith("pabal")]
-                members = set(dir(owner)).difference(*map(dir, foreign))
-                wanted = {f"{path.stem}.{name}.{one}" for one in members if one[0] != "_"}
-                missing += sorted(wanted - anchors)
+    for name, value in public_names():
+        assert {name, f"pabal.{name.rpartition('.')[2]}"} & entries, name
+        found = package[name.removeprefix("pabal.")]
+        missing += [f"{name}.{one}" for one in members_of(value) - found.all_members.keys()]
     assert missing == []
 
 
-def test_every_setting_has_a_row(directory: Path) -> None:
-    page = (directory / "reference" / "pabal.config.html").read_text(encoding="utf-8")
-    rows = re.findall(r"<tr><td><code>(.*?)</code>", page)
+def test_no_docstring_markup_is_left(package: Any) -> None:
+    for name, value in public_names():
+        found = package[name.removeprefix("pabal.")]
+        for one in (found, *(found[member] for member in members_of(value))):
+            for section in one.docstring.parse(warnings=False) if one.docstring else ():
+                if isinstance(section, griffe.DocstringSectionText):
+                    text = re.sub(r"```.*?```", "", section.value, flags=re.DOTALL)
+                    assert not re.search(r"----|====|^>>>", text, re.MULTILINE), one.path
+
+
+def test_every_setting_has_a_row() -> None:
+    rows = re.findall(r"^\| `(.*?)`", read_page("reference/broker-settings"), re.MULTILINE)
     assert rows == [*config.TOPIC, *config.GROUP, *config.BROKER]
 
-
-def test_signatures_show_the_written_annotations(directory: Path) -> None:
-    page = html.unescape((directory / "reference" / "pabal.html").read_text(encoding="utf-8"))
-    assert "partitioner: PartitionerName | Partitioner = 'sticky', **" in page
-
-
-def test_no_docstring_markup_is_left(directory: Path) -> None:
-    for path in (directory / "reference").glob("*.html"):
-        page = re.sub(r"<pre>.*?</pre>", "", path.read_text(encoding="utf-8"), flags=re.DOTALL)
-        assert "----" not in page, path.name
-        assert not re.search(r"(?<!`)``?\w", page), path.name
+    text = "".join(read_page(f"reference/{n}-settings") for n in ("client", "streams", "connector"))
+    classes = [getattr(settings, name) for name in settings.__all__ if name.endswith("Settings")]
+    names = {name for one in (*classes, StreamsSettings) for name in settings.table_of(one)}
+    assert names.union(ConnectorOptions.__annotations__) <= set(re.findall(r"`(\w+)`", text))
 
 
-def test_links_lead_somewhere(directory: Path) -> None:
-    pages = {path: path.read_text(encoding="utf-8") for path in directory.rglob("*.html")}
-    assert len(pages) > 15
-    for path, page in pages.items():
-        body = re.sub(r"<pre>.*?</pre>", "", page, flags=re.DOTALL)
-        for target in re.findall(r'href="([^"]*)"', body):
-            parsed = urlparse(target)
-            if parsed.scheme in ("http", "https"):
-                continue
-            place = Path(unquote(parsed.path))
-            if not parsed.scheme:
-                place = (path.parent / place).resolve() if parsed.path else path
-            assert place.exists(), f"{path.name}: {target}"
-            if parsed.fragment and place in pages:
-                assert f'id="{parsed.fragment}"' in pages[place], f"{path.name}: {target}"
+def test_every_metric_of_connectors_has_a_row() -> None:
+    promised = (ROOT / "tests" / "surface" / "promised.txt").read_text(encoding="utf-8")
+    metric = re.compile(r"\bpabal_connect_(?!detail)\w+")
+    assert (
+        set() < set(metric.findall(promised)) <= set(metric.findall(read_page("reference/metrics")))
+    )
+
+
+def test_a_sample_of_the_site_is_rendered(pages: dict[str, str], tmp_path: Path) -> None:
+    sample = {"README.md": "# pabal", "api/Cluster.md": pages["api/Cluster.md"]}
+    script("website").build(tmp_path, sample | {"api/Producer.md": pages["api/Producer.md"]})
+
+    page = (tmp_path / "site" / "api" / "Cluster.html").read_text(encoding="utf-8")
+    members = members_of(dict(public_names())["pabal.Cluster"])
+    assert members <= set(re.findall(r'id="pabal\.Cluster\.(\w+)"', page))
+    assert not re.search(r'<(script|link|img)[^>]*="(https?:)?//', page)
+
+    page = (tmp_path / "site" / "api" / "Producer.html").read_text(encoding="utf-8")
+    text = html.unescape(re.sub(r"<[^>]*>", "", page))
+    assert "partitioner: PartitionerName | Partitioner = 'sticky', **" in text
+
+
+def test_the_index_lists_every_page() -> None:
+    paths = [path for path in DOCS.rglob("*.md") if path.parent.name != "decisions"]
+    listed = {"README.md", *re.findall(r"\]\((.*?)\)", read_page("README"))}
+    assert {str(path.relative_to(DOCS)) for path in paths} - listed == set()
+
+
+def test_links_lead_somewhere() -> None:
+    broken = []
+    for path in (ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")):
+        for file, anchor in re.findall(r"\]\(([\w./-]*)#?([\w-]*)\)", prose(path)):
+            target = path.parent / (file or path.name)
+            if not target.exists() or (anchor and anchor not in anchors_of(target)):
+                broken.append(f"{path.relative_to(ROOT)}: {file}#{anchor}")
+    assert broken == []
+
+
+def anchors_of(path: Path) -> list[str]:
+    headings = re.findall(r"^#+ (.*)", prose(path), re.MULTILINE)
+    return [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]

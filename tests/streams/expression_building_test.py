@@ -210,7 +210,7 @@ def test_importing_everything_does_not_hide_the_builtin_len() -> None:
     assert repr(streams.len()) == "len()"
 
 
-PAGE = (Path(__file__).parents[2] / "docs/guides/streams.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/reference/expressions.md").read_text(encoding="utf-8")
 
 
 def test_the_manual_lists_every_method() -> None:

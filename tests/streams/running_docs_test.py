@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-import sysconfig
 from pathlib import Path
 
 import pabal
@@ -14,26 +11,17 @@ from pabal.settings import ClientSettings
 from pabal.streams.settings import STREAMS, StreamsSettings
 from streams.live import Topics
 from streams.live_programs import entries, windowed
-
-PAGE = (Path(__file__).parents[2] / "docs/guides/streams-running.md").read_text(encoding="utf-8")
+from support.manual import read_page, run_page
 
 
 def test_the_program_and_the_commands_run(cluster: pabal.Cluster, tmp_path: Path) -> None:
-    (program,) = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
-    (tmp_path / "shop.py").write_text(program, encoding="utf-8")
-    variables = {
-        "PATH": f"{sysconfig.get_path('scripts')}{os.pathsep}{os.environ['PATH']}",
-        "PABAL_BOOTSTRAP_SERVER": cluster.bootstrap_servers,
-    }
-    lines = "\n".join(re.findall(r"^\$ (.*)", PAGE, re.MULTILINE))
-    printed = subprocess.check_output(
-        ["bash", "-ec", lines], cwd=tmp_path, env=os.environ | variables, text=True, timeout=120
-    )
+    page = read_page("guides/streams-running")
+    printed = run_page(page, tmp_path, PABAL_BOOTSTRAP_SERVER=cluster.bootstrap_servers)
     assert printed.endswith(f"would remove the folder {tmp_path / 'state' / 'shop'}\n")
 
 
 def test_all_settings_are_listed() -> None:
-    assert "[`StreamsSettings`]" in PAGE
+    assert "streams-settings.md" in read_page("guides/streams-running")
     listed = re.findall(r"^ *(\w+) : ", str(StreamsSettings.__doc__), re.MULTILINE)
     inherited = ClientSettings.__annotations__ | HttpSettings.__annotations__
     assert set(listed) == STREAMS.keys() - inherited.keys()
@@ -43,5 +31,6 @@ def test_all_metrics_are_listed(topics: Topics) -> None:
     topics.send("entries", [*entries(0, 1), "no JSON"])
     with windowed(idle=1).start(topics.servers) as running:
         running.wait_until_caught_up()
-        listed = re.findall(r"`(\w+_streams_\w+)`", PAGE.partition("\n## Metrics\n")[2])
+        section = read_page("reference/metrics").partition("\n## Stream programs\n")[2]
+        listed = re.findall(r"`(\w+_streams_\w+)`", section)
         assert set(re.findall(r"# TYPE (\w+)", running.metrics())) == set(listed)

@@ -47,8 +47,8 @@ def script_of(page: str) -> str:
     return script and "import support.manual as _manual" + script
 
 
-def run_page(page: str, folder: Path, **variables: str) -> None:
-    """Run the examples in an empty folder; with pytest, if there are tests among them."""
+def run_page(page: str, folder: Path, **variables: str) -> str:
+    """Run the examples in an empty folder, with pytest if they have tests; return the output."""
     script = script_of(page)
     save(folder / "page.py", script)
     save(folder / "pytest.ini", "\n".join(blocks(page, "ini")))
@@ -59,11 +59,13 @@ def run_page(page: str, folder: Path, **variables: str) -> None:
         "PYTHONPATH": str(ROOT / "tests"),
         "XDG_STATE_HOME": str(folder / ".state"),
         "MPLBACKEND": "agg",
+        "PABAL_BOOTSTRAP_SERVER": "",
         **variables,
     }
     options = ["-m", "pytest", "-q"] if tests else ["-W", "error"]
     printed = _output([sys.executable, *options, "page.py"], folder, variables)
     assert not tests or "skipped" not in printed.splitlines()[-1], printed
+    return printed
 
 
 def save(path: str | Path, text: str) -> None:
@@ -74,14 +76,16 @@ def save(path: str | Path, text: str) -> None:
 
 def run_commands(session: str, cluster: Any) -> None:
     """Run the commands behind ``$`` on the page's cluster, and compare any output shown."""
-    assert cluster, "commands need an earlier example that leaves `cluster` running"
-    variables = {"PABAL_BOOTSTRAP_SERVER": cluster.bootstrap_servers}
+    address = cluster.bootstrap_servers if cluster else os.environ["PABAL_BOOTSTRAP_SERVER"]
+    assert address, "commands need an earlier example that leaves `cluster` running"
+    variables = {"PABAL_BOOTSTRAP_SERVER": address}
     flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
     for step in re.split(r"^\$ ", session.replace("\\\n", ""), flags=re.MULTILINE)[1:]:
         command, _, shown = step.partition("\n")
         printed = _output(["bash", "-eo", "pipefail", "-c", command], Path(), variables)
         matches = doctest.OutputChecker().check_output(shown.strip() or "...", printed, flags)
         assert matches, f"{command} printed:\n{printed}"
+        print(printed, end="")
 
 
 def _output(command: list[str], folder: Path, variables: dict[str, str]) -> str:

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/guides/sources-and-sinks.md."""
+"""Runs the examples of the manual that need a database."""
 
 from __future__ import annotations
 
@@ -8,10 +8,12 @@ from pathlib import Path
 import duckdb
 import pytest
 
+from connect.databases import Postgres
 from pabal import Cluster
 from pabal.connect import ParquetSink, configured
+from support.manual import blocks, read_page, run_page
 
-PAGE = (Path(__file__).parents[3] / "docs/guides/sources-and-sinks.md").read_text(encoding="utf-8")
+PAGE = read_page("guides/files-and-lakes")
 UPDATE_WITHOUT_NOTE = {"op": "update", "unchanged": '["note"]'}
 
 
@@ -43,3 +45,15 @@ def test_the_configurations_are_valid(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ARCHIVE_SECRET", "dummy-secret")
     tables = pytest.importorskip("tomllib").loads(example("toml"))["connectors"].values()
     assert [configured(table).is_local() for table in tables] == [False]
+
+
+def test_the_guide_captures_changes_with_its_own_sql(postgres: Postgres, tmp_path: Path) -> None:
+    page = read_page("guides/change-data-capture").replace("reader", "guide_reader")
+    page = page.replace('"shop', '"guide').replace("pabal_shop", "pabal_guide")  # Names are shared.
+    shop, reports = postgres.create_database(), postgres.create_database()
+    with postgres.connect(shop) as connection:
+        for statement in "".join(blocks(page, "sql")).split(";"):
+            connection.execute(statement.encode())
+        connection.execute("alter system reset all")
+    dsn = f"postgresql://guide_reader:change-me@127.0.0.1:{postgres.port}/{shop}"
+    run_page(page, tmp_path, SHOP_DSN=dsn, REPORTS_DSN=postgres.dsn(reports))

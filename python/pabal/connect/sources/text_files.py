@@ -411,8 +411,12 @@ class CsvSource(_FileSource, CsvFormat):
 class JsonLinesSource(_FileSource):
     """Sends the objects in files of JSON lines exactly once, with the types of their fields.
 
-    It has the settings of `CsvSource` up to ``max_line_bytes``. In a folder, it reads ``.jsonl``,
-    ``.ndjson`` and ``.json`` by default.
+    Parameters
+    ----------
+    path, topic, key, types, encoding, settle_seconds, max_line_bytes
+        As for `CsvSource`.
+    pattern : str, optional
+        The names to read in a folder. By default, ``.jsonl``, ``.ndjson`` and ``.json``.
 
     Examples
     --------

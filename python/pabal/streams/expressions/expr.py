@@ -39,7 +39,7 @@ class Expr(LookingBack):
 
     Start one with `col`, `lit`, `when` or `record`, and combine it with ``+ - * / // % **``,
     comparisons, and ``& | ~``. An operation on a null gives null. Types are checked when the
-    expression is given to a step. docs/guides/streams.md lists all methods.
+    expression is given to a step. docs/reference/expressions.md lists all methods.
 
     Examples
     --------
