@@ -38,8 +38,8 @@ CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
-    check-all check-compilers check-wheels check-aarch64 check-databases check-seeds bench \
-    bench-short bench-summary lab clean
+    check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
+    bench bench-short bench-summary lab clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -85,7 +85,11 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
-    check-compilers
+    check-compilers check-faults
+
+# The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
+check-faults: $(VENV)/.test
+	PABAL_ALL_BUGS=1 $(PYTEST) -n 4 --dist load tests/faults/planted_test.py
 
 # The tests that take their seed from PABAL_SEED, with a new one unless it is set.
 check-seeds: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))

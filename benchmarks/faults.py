@@ -1,4 +1,4 @@
-"""What faults cost: setting one, a round of the search, and a produce request beside them.
+"""What faults cost: setting one, a whole search, and a produce request beside them.
 
 The requests are small, so that the hook weighs most, and come from a client on the
 server's core. The servers take turns, and each figure is divided by that of the same turn.
@@ -25,8 +25,6 @@ from benchmarks.targets import Brokers, pinned_pabal
 from benchmarks.workload import Workload
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
-ROUNDS = 20
-RUNS_WITHOUT_FAULTS = 3  # Of a test under the search.
 TURNS = 5
 
 
@@ -43,7 +41,7 @@ def setting(report: Report) -> None:
 
 
 def searching(report: Report) -> None:
-    """Measures the corrected applications of the manual."""
+    """Measures the corrected applications of the manual, in elapsed time: rounds mostly wait."""
     for name in ("payment", "order", "sale"):
         with tempfile.NamedTemporaryFile() as results:
             options = ["-k", f"{name} and corrected", f"--junitxml={results.name}"]
@@ -51,7 +49,7 @@ def searching(report: Report) -> None:
             environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}
             subprocess.run(command, cwd=EXAMPLES, env=environment, capture_output=True, check=True)
             seconds = float(ElementTree.parse(results.name).getroot()[0].attrib["time"])
-        report.add(f"a round, {name}s, s", "pabal", seconds / (ROUNDS + RUNS_WITHOUT_FAULTS), "≤ 1")
+        report.add(f"twenty rounds, {name}s, s", "pabal", seconds, "≤ 40")
 
 
 def microseconds(server: Brokers, workload: Workload) -> float:

@@ -8,6 +8,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_topic_factory``           creates more such topics, with a name if the test needs one
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
 ``pabal_registry``                a schema registry for one test
+``pabal_application``             runs a command or function as a child process for one test
 ``pabal_worker``                  runs connectors for one test
 ``pabal_streams``                 runs a `pabal.Streams` in memory, on virtual time
 ``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
@@ -32,8 +33,8 @@ fixtures of wider scope left them, and the open transactions of tests' producers
 well. A cluster that cannot be restored is replaced with a warning, and its fixtures are set up
 again.
 
-``@pytest.mark.pabal_faults(rounds=…, seed=…, fatal=…, spare=…)`` runs a test again and again under
-faults, and prints the shortest list of them that fails it.
+``@pytest.mark.pabal_faults(rounds=…, seed=…, fatal=…, spare=…, disturb=…)`` runs a test again and
+again under faults, and prints the shortest list of them that fails it.
 
 The report of a failed test shows the last records of its topics, the state of its groups, its
 faults, its last requests and the last log lines of the brokers, and links to a picture.
@@ -44,6 +45,7 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Generator, Iterable, Iterator, Mapping
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 from weakref import WeakKeyDictionary
@@ -59,6 +61,7 @@ if TYPE_CHECKING:
     from pabal.cluster.broker import Isolation
     from pabal.cluster.layout import Ports
     from pabal.connect.worker import Worker
+    from pabal.fixtures.applications import Applications
     from pabal.fixtures.early_cluster import EarlyCluster
     from pabal.fixtures.sharing import SharedClusters
     from pabal.links import Link
@@ -71,6 +74,7 @@ __all__ = [
     "ClusterFactory",
     "LinkedClusters",
     "TopicFactory",
+    "pabal_application",
     "pabal_async_cluster_factory",
     "pabal_async_topic_factory",
     "pabal_cluster",
@@ -242,6 +246,9 @@ def pytest_runtest_makereport(
     if outcome.excinfo is not None:
         return
     report = outcome.get_result()
+    applications = _applications(item)
+    if applications is not None and report.when != "teardown":
+        applications.add_to(report)
     if report.failed:
         used = _used_by.get(item, _Used())
         clusters = list(used.clusters)
@@ -256,6 +263,19 @@ def pytest_runtest_makereport(
 
             texts = [autopsy(cluster, own=used.topics) for cluster in clusters]
             report.sections.append(("pabal", "\n\n".join(texts + save_pictures(item, clusters))))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
+    """End a test whose application has failed."""
+    applications = _applications(item)
+    with nullcontext() if applications is None else applications.supervising():
+        yield
+
+
+def _applications(item: pytest.Item) -> Applications | None:
+    fixtures: dict[str, Any] = getattr(item, "funcargs", None) or {}
+    return fixtures.get("pabal_application")
 
 
 def _shared(config: pytest.Config) -> SharedClusters:
@@ -377,6 +397,23 @@ def pabal_registry(request: pytest.FixtureRequest, pabal_cluster: Cluster) -> It
         yield registry
         parts_of(pabal_cluster).repair()
     _delete(pabal_cluster, topic)
+
+
+@pytest.fixture
+def pabal_application(
+    pabal_cluster: Cluster, pabal_topic_factory: TopicFactory
+) -> Iterator[Applications]:
+    """Starts a command or a function as a child process: ``pabal_application(["./billing"])``.
+
+    The child finds the cluster in ``KAFKA_BOOTSTRAP_SERVERS``, and is killed after the test. With
+    ``@pytest.mark.pabal_faults``, it is also killed at exact requests, and started again.
+    """
+    from pabal.fixtures.applications import Applications
+
+    # Depending on the topic factory ends the children before the test's topics are deleted.
+    applications = Applications(pabal_cluster)
+    yield applications
+    applications.close()
 
 
 @pytest.fixture

@@ -1,7 +1,9 @@
 """The log of an application's requests."""
 
 import time
+from contextlib import closing
 
+import confluent_kafka
 import pytest
 
 from faults.raw_requests import produce, wire_to
@@ -76,3 +78,11 @@ def test_a_log_that_has_overflowed_says_so(cluster):
         numbers = [int(request.group.lstrip("0")) for request in cluster.requests()]
     assert numbers == list(range(400))[-len(numbers) :]
     assert len(numbers) > 250
+
+
+def test_a_heartbeat_that_the_broker_wants_repeated_is_no_time_out(cluster):
+    settings = {"bootstrap.servers": cluster.bootstrap_servers, "group.id": "cooks"}
+    with closing(confluent_kafka.Consumer(settings)) as consumer:
+        consumer.subscribe(["orders"])
+        cluster.wait_until(lambda: consumer.poll(0) or cluster.requests("Heartbeat"))
+    assert {one.outcome for one in cluster.requests("Heartbeat")} <= {"asked to repeat", "ok"}

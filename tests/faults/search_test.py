@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+from itertools import islice
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from pabal.faults.scenarios import Mishap
 from pabal.faults.search import plans, search
 from pabal.faults.steps import step
+from pabal.fixtures import fault_verdict
 
 pytest_plugins = ["pytester"]
 
@@ -198,8 +200,8 @@ def test_a_search_that_proves_nothing_says_so(run, body, message):
 
 
 def test_a_round_that_hangs_fails(run, monkeypatch):
-    monkeypatch.setattr("pabal.fixtures.fault_search._PATIENCE_SECONDS", 0)
-    monkeypatch.setattr("pabal.fixtures.fault_search._SHORTENING_SECONDS", 0)
+    monkeypatch.setattr(fault_verdict, "_PATIENCE_SECONDS", 0)
+    monkeypatch.setattr(fault_verdict, "_SHORTENING_SECONDS", 0)
     result = run("""
         import threading
 
@@ -350,3 +352,70 @@ def test_the_list_is_shortened_to_what_matters():
 def test_the_plans_end_when_none_is_left():
     mishap = Mishap("telling", 2, [step("lose_response", "Produce")])
     assert sorted(map(len, plans([mishap], 0))) == [1, 1, 2, 2]
+
+
+def test_each_aim_has_a_mishap_before_any_has_a_second():
+    aims = ["Produce"] * 4 + ["Fetch", "EndTxn", "EndTxn"]
+    mishaps = [
+        Mishap("telling", 1, [step("fail", aim, times=at)], aim=aim) for at, aim in enumerate(aims)
+    ]
+    for seed in range(10):
+        assert {steps[0].arguments[0] for steps in islice(plans(mishaps, seed), 3)} == set(aims)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "outcome", "message"),
+    [
+        ("len(runs) != 4", "True", "failed", "The test is unreliable: it sometimes fails without*"),
+        ("True", "len(runs) < 4 or len(runs) % 2", "failed", "The test is unreliable*"),
+        ("True", "len(runs) != 4", "passed", "  unreliable: round 2 failed, but passed 3 times*"),
+    ],
+)
+def test_no_fault_is_blamed_for_an_unreliable_test(run, before, after, outcome, message):
+    result = run(f"""
+        runs = []
+
+        @pytest.mark.pabal_faults(rounds=2)
+        def test_it(pabal_cluster):
+            runs.append(1)
+            assert {before}
+            publish(pabal_cluster, "orders", idempotent=True)
+            assert {after}
+        """)
+    result.assert_outcomes(**{outcome: 1})
+    result.stdout.fnmatch_lines([message])
+    result.stdout.no_fnmatch_line("*To repeat this*")
+
+
+def test_the_summary_names_what_was_not_disturbed(run):
+    result = run("""
+        @pytest.mark.pabal_faults(rounds=1, spare=["menu"])
+        def test_partly(pabal_cluster):
+            publish(pabal_cluster, "menu")
+            publish(pabal_cluster, "orders")
+
+        @pytest.mark.pabal_faults(rounds=2)
+        def test_wholly(pabal_cluster, pabal_topic):
+            pabal_topic.write(["tea"])
+            publish(pabal_cluster, "orders", idempotent=True)
+            assert len(pabal_cluster.topic("orders").read()) == 3
+        """)
+    result.assert_outcomes(passed=2)
+    result.stdout.fnmatch_lines(
+        ["*::test_partly", "*writing menu (spared)", "*writing orders: Produce (not reached*"]
+    )
+    result.stdout.no_fnmatch_line("*test_wholly*")
+
+
+def test_each_writer_of_a_topic_is_disturbed(run):
+    result = run("""
+        @pytest.mark.pabal_faults(rounds=3)
+        def test_it(pabal_cluster):
+            publish(pabal_cluster, "orders", idempotent=True)
+            with pabal_cluster.producer(client_id="till", enable_idempotence=False) as producer:
+                producer.send("orders", b"mate")
+            assert pabal_cluster.topic("orders").count() == 4
+        """)
+    assert pasted(result) == [
+        "pabal_cluster.lose_response('Produce', client_id='till', topic='orders')"
+    ]

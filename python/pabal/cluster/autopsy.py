@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from typing import TYPE_CHECKING, Literal
 
 from pabal import _requests
 from pabal._base.plurals import counted
@@ -26,6 +27,8 @@ _GROUPS_SHOWN = 10
 _LOG_LINES_SHOWN = 15
 _REQUESTS_SHOWN = 20
 _HITS_SHOWN = 5
+_REACTIONS_SHOWN = 8  # Requests after one that a fault has hit.
+_MOST_COUNTED = 10_000  # Offsets of a topic up to which its records are counted.
 _ROUTINE = (
     "ApiVersions",
     "Metadata",
@@ -102,8 +105,8 @@ def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
     for name in shown[:_TOPICS_SHOWN]:
         starts = _requests.offsets.of_topic(admin.within(_LONGEST_REQUEST), name, -2)
         ends = _requests.offsets.of_topic(admin.within(_LONGEST_REQUEST), name, -1)
-        count = sum(ends[index] - starts[index] for index in ends)
-        lines = [f"topic {name}: {counted(len(ends), 'partition')}, {counted(count, 'record')}"]
+        size = _size(cluster, name, sum(ends[index] - starts[index] for index in ends))
+        lines = [f"topic {name}: {counted(len(ends), 'partition')}, {size}"]
         partitions = sorted(ends)[:_PARTITIONS_SHOWN]
         records, failure = _last_records(
             cluster, name, {index: (starts[index], ends[index]) for index in partitions}
@@ -119,6 +122,23 @@ def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
     hidden = len(names) - min(len(shown), _TOPICS_SHOWN)
     if hidden:
         yield f"and {counted(hidden, 'other topic')}"
+
+
+def _size(cluster: Cluster, topic: str, offsets: int) -> str:
+    """The number of records. Transaction markers and compacted records take up offsets, too."""
+
+    def count(isolation: Literal["read_committed", "read_uncommitted"]) -> int:
+        with cluster.consumer(topic, client_id=OWN_CLIENT_ID, isolation_level=isolation) as reader:
+            return sum(1 for _ in reader.read(timeout=_LONGEST_REQUEST))
+
+    if not offsets:
+        return "0 records"
+    if offsets <= _MOST_COUNTED:
+        with suppress(PabalError, TimeoutError):
+            written, committed = count("read_uncommitted"), count("read_committed")
+            hidden = f", of which read_committed sees {committed}" if committed < written else ""
+            return counted(written, "record") + hidden
+    return counted(offsets, "offset")
 
 
 def _last_records(
@@ -173,22 +193,28 @@ def _faults(cluster: Cluster) -> str:
 
 
 def _is_routine(request: Request) -> bool:
-    # This error only asks librdkafka to repeat the first heartbeat of a member.
-    is_repeated = (request.name, request.outcome) == ("Heartbeat", "RequestTimedOut")
-    return request.name in _ROUTINE and not request.fault and (is_repeated or not request.error)
+    is_healthy = request.outcome in ("ok", "asked to repeat")
+    return request.name in _ROUTINE and not request.fault and is_healthy
 
 
 def _last_requests(cluster: Cluster) -> str:
-    """The last requests that say something, and the last that faults have hit."""
+    """The last requests that say something, and those from the first and last faults on."""
     file = parts_of(cluster).fault_table.file
     requests, _ = read_requests(file, file.log_start())
     telling = [one for one in requests if not _is_routine(one)]
-    earlier, last = telling[:-_REQUESTS_SHOWN], telling[-_REQUESTS_SHOWN:]
-    shown = Requests([*[one for one in earlier if one.fault][-_HITS_SHOWN:], *last])
-    if not shown:
+    if not telling:
         return ""
-    heading = f"{len(shown)} of {counted(len(requests), 'request')}, the latest last:"
-    return "\n  ".join([heading, *repr(shown).splitlines()])
+    places = range(len(telling))
+    hits = [at for at in places[:-_REQUESTS_SHOWN] if telling[at].fault]
+    reactions = (places[at : at + 1 + _REACTIONS_SHOWN] for at in hits[:1] + hits[-_HITS_SHOWN:])
+    shown = sorted(set(places[-_REQUESTS_SHOWN:]).union(*reactions))
+    columns, *rows = repr(Requests(telling[at] for at in shown)).splitlines()
+    lines = [f"{len(shown)} of {counted(len(requests), 'request')}, the latest last:", columns]
+    for previous, at, row in zip([shown[0], *shown], shown, rows, strict=False):
+        if at > previous + 1:
+            lines.append(f"… {counted(at - previous - 1, 'request')} left out")
+        lines.append(row)
+    return "\n  ".join(lines)
 
 
 def _log(broker: Broker) -> str:

@@ -1128,6 +1128,22 @@ class Cluster:
         """
         return on_requests.before(self._open(), request, do, **selection)
 
+    def after(
+        self, request: str, *, do: Callable[[], object], **selection: Unpack[Selection]
+    ) -> Fault:
+        """Carry the next such request out, call ``do`` in another thread, and then answer.
+
+        While ``do`` runs, the client does not know yet that its request has succeeded. Everything
+        else is as with `before`.
+
+        Examples
+        --------
+        >>> with cluster.after("Produce", do=lambda: print(cluster.topic("orders").offsets())):
+        ...     _ = producer.send("orders", b"tea").result()
+        ((0, 1),)
+        """
+        return on_requests.after(self._open(), request, do, **selection)
+
     def fill_disk(self, broker: int | None = None) -> Fault:
         """Let one broker or all answer as with a full disk: they refuse records and commits.
 
@@ -1375,6 +1391,29 @@ class Cluster:
         False
         """
         return on_coordinators.move_leader(self._open(), topic, partition, timeout)
+
+    def crash_leader(self, topic: str, partition: int = 0, *, timeout: Duration = 30.0) -> Fault:
+        """Let the leader of a partition fail, with records that no follower has copied.
+
+        The leader is cut off from the other brokers at once, and killed after half a second or at
+        the end of the fault. Records that it has acknowledged with ``acks=1`` in between are lost.
+        It starts again when another broker has taken over; the end of the fault waits for that.
+
+        Raises
+        ------
+        ValueError
+            If there is no such partition, or no broker could take over.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> with pabal.Cluster(brokers=3) as cluster, cluster.producer() as producer:
+        ...     orders = cluster.create_topic("orders")
+        ...     with cluster.crash_leader("orders"):
+        ...         producer.send("orders", b"tea").result().offset
+        0
+        """
+        return on_coordinators.crash_leader(self._open(), self.broker, topic, partition, timeout)
 
     def faults(self) -> list[Fault]:
         """The faults that have not ended, oldest first.

@@ -3,7 +3,8 @@
 The calls that set faults are methods of `pabal.Cluster`, such as `pabal.Cluster.fail`.
 """
 
+from pabal.faults.application import Application, ApplicationError
 from pabal.faults.fault import Fault, NeverFiredError
 from pabal.faults.requests import Request, Requests
 
-__all__ = ["Fault", "NeverFiredError", "Request", "Requests"]
+__all__ = ["Application", "ApplicationError", "Fault", "NeverFiredError", "Request", "Requests"]

@@ -1,87 +1,129 @@
-"""Watches a run of a test, to tell whether its producer or its consumer is the application.
+"""Watches a run of a test, to learn which code calls its producers and consumers.
 
 To the brokers, a test that checks a producer looks like one that feeds a consumer.
 """
 
 from __future__ import annotations
 
+import re
 import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from types import CodeType, FrameType
+from pathlib import Path
+from types import FrameType
+from typing import NamedTuple
 
-__all__ = ["Calls", "watching"]
+__all__ = ["Caller", "Calls"]
 
-_LIBRARIES = ("kafka.", "aiokafka.", "pabal.")
+_LIBRARIES = ("kafka.", "aiokafka.", "confluent_kafka.", "pabal.", "asyncio.", "concurrent.")
+_FRAMEWORKS = ("faststream.", "quixstreams.", "faust.")  # Tests call clients through these, too.
 _LISTENERS = {"on_partitions_assigned", "on_partitions_revoked", "on_assign", "on_revoke"}
-_COMMITS = {"commit", "commit_async"}
-_WRITES = {"produce", "send", "send_and_wait", "send_many"}
-_READS = {"poll", "consume", "getone", "getmany", "__next__", "__anext__"}
-_METHODS = _COMMITS | _WRITES | _READS
+_COMMITS = {"commit", "commit_async", "store_offsets"}
+_WRITES = {"produce", "send", "send_and_wait", "send_many", "send_batch", "produce_batch"}
+_READS = {"poll", "consume", "read", "getone", "getmany", "__iter__", "__next__", "__anext__"}
+# These also reveal a caller that leaves the other calls to a task or an executor.
+_BEGINNINGS = {"start", "__aenter__", "subscribe", "assign"}
+_METHODS = _COMMITS | _WRITES | _READS | _BEGINNINGS
+_TEST_MODULE = re.compile(r"(^|_)(conftest|test\w*|helpers?|support|fixtures|harness|utils?)($|_)")
+_TEST_FUNCTION = re.compile(
+    r"_?((feed|seed|fill|given|check|assert|expect)(_\w+)?|(read|drain|collect|write)"
+    r"(_(all|back|topic|values|records|messages|input|output))?)"
+)
+
+
+class Caller(NamedTuple):
+    """A function that uses a client. The higher its ``closeness``, the more it is like a test."""
+
+    file: str
+    closeness: int
+
+    @property
+    def is_test_code(self) -> bool:
+        """Whether more speaks for that than the folder of its file."""
+        return self.closeness > 1
 
 
 class Calls:
-    """The calls that code outside of client libraries has made on producers and consumers."""
+    """The functions outside of client libraries that use clients, in the order of their first call.
 
-    def __init__(self) -> None:
-        self._manages_offsets = False
-        # The stack of the first write and of the first read, the caller first.
-        self._writer: list[CodeType] = []
-        self._reader: list[CodeType] = []
+    Attributes
+    ----------
+    writers, readers : dict of (str, int) to Caller
+        Those of this process, by file and first line.
+    commits, listens : bool
+        Whether any of them commits by hand, or listens to rebalances.
+    """
 
-    def is_consumer_the_application(self, test_file: str) -> bool:
-        """Whether it commits or listens to rebalances, or the producer is closer to the test."""
-        if self._manages_offsets or not (self._writer and self._reader):
-            return self._manages_offsets
-        writer, reader = self._writer[0], self._reader[0]
-        is_fed = writer.co_filename == test_file and reader.co_filename != test_file
-        return is_fed or (writer is not reader and writer in self._reader)
+    def __init__(self, test_file: Path) -> None:
+        self._test_file = test_file
+        self.writers: dict[tuple[str, int], Caller] = {}
+        self.readers: dict[tuple[str, int], Caller] = {}
+        self.commits = self.listens = False
 
-    def watch(self, frame: FrameType, event: str, function: object) -> None:
-        """A function for `sys.setprofile`."""
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Note the calls within the block, in this thread and in new ones."""
+        of_this_thread, of_new_threads = sys.getprofile(), threading.getprofile()
+        threading.setprofile(self._watch)
+        sys.setprofile(self._watch)
+        try:
+            yield
+        finally:
+            sys.setprofile(of_this_thread)
+            threading.setprofile(of_new_threads)
+
+    def _watch(self, frame: FrameType, event: str, function: object) -> None:
         name = frame.f_code.co_name
         if event == "c_call":
             client, _, method = getattr(function, "__qualname__", "").rpartition(".")
             self._note(client, method, frame)
-        elif event == "call" and name in _METHODS and frame.f_back:
+        elif event == "call" and name in _METHODS and frame.f_back and _is_of_library(frame):
             self._note(type(frame.f_locals.get("self")).__name__, name, frame.f_back)
         elif event == "call" and name in _LISTENERS and not _is_of_library(frame):
-            self._manages_offsets = True
+            self.listens = True
 
-    def _note(self, client: str, method: str, caller: FrameType) -> None:
-        if method not in _METHODS or _is_of_library(caller):
+    def _note(self, client: str, method: str, frame: FrameType) -> None:
+        if method not in _METHODS or _is_of_library(frame):
             return
         # pabal's `send` is a function of C that is bound to a capsule.
-        if client.endswith(("Producer", "PyCapsule")) and method in _WRITES:
-            self._writer = self._writer or _stack(caller)
-        elif client.endswith("Consumer") and method in _READS:
-            self._reader = self._reader or _stack(caller)
-        elif client.endswith("Consumer") and method in _COMMITS:
-            self._manages_offsets = True
+        if client.endswith("Producer") or (client, method) == ("PyCapsule", "send"):
+            callers = self.writers
+        elif client.endswith("Consumer"):
+            callers = self.readers
+            self.commits |= method in _COMMITS
+        else:
+            return
+        while _acts_for_its_caller(frame) and frame.f_back:
+            frame = frame.f_back
+        file, line = frame.f_code.co_filename, frame.f_code.co_firstlineno
+        if (file, line) not in callers:
+            callers[file, line] = Caller(file, self._closeness(frame))
+
+    def _closeness(self, frame: FrameType) -> int:
+        file = Path(frame.f_code.co_filename)
+        is_near = file.parent == self._test_file.parent or any(
+            folder.name in ("test", "tests") and folder in file.parents
+            for folder in self._test_file.parents
+        )
+        if file == self._test_file:
+            closeness = 3  # A small application may be there, too.
+        elif "pytest" in frame.f_globals or (is_near and _TEST_MODULE.search(file.stem)):
+            closeness = 5
+        else:
+            closeness = int(is_near)
+        has_cluster = any(
+            type(one).__name__ in ("Cluster", "Topic") and type(one).__module__.startswith("pabal")
+            for one in list(frame.f_locals.values())
+        )
+        has_usual_name = is_near and bool(_TEST_FUNCTION.fullmatch(frame.f_code.co_name))
+        return closeness + 3 * has_cluster + has_usual_name
+
+
+def _acts_for_its_caller(frame: FrameType) -> bool:
+    is_comprehension = frame.f_code.co_name.endswith(("comp>", "expr>"))
+    return is_comprehension or bool(frame.f_globals.get("__name__", "").startswith(_FRAMEWORKS))
 
 
 def _is_of_library(frame: FrameType) -> bool:
     return bool(frame.f_globals.get("__name__", "").startswith(_LIBRARIES))
-
-
-def _stack(frame: FrameType | None) -> list[CodeType]:
-    codes = []
-    while frame is not None:
-        codes.append(frame.f_code)
-        frame = frame.f_back
-    return codes
-
-
-@contextmanager
-def watching() -> Iterator[Calls]:
-    """The calls within the block, in this thread and in new ones."""
-    calls = Calls()
-    of_this_thread, of_new_threads = sys.getprofile(), threading.getprofile()
-    threading.setprofile(calls.watch)
-    sys.setprofile(calls.watch)
-    try:
-        yield calls
-    finally:
-        sys.setprofile(of_this_thread)
-        threading.setprofile(of_new_threads)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, NamedTuple
@@ -10,6 +11,7 @@ from pabal._base.arguments import Connected, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
+from pabal.faults.background import Background
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -75,7 +77,7 @@ class Fault(Connected):
         self._explain = explain  # Says what the application did instead.
         self._final: int | None = None  # Its count at its end, when the place is free for reuse.
         self._cuts: list[tuple[int, int]] = []
-        self._finish: Callable[[], None] = lambda: None  # Called once, after its end.
+        self._action: Background | None = None  # Its end waits for this.
 
     @property
     def id(self) -> int:
@@ -152,10 +154,38 @@ class Fault(Connected):
         >>> cluster.faults()
         []
         """
+        self._deactivate()
+        if self._action is not None:
+            self._action.finish()
+
+    def end_after(self, duration: Duration) -> Self:
+        """Let the fault end this long after its first hit, and return it at once.
+
+        For a cut or a delay of a line, the time begins now.
+
+        Examples
+        --------
+        >>> with cluster.fail("Produce", error="NotEnoughReplicas").end_after(0.05):
+        ...     producer.send("orders", b"tea").result().offset
+        0
+        """
+        length = seconds(duration, "duration")
+
+        def end_in_time() -> None:
+            self._wait_for_hit()
+            is_true_by(monotonic() + length, lambda: not self.is_active)
+            self._deactivate()
+
+        Background(end_in_time)
+        return self
+
+    def _wait_for_hit(self) -> None:
+        is_true_by(math.inf, lambda: self.fired != 0 or not self.is_active)
+
+    def _deactivate(self) -> None:
         if self._final is None:
             self._remove(self)
             self._final = self._selected()
-            self._finish()
 
     def __enter__(self) -> Self:
         return self

@@ -5,19 +5,37 @@ Nothing here is imitated: the coordinators really rebalance, move and abort.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import closing
+from typing import Protocol
 
 from pabal import _requests, errors
 from pabal._base.arguments import INT32, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.real_time import attempts, monotonic, time_until
-from pabal.descriptions import GroupDescription, TopicPartition
-from pabal.faults.fault import call_text
+from pabal._base.real_time import attempts, is_true_by, monotonic, time_until
+from pabal.descriptions import GroupDescription, PartitionState, TopicPartition
+from pabal.faults import on_network
+from pabal.faults.background import Background
+from pabal.faults.fault import Fault, call_text
 from pabal.faults.target import FaultTarget, is_selected, pattern
 
-__all__ = ["expel", "fence", "move_coordinator", "move_leader", "rebalance", "time_out_transaction"]
+__all__ = [
+    "crash_leader",
+    "expel",
+    "fence",
+    "move_coordinator",
+    "move_leader",
+    "rebalance",
+    "time_out_transaction",
+]
 
 _GROUPS, _TRANSACTIONS = "__consumer_offsets", "__transaction_state"
+_CUT_OFF_SECONDS = 0.5  # For which a leader takes records before it crashes.
+
+
+class _Crashing(Protocol):
+    def kill(self) -> None: ...
+    def start(self, *, timeout: Duration) -> None: ...
 
 
 def rebalance(target: FaultTarget, group: str, timeout: Duration) -> None:
@@ -99,17 +117,83 @@ def move_coordinator(
 def move_leader(target: FaultTarget, topic: str, partition: int, timeout: Duration) -> int:
     """Make another in-sync replica the preferred leader of a partition; return its id."""
     deadline = monotonic() + seconds(timeout, "timeout")
-    leader = _move(target, topic_name(topic), whole(partition, "partition", 0, INT32), deadline)
+    index = whole(partition, "partition", 0, INT32)
+    leader = _move(target, _topic(target, topic, deadline), index, deadline)
     target.fault_table.note(call_text("move_leader", topic, partition))
     return leader
 
 
-def _move(target: FaultTarget, topic: str, index: int, deadline: float) -> int:
+def crash_leader(
+    target: FaultTarget,
+    broker: Callable[[int], _Crashing],
+    topic: str,
+    partition: int,
+    timeout: Duration,
+) -> Fault:
+    """Cut a leader off from its followers. Then kill it, and start it once it has a successor."""
+    deadline = monotonic() + seconds(timeout, "timeout")
+    name, index = _topic(target, topic, deadline), whole(partition, "partition", 0, INT32)
+    state = _state(target, name, index, deadline)
+    leader = state.leader
+    others = [one.id for one in target.brokers if one.id != leader and one.is_running]
+    if leader < 0 or len(state.isr) < 2 or 2 * len(others) <= len(target.brokers):
+        raise ValueError(
+            f"no broker could take over {name}-{index}: that needs another replica in sync and a "
+            "majority of the brokers; start the cluster with three, or use broker.kill()"
+        )
+    target.fault_table.note(call_text("crash_leader", topic, partition))
+    cut, crashing = on_network.partition(target, [leader], others), broker(leader)
+    heal, is_ending = cut._remove, False
+
+    def crash() -> None:
+        is_true_by(monotonic() + _CUT_OFF_SECONDS, lambda: is_ending)
+        crashing.kill()
+        try:
+            if not is_true_by(
+                deadline, lambda: _state(target, name, index, deadline).leader in others
+            ):
+                raise TimeoutError(f"{name}-{index} has not got a new leader in time")
+        finally:
+            cut._cuts.clear()
+            target.fault_table.withdraw(
+                cut
+            )  # Any earlier, and what it holds would still be copied.
+            crashing.start(timeout=timeout)
+
+    def crash_and_heal(fault: Fault) -> None:
+        nonlocal is_ending
+        is_ending = True
+        try:
+            action.finish()  # First, or the followers would catch up.
+        finally:
+            heal(fault)
+
+    action, cut._remove = Background(crash), crash_and_heal
+    return cut
+
+
+def _topic(target: FaultTarget, name: str, deadline: float) -> str:
+    """The topic with this name, or the only one that a pattern selects."""
+    if not (isinstance(name, str) and name.endswith("*")):
+        return topic_name(name)
+    known = target.admin().within(time_until(deadline)).topic_ids()
+    found = [one for one in known if is_selected(one, by=name)]
+    if len(found) != 1:
+        raise ValueError(f"{name} must select one topic, but selects {len(found)}")
+    return found[0]
+
+
+def _state(target: FaultTarget, topic: str, index: int, deadline: float) -> PartitionState:
     admin = target.admin().within(time_until(deadline))
     partitions = {one.index: one for one in _requests.topics.describe(admin, topic).partitions}
     if index not in partitions:
         raise ValueError(f"topic {topic} has the partitions 0 to {len(partitions) - 1}")
-    state, partition = partitions[index], TopicPartition(topic, index)
+    return partitions[index]
+
+
+def _move(target: FaultTarget, topic: str, index: int, deadline: float) -> int:
+    admin = target.admin().within(time_until(deadline))
+    state, partition = _state(target, topic, index, deadline), TopicPartition(topic, index)
     leader, replicas = state.leader, state.replicas
     answering = [one for one in target.brokers if one.is_running and not one.is_paused]
     start = replicas.index(leader) + 1 if leader in replicas else 0

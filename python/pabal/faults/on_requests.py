@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-import threading
+import math
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypedDict
 
@@ -11,6 +11,7 @@ from pabal import errors
 from pabal._base.arguments import INT32, flag, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import is_true_by
+from pabal.faults.background import Background
 from pabal.faults.catalog import ErrorChoice, RequestKind, error_of, request_kind, short_name
 from pabal.faults.fault import Fault, call_text
 from pabal.faults.requests import Requests, read_requests
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Selection",
+    "after",
     "before",
     "delay_response",
     "fail",
@@ -40,6 +42,7 @@ _OF_FULL_DISK = {
     ),
 }
 _REQUESTS_SHOWN = 5
+_UNTIL_THE_END = 1e9  # Seconds of a delay that only the end of its fault ends.
 
 
 class Selection(TypedDict, total=False):
@@ -113,32 +116,51 @@ def before(
     target: FaultTarget, request: str, do: Callable[[], object], **selection: Unpack[Selection]
 ) -> Fault:
     """Hold the next such request, call ``do`` in another thread, and let the request go on."""
-    if not callable(do):
-        raise TypeError(f"do must be callable, not {type(do).__name__}: write do=lambda: …")
+    _check_action(do)
     kind = request_kind(request)
     text = call_text("before", kind.name, **selection)
-    fault = _on_requests(target, "hold", text, kind, 1, selection)
-    failures: list[BaseException] = []
+    return _acting(target, _on_requests(target, "hold", text, kind, 1, selection), do)
+
+
+def after(
+    target: FaultTarget, request: str, do: Callable[[], object], **selection: Unpack[Selection]
+) -> Fault:
+    """Carry the next such request out, call ``do`` in another thread, and then answer."""
+    _check_action(do)
+    kind, file = request_kind(request), target.fault_table.file
+    text, start = call_text("after", kind.name, **selection), file.log_end()
+    fault = _on_requests(target, "delay_response", text, kind, 1, selection, delay=_UNTIL_THE_END)
+
+    def is_carried_out() -> bool:
+        # A fault fires when the request arrives, and the log has it once it is handled.
+        requests, _ = read_requests(file, start)
+        same = [one for one in requests if one.name == kind.name]
+        return any(one.fault for one in same[selection.get("skip") or 0 :])
+
+    def act() -> object:
+        is_true_by(math.inf, lambda: is_carried_out() or not fault.is_active)
+        return do()
+
+    return _acting(target, fault, act)
+
+
+def _check_action(do: object) -> None:
+    if not callable(do):
+        raise TypeError(f"do must be callable, not {type(do).__name__}: write do=lambda: …")
+
+
+def _acting(target: FaultTarget, fault: Fault, do: Callable[[], object]) -> Fault:
+    """Call ``do`` when a fault fires, and then release what the fault holds."""
 
     def act() -> None:
-        is_true_by(float("inf"), lambda: bool(fault.fired) or not fault.is_active)
+        fault._wait_for_hit()
         try:
             if fault.fired:
                 _call(do)
-        except BaseException as failure:
-            failures.append(failure)
         finally:
             target.fault_table.withdraw(fault)
 
-    def finish() -> None:
-        if thread is not threading.current_thread():
-            thread.join()
-        if failures:
-            raise failures[0]
-
-    thread = threading.Thread(target=act, name="pabal-fault", daemon=True)
-    fault._finish = finish
-    thread.start()
+    fault._action = Background(act)
     return fault
 
 

@@ -90,9 +90,16 @@ class Request(NamedTuple):
 
     @property
     def outcome(self) -> str:
-        """What the client got: ``"ok"``, an error's name, ``"response lost"`` or ``"dropped"``."""
+        """What the client got: ``"ok"``, an error's name, ``"response lost"`` or ``"dropped"``.
+
+        ``"asked to repeat"`` is no failure. Brokers let librdkafka repeat the first heartbeat of a
+        member, so that it learns of a rebalance at once.
+        """
         if self.fault in ("response lost", "dropped"):
             return self.fault
+        is_repeated = (self.name, self.error) == ("Heartbeat", errors.RequestTimedOutError)
+        if is_repeated and self.fault != "failed":
+            return "asked to repeat"
         return "ok" if self.error is None else short_name(self.error)
 
 

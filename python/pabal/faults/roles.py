@@ -1,232 +1,197 @@
-"""Tells the requests of the application from those of its test, by two runs without faults.
+"""Tells what the application does from what its test does, by a run without faults.
 
 A test writes the application's input and reads its output, and seldom does so with care. A fault
-there would duplicate input or repeat output, and blame a correct application.
+there would duplicate input or repeat output, and blame a correct application. Handles such as
+`pabal.Topic` are not in the log of requests at all. Other clients get their roles from the way of
+the records, and from the code that calls them, but never from times or intervals.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from itertools import product
 from typing import Literal, NamedTuple
 
+from pabal.faults.catalog import request_kind
+from pabal.faults.client_calls import Caller, Calls
 from pabal.faults.requests import Request
 from pabal.faults.target import is_selected
 
-__all__ = ["Commits", "Roles", "roles_of", "unknown_names"]
+__all__ = ["Activity", "Flow", "Role", "activities_of", "roles_of", "unknown_names"]
 
-_COMMITS = ("OffsetCommit", "TxnOffsetCommit")
-_FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
-_OF_MEMBERS = ("JoinGroup", "ConsumerGroupHeartbeat")
-# Clients commit by themselves when they close, and every five seconds.
-_AUTO_COMMIT_SECONDS = 4.5
-_HEARTBEAT_SECONDS = 2.5  # A little less than the default interval of classic members.
+Role = Literal["application", "unclear", "test", "spared"]
+
 _PABALS_OWN = "pabal"  # The client id of pabal's producer, with which a test may write input.
+_IN_ANOTHER_PROCESS = Caller("", -10)
+# What a reader's closeness to the test is lowered by.
+_FOR_COMMITTING, _FOR_LISTENING = 3, 1
 
 
-class Commits(NamedTuple):
-    """How often a group commits, and the protocol of the member that the commits name, if any."""
+class Activity(NamedTuple):
+    """Something that clients do, with the topic, group, transactional id or client id."""
 
-    number: int
-    protocol: Literal["classic", "consumer"] | None
+    kind: Literal["writing", "reading", "the group", "the transactions of", "the client"]
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.name}"
 
 
-@dataclass
-class Roles:
-    """What faults may hit. Each name is a `pattern` that holds in every run of the test.
+def activities_of(request: Request) -> list[Activity]:
+    """What a request is a part of."""
+    subjects = request_kind(request.name).subjects.split()
+    if request.name == "Produce":
+        return [Activity("writing", one) for one in request.topics]
+    if request.name in ("Fetch", "ListOffsets"):
+        return [Activity("reading", one) for one in request.topics]
+    if request.groups and "group" in subjects:
+        return [Activity("the group", one) for one in request.groups]
+    if request.transactional_id and "transactional_id" in subjects:
+        return [Activity("the transactions of", request.transactional_id)]
+    return [Activity("the client", request.client_id)]
+
+
+class Flow:
+    """The way of the records in one run.
 
     Attributes
     ----------
-    outputs : dict of str to int
-        The topics that the application writes, each with its number of Produce requests.
-    inputs : list of str
-        The topics that it reads.
-    fetches : int
-        The number of its Fetch requests, as a measure of the time for which it reads.
-    groups : list of str
-        Its groups.
-    commits : dict of (str, str) to Commits
-        By the name of the request and the group.
-    transactions : dict of str to int
-        The transactional ids, each with its number of transactions.
+    written, fetched : dict of str to int
+        The topics, each with the position of its first such request.
+    groups : dict of str to set of str
+        The topics that each group reads.
     """
 
-    outputs: dict[str, int]
-    inputs: list[str]
-    fetches: int
-    groups: list[str]
-    commits: dict[tuple[str, str], Commits]
-    transactions: dict[str, int]
+    def __init__(self, requests: Sequence[Request]) -> None:
+        self._requests = requests
+        self.written: dict[str, int] = {}
+        self.fetched: dict[str, int] = {}
+        self.groups: dict[str, set[str]] = {}
+        for at, one in enumerate(requests):
+            for topic in one.topics if one.name in ("Produce", "Fetch", "ShareFetch") else ():
+                (self.written if one.name == "Produce" else self.fetched).setdefault(topic, at)
+            if one.group:
+                self.groups.setdefault(one.group, set()).update(one.topics)
+        known = {topic for topics in self.groups.values() for topic in topics}
+        for group, topics in self.groups.items():
+            if not topics:  # Its members keep their offsets elsewhere.
+                clients = {one.client_id for one in requests if one.group == group}
+                own = {topic for topic in self.fetched if self._senders("Fetch", topic) & clients}
+                topics.update(own - known or own)
 
-    def __str__(self) -> str:
-        groups = dict.fromkeys([*self.groups, *(group for _, group in self.commits)])
-        parts = {
-            "writing": self.outputs,
-            "reading": self.inputs,
-            "the group": groups,
-            "the transactions of": self.transactions,
-        }
-        return "; ".join(f"{what} {', '.join(names)}" for what, names in parts.items() if names)
+    def _senders(self, request: str, topic: str | None = None) -> set[str]:
+        same = (one for one in self._requests if one.name == request)
+        return {one.client_id for one in same if topic in (None, *one.topics)}
+
+    def _sources(self, topic: str) -> list[str]:
+        """The topics whose records may have led to the first write of this one."""
+        start = self.written.get(topic, -1)
+        siblings = {one for read in self.groups.values() if topic in read for one in read}
+        return [
+            other
+            for other, at in self.fetched.items()
+            if other not in (topic, *siblings) and max(at, self.written.get(other, -1)) < start
+        ]
+
+    def is_derived(self, topic: str) -> bool:
+        """Whether a topic is first written after another one was read."""
+        return bool(self._sources(topic))
+
+    def is_processed(self, topic: str) -> bool:
+        """Whether reading a topic leads to writing another one."""
+        return any(topic in self._sources(other) for other in self.written)
+
+    def is_written_by_pabal(self, topic: str) -> bool:
+        """Whether only pabal's idempotent producer has written a topic."""
+        return self._senders("Produce", topic) <= {_PABALS_OWN} & self._senders("InitProducerId")
+
+    def is_read_by_a_group(self, topic: str) -> bool:
+        """Whether a reader of a topic has a group."""
+        return any(topic in read for read in self.groups.values())
 
 
 def roles_of(
-    first: Sequence[Request],
-    second: Sequence[Request],
-    spare: Sequence[str],
-    is_consumer_the_application: Callable[[], bool],
-) -> Roles:
-    """The roles in the first run, under names that fit the second, too.
+    requests: Sequence[Request],
+    calls: Callable[[], Calls],
+    *,
+    spare: Sequence[str] = (),
+    disturb: Sequence[str] = (),
+) -> dict[Activity, Role]:
+    """The role of each activity. ``calls`` is asked only if a topic is both written and read.
 
-    ``spare`` has the patterns of topics that the test writes, and of groups in which it reads.
-    The function is asked only if a topic is written and read, and the requests leave open which of
-    the two the application does.
+    ``spare`` and ``disturb`` have the patterns of written topics and of groups whose role is given.
     """
 
-    def is_spared(request: Request) -> bool:
-        names = request.topics if request.name == "Produce" else request.groups
-        return any(is_selected(name, by=one) for name in names for one in spare)
+    def given(name: str) -> Role | None:
+        if any(is_selected(name, by=one) for one in spare):
+            return "spared"
+        return "application" if any(is_selected(name, by=one) for one in disturb) else None
 
-    run, other = (_Run([one for one in each if not is_spared(one)]) for each in (first, second))
-    groups = [group for group in run.groups if run.is_application(group)]
-    inputs = [topic for topic in run.fetched if run.is_input(topic, groups)]
-    if run.fetched and not groups and not inputs and is_consumer_the_application():
-        groups, inputs = list(run.groups)[:1], list(run.fetched)
-    outputs = [topic for topic in run.written if topic not in inputs or run.is_derived(topic)]
-    if not outputs and not groups:
-        outputs = [topic for topic in run.written if run.is_written_by_pabal(topic)]
+    flow = Flow(requests)
+    roles: dict[Activity, Role] = {
+        one: "unclear" if one.kind in ("the client", "reading") else "application"
+        for request in requests
+        for one in activities_of(request)
+    }
+    for topic in flow.written | flow.fetched:
+        of_groups = {given(group) for group, read in flow.groups.items() if topic in read}
+        writer: Role = "application"
+        reader: Role = "spared" if of_groups == {"spared"} else "application"
+        if (
+            topic in flow.written
+            and topic in flow.fetched
+            and "spared" not in (reader, given(topic))
+        ):
+            writer, reader = _writer_and_reader(flow, topic, calls())
+        roles[Activity("writing", topic)] = given(topic) or writer
+        roles[Activity("reading", topic)] = "application" if "application" in of_groups else reader
+    for group, topics in flow.groups.items():
+        of_topics = [roles.get(Activity("reading", topic), "application") for topic in topics]
+        ranked: list[Role] = ["application", "unclear", "test"]
+        derived = next((one for one in ranked if one in of_topics), ranked[0])
+        roles[Activity("the group", group)] = given(group) or derived
+    return roles
 
-    def topics(names: Iterable[str]) -> dict[str, str]:
-        return _patterns(names, [*run.written, *run.fetched], [*other.written, *other.fetched])
 
-    ids = _patterns(run.transactions, run.transactions, other.transactions)
-    return Roles(
-        {name: len(run.named("Produce", one)) for one, name in topics(outputs).items()},
-        [*topics(inputs).values()],
-        # In a session, a fetch names no topic.
-        sum(one.name == "Fetch" and one.topic in (None, *inputs) for one in run.requests),
-        [*_patterns(groups, run.groups, other.groups).values()],
-        {
-            (request, name): Commits(len(commits), run.protocol_of(commits[0]))
-            for group, name in _patterns(run.committing, run.groups, other.groups).items()
-            for request in _COMMITS
-            if (commits := run.named(request, group))
-        },
-        {name: len(run.named("EndTxn", one)) for one, name in ids.items()},
+def _writer_and_reader(flow: Flow, topic: str, calls: Calls) -> tuple[Role, Role]:
+    writers, readers = list(calls.writers.values()), list(calls.readers.values())
+    is_derived, is_processed = flow.is_derived(topic), flow.is_processed(topic)
+    # A test that checks two outputs one after the other looks like a pipeline, too.
+    only_checks = bool(writers and readers) and all(
+        reader.is_test_code and not writer.is_test_code and reader.file != writer.file
+        for writer, reader in product(writers, readers)
     )
+    if (is_derived or is_processed) and not only_checks:
+        # The ends of a pipeline are the test's, unless its code has no such client.
+        return (
+            "application" if is_derived or _is_one_program(writers) else "test",
+            "application" if is_processed or _is_one_program(readers) else "test",
+        )
+    # A test may set a client up, and hand it to its application.
+    writer, reader = (
+        min(callers, key=lambda one: one.closeness, default=_IN_ANOTHER_PROCESS)
+        for callers in (writers, readers)
+    )
+    if _is_one_program([writer, reader]):
+        return "application", "application"
+    if writer.is_test_code and flow.is_written_by_pabal(topic):
+        return "test" if flow.is_read_by_a_group(topic) else "application", "application"
+    lead = writer.closeness - reader.closeness
+    lead += _FOR_COMMITTING if calls.commits else _FOR_LISTENING * calls.listens
+    if lead > 0:
+        return "test", "application"
+    return "application", "test" if lead else "unclear"
+
+
+def _is_one_program(callers: Sequence[Caller]) -> bool:
+    """Whether several functions are in one module, or in modules away from the tests."""
+    is_together = len({one.file for one in callers}) == 1 or not any(
+        one.closeness for one in callers
+    )
+    return len(callers) > 1 and is_together and not any(one.is_test_code for one in callers)
 
 
 def unknown_names(patterns: Iterable[str], requests: Sequence[Request]) -> list[str]:
     """The patterns that select no topic or group of the requests."""
     names = {name for request in requests for name in (*request.topics, *request.groups)}
     return [one for one in patterns if not any(is_selected(name, by=one) for name in names)]
-
-
-class _Run:
-    """The requests of one run. Its dicts have the position at which each name first occurs."""
-
-    def __init__(self, requests: Sequence[Request]) -> None:
-        self.requests = requests
-        self.written: dict[str, int] = {}
-        self.fetched: dict[str, int] = {}
-        self.groups: dict[str, int] = {}
-        self.transactions: dict[str, int] = {}
-        self.commits: dict[str, list[int]] = {}
-        self.read_by: dict[str, set[str]] = {}
-        for at, one in enumerate(requests):
-            for topic in one.topics if one.name in ("Produce", "Fetch") else ():
-                (self.written if one.name == "Produce" else self.fetched).setdefault(topic, at)
-            if one.name == "EndTxn" and one.transactional_id:
-                self.transactions.setdefault(one.transactional_id, at)
-            if one.group and one.name in (*_OF_MEMBERS, *_COMMITS, "OffsetFetch"):
-                self.groups.setdefault(one.group, at)
-                self.read_by.setdefault(one.group, set()).update(one.topics)
-            if one.group and one.name in _COMMITS:
-                self.commits.setdefault(one.group, []).append(at)
-        for group, topics in self.read_by.items():
-            if not topics:  # Its members keep their offsets elsewhere.
-                clients = {one.client_id for one in requests if one.group == group}
-                fetches = (one for one in requests if one.name == "Fetch")
-                topics.update(*(one.topics for one in fetches if one.client_id in clients))
-        self.committing = [group for group in self.commits if not self._waits_to_commit(group)]
-
-    def named(self, request: str, subject: str) -> list[Request]:
-        """The requests of one kind with this topic, group or transactional id."""
-        return [
-            one
-            for one in self.requests
-            if one.name == request and subject in (*one.topics, *one.groups, one.transactional_id)
-        ]
-
-    def protocol_of(self, commit: Request) -> Literal["classic", "consumer"] | None:
-        """The protocol of the member that a commit names."""
-        if commit.name == "TxnOffsetCommit" and commit.version < _FIRST_VERSION_WITH_MEMBER:
-            return None
-        joins = {one.name for one in self.requests if one.group == commit.group}
-        if "JoinGroup" in joins:
-            return "classic"
-        return "consumer" if "ConsumerGroupHeartbeat" in joins else None
-
-    def _chooses_its_position(self, group: str) -> bool:
-        topics = self.read_by[group] & self.fetched.keys()
-        return bool(topics) and not any(self.named("ListOffsets", topic) for topic in topics)
-
-    def _has_fast_heartbeats(self, group: str) -> bool:
-        times = [one.time for one in self.named("Heartbeat", group)]
-        is_alone = len(self.named("SyncGroup", group)) == 1
-        return is_alone and len(times) > 1 and times[1] - times[0] < _HEARTBEAT_SECONDS
-
-    def _waits_to_commit(self, group: str) -> bool:
-        first = self.requests[self.commits[group][0]]
-        return first.time - self.requests[self.groups[group]].time > _AUTO_COMMIT_SECONDS
-
-    def is_application(self, group: str) -> bool:
-        """Whether a group does more than a test's check of the output would."""
-        commits = self.commits.get(group, []) if group in self.committing else []
-        return (
-            len(commits) > 1
-            or self._has_fast_heartbeats(group)
-            or self._chooses_its_position(group)
-            or any(self.requests[at].name == "TxnOffsetCommit" for at in commits)
-            or any(map(self._is_surely_input, self.read_by[group]))
-        )
-
-    def is_written_by_pabal(self, topic: str) -> bool:
-        """Whether only pabal's idempotent producer has written a topic, if anybody has."""
-        writers = {one.client_id for one in self.named("Produce", topic)}
-        idempotent = {one.client_id for one in self.requests if one.name == "InitProducerId"}
-        return writers <= {_PABALS_OWN} & idempotent
-
-    def _is_surely_input(self, topic: str) -> bool:
-        """Whether only a fixture or pabal's producer wrote it, or reading it leads to writing."""
-        start = self.fetched.get(topic, len(self.requests))
-        is_followed = any(at > start for other, at in self.written.items() if other != topic)
-        return is_followed or (self.is_written_by_pabal(topic) and not self.is_derived(topic))
-
-    def is_input(self, topic: str, groups: Sequence[str]) -> bool:
-        """Whether the application reads a topic."""
-        return self._is_surely_input(topic) or any(topic in self.read_by[one] for one in groups)
-
-    def is_derived(self, topic: str) -> bool:
-        """Whether a topic is first written after another one was read."""
-        start = self.written.get(topic, -1)
-        return any(at < start for other, at in self.fetched.items() if other != topic)
-
-
-def _patterns(names: Iterable[str], known: Iterable[str], later: Iterable[str]) -> dict[str, str]:
-    """For each name, itself or the prefix that its random successor has, too.
-
-    A name is left out if that prefix would also select one of the ``known`` that is not wanted.
-    """
-    wanted, known, later = list(names), list(known), list(later)
-    found = {}
-    for name in wanted:
-        if name in later:
-            found[name] = name
-            continue
-        ends = range(len(name), -1, -1)
-        shared = next((name[:at] for at in ends for one in later if one.startswith(name[:at])), "")
-        prefix = re.sub(r"[0-9a-fA-F]*$", "", shared) + "*"  # Random parts may begin alike.
-        if not any(is_selected(one, by=prefix) for one in known if one not in wanted):
-            found[name] = prefix
-    return found

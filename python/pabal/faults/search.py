@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import chain, count, islice
+from itertools import chain, islice, zip_longest
 from random import Random
 from typing import Generic, TypeVar
 
@@ -28,21 +28,38 @@ class Finding(Generic[Failure]):
 
 def plans(mishaps: Sequence[Mishap], seed: int | str) -> Iterator[list[Step]]:
     """The steps of each round: each mishap alone, and then one or two at a time. None repeats."""
-    chance = Random(seed)
-    alone = sorted(chance.sample(mishaps, len(mishaps)), key=lambda one: one.rank == "other")
-    quick = [one for one in mishaps if one.rank != "slow"]
-    weights = [3 if one.rank == "telling" else 1 for one in quick]
-    later = (chance.choices(quick, weights, k=chance.randint(1, 2)) for _ in count())
     seen: set[tuple[Step, ...]] = set()
     repeats = 0
-    for chosen in chain(([one] for one in alone), later):
-        steps = tuple(dict.fromkeys(step for one in chosen for step in one.draw(chance)))
+    for drawn in _draws(mishaps, Random(seed)):
+        steps = tuple(dict.fromkeys(drawn))
         repeats = repeats + 1 if steps in seen else 0
         if repeats == _MOST_REPEATS:
             return
         if not repeats:
             seen.add(steps)
             yield list(steps)
+
+
+def _draws(mishaps: Sequence[Mishap], chance: Random) -> Iterator[list[Step]]:
+    aims = list(dict.fromkeys(one.aim for one in mishaps))
+    chance.shuffle(aims)
+
+    def in_turn(*ranks: str) -> list[Mishap]:
+        """One mishap of each aim, before any aim has a second."""
+        queues = ([one for one in mishaps if one.aim is aim and one.rank in ranks] for aim in aims)
+        return [one for one in chain(*zip_longest(*queues)) if one]
+
+    for one in (*in_turn("gentle"), *in_turn("telling", "slow"), *in_turn("other")):
+        # A test that reads as many records as it expects does not see the last one twice.
+        early = chance.randrange(max(1, one.places - 1))
+        yield one.at(early if one.best_place is None else one.best_place)
+    for one in in_turn("telling"):
+        yield one.at(one.places - 1)
+    quick = in_turn("telling", "other")
+    weights = [3 if one.rank == "telling" else 1 for one in quick]
+    while quick:
+        chosen = chance.choices(quick, weights, k=chance.randint(1, 2))
+        yield [step for one in chosen for step in one.at(chance.randrange(one.places))]
 
 
 def search(
@@ -77,6 +94,8 @@ def _shorten(
 
 
 def _shorter(steps: list[Step]) -> Iterator[list[Step]]:
+    half = len(steps) // 2
+    yield from (steps[:half], steps[half:]) if half else ()
     for at in range(len(steps)):
         yield steps[:at] + steps[at + 1 :]
     for at, step in enumerate(steps):

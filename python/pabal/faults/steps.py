@@ -14,7 +14,11 @@ __all__ = ["Step", "step"]
 
 @dataclass(frozen=True)
 class Step:
-    """A call of a method of `pabal.Cluster`. The option ``do`` is a step, too."""
+    """A call of a method of `pabal.Cluster`. The option ``do`` is a step, too.
+
+    The option ``end_after`` stands for a call on the resulting fault, and the method ``crash``
+    belongs to the fixture ``pabal_application``.
+    """
 
     method: str
     arguments: tuple[object, ...]
@@ -28,12 +32,15 @@ class Step:
         """The step with other options."""
         return step(self.method, *self.arguments, **{**dict(self.options), **options})
 
-    def apply(self, cluster: object) -> object:
+    def apply(self, cluster: object, applications: object = None) -> Any:
         """Make the call."""
         options = dict(self.options)
+        duration = options.pop("end_after", None)
         if "do" in options:
-            options["do"] = partial(options["do"].apply, cluster)
-        return getattr(cluster, self.method)(*self.arguments, **options)
+            options["do"] = partial(options["do"].apply, cluster, applications)
+        receiver = applications if self.method == "crash" else cluster
+        result = getattr(receiver, self.method)(*self.arguments, **options)
+        return result if duration is None else result.end_after(duration)
 
     def text(self, cluster: str) -> str:
         """The call as Python, on the cluster with this name.
@@ -42,11 +49,19 @@ class Step:
         --------
         >>> step("before", "Produce", skip=2, do=step("expel", "billing")).text("test")
         "test.before('Produce', skip=2, do=lambda: test.expel('billing'))"
+        >>> step("cut_clients", end_after=5).text("test"), step("crash", groups=()).text("test")
+        ('test.cut_clients().end_after(5)', 'pabal_application.crash(groups=[])')
         """
-        options = dict(self.options)
-        action = options.pop("do", None)
-        call = f"{cluster}.{call_text(self.method, *self.arguments, **options)}"
-        return call if action is None else f"{call[:-1]}, do=lambda: {action.text(cluster)})"
+        options: dict[str, object] = {
+            name: [*one] if isinstance(one, tuple) else one for name, one in self.options
+        }
+        action, duration = self.option("do"), self.option("end_after")
+        options.update(do=None, end_after=None)
+        receiver = "pabal_application" if self.method == "crash" else cluster
+        call = f"{receiver}.{call_text(self.method, *self.arguments, **options)}"
+        if action is not None:
+            call = f"{call[:-1]}, do=lambda: {action.text(cluster)})"
+        return call if duration is None else f"{call}.end_after({duration})"
 
     def simpler(self) -> Iterator[Step]:
         """The same step, less often or earlier."""

@@ -1,0 +1,137 @@
+"""Ordinary tests of the planted bugs, with careless clients of their own and the default marker."""
+
+import asyncio
+import inspect
+import uuid
+from contextlib import closing
+
+import pytest
+import with_aiokafka as aiokafka
+import with_confluent as confluent
+import with_kafka_python as kafka_python
+from confluent_kafka import Consumer, KafkaError, Producer
+
+pytestmark = [
+    pytest.mark.pabal_faults,
+    pytest.mark.parametrize("wrong", [True, False], ids=["wrong", "corrected"]),
+]
+VALUES = [b"1", b"2", b"3", b"4"]
+
+
+def each(*applications):
+    return pytest.mark.parametrize("application", applications)
+
+
+@pytest.fixture
+def servers(pabal_cluster, pabal_topic_factory):
+    pabal_topic_factory("in")
+    pabal_topic_factory("out")
+    return pabal_cluster.bootstrap_servers
+
+
+def call(application, *arguments):
+    result = application(*arguments)
+    return asyncio.run(result) if inspect.iscoroutine(result) else result
+
+
+def put_in(servers):
+    producer = Producer({"bootstrap.servers": servers})
+    producer.list_topics("in", timeout=30)
+    for value in VALUES:
+        producer.produce("in", value)
+    assert producer.flush(30) == 0
+
+
+def take_out(servers, until_last=False):
+    settings = {"group.id": str(uuid.uuid4()), "auto.offset.reset": "earliest"}
+    settings |= {"enable.partition.eof": not until_last, "fetch.wait.max.ms": 100}
+    with closing(Consumer({"bootstrap.servers": servers, **settings})) as consumer:
+        consumer.subscribe(["out"])
+        values = []
+        while (message := consumer.poll(20)) is not None:
+            if not message.error():
+                values.append(message.value())
+            elif message.error().code() == KafkaError._PARTITION_EOF:
+                break
+            if until_last and VALUES[-1] in values:
+                break
+        return values
+
+
+@each(
+    confluent.no_idempotence,
+    confluent.impatient_flush,
+    confluent.ignored_delivery_errors,
+    confluent.abort_without_retry,
+    kafka_python.retry_by_hand,
+    aiokafka.resending_after_a_time_out,
+)
+def test_writes_once(servers, application, wrong):
+    call(application, servers, VALUES, wrong)
+    assert take_out(servers) == VALUES
+
+
+@each(
+    confluent.reordering,
+    kafka_python.too_few_retries,
+    aiokafka.no_acknowledgement,
+    pytest.param(confluent.leader_alone, marks=pytest.mark.pabal(brokers=3)),
+)
+def test_writes_in_order(servers, application, wrong):
+    call(application, servers, VALUES, wrong)
+    assert list(dict.fromkeys(take_out(servers))) == VALUES
+
+
+@each(
+    confluent.silence_as_the_end,
+    confluent.buffer_kept_over_rebalance,
+    confluent.buffer_dropped_after_auto_commit,
+    kafka_python.one_poll_for_everything,
+    kafka_python.unhandled_commit_error,
+    aiokafka.counting_twice_with_auto_commit,
+)
+def test_reads_once(servers, application, wrong):
+    put_in(servers)
+    assert call(application, servers, len(VALUES), wrong) == VALUES
+
+
+@each(aiokafka.reading_uncommitted)
+def test_reads_its_own_records(servers, application, wrong):
+    assert call(application, servers, VALUES, wrong) == VALUES
+
+
+@each(confluent.abort_without_rewind)
+def test_copies_once(servers, application, wrong):
+    put_in(servers)
+    call(application, servers, len(VALUES), wrong)
+    assert take_out(servers) == VALUES
+
+
+@each(confluent.commit_before_delivery, confluent.auto_commit_before_delivery)
+def test_a_child_copies_all(servers, pabal_application, application, wrong):
+    put_in(servers)
+    pabal_application(application, servers, wrong)
+    assert set(take_out(servers, until_last=True)) == set(VALUES)
+
+
+@each(aiokafka.offsets_outside_the_transaction)
+def test_a_child_copies_once(servers, pabal_application, application, wrong):
+    put_in(servers)
+    pabal_application(application, servers, wrong, restarts=3)
+    assert take_out(servers, until_last=True) == VALUES
+
+
+@each(
+    confluent.auto_commit_with_a_buffer,
+    kafka_python.duplicates_known_only_in_memory,
+    aiokafka.commit_before_processing,
+)
+def test_a_child_stores_once(
+    servers, pabal_cluster, pabal_application, tmp_path, application, wrong
+):
+    put_in(servers)
+    (file := tmp_path / "stored").touch()
+    child = pabal_application(application, servers, len(VALUES), file, wrong)
+    pabal_cluster.wait_until(lambda: VALUES[-1] in file.read_bytes())
+    child.kill()
+    assert file.read_bytes().split() == VALUES
