@@ -17,9 +17,9 @@ def main() -> None:
     with airport() as demo, sync_playwright() as playwright:
         chromium = shutil.which("chromium")
         browser = playwright.chromium.launch(executable_path=chromium, args=ONLY_LOOPBACK)
-        page = browser.new_page(viewport={"width": 1280, "height": 800})
+        page = browser.new_page(viewport={"width": 1280, "height": 900})
         page.goto(demo.console().url)
-        page.get_by_text("nightly-report").wait_for(timeout=60_000)
+        page.get_by_text("Group billing").wait_for(timeout=120_000)
         page.get_by_role("group", name="Broker 2").get_by_text("Kill").click()
         page.get_by_text("took over").first.wait_for()
         page.screenshot(path=PICTURE, animations="disabled")

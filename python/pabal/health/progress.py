@@ -35,7 +35,7 @@ def _if_stuck(group: GroupState, rest: Rest, now: float) -> Finding | None:
         f"Group {group.id} is stuck in {places}: it is {lag} behind there, and its offsets have "
         f"not moved for {duration_text(min(waits.values()))}."
     )
-    advice = "Look for a consumer that hangs, fails on the next record, or does not commit."
+    advice = "Look for a consumer that hangs, is slow, fails on a record, or does not commit."
     return Finding("warning", "stuck", text, advice, "group", group.id)
 
 

@@ -24,7 +24,7 @@ from pabal.health.layout import Layout
 __all__ = ["ROUTES"]
 
 _MOST_MEASURED = 2000  # Partitions. The offsets of more are read only for the pages of topics.
-_MOST_READERS = 3
+_MOST_READERS = 4
 
 
 def overview(visit: Visit) -> Page:

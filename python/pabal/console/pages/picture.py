@@ -149,7 +149,7 @@ def _summed_row(name: Child, topics: list[Roles], brokers: list[BrokerNode]) -> 
         for broker, held in roles.items():
             counts[broker].update(held.values())
     cells = (_cell(broker, _sums(counts[broker.id])) for broker in brokers)
-    return tag("tr", tag("th", name, scope="row"), cells, class_="internal")
+    return tag("tr", tag("th", name, scope="row"), cells)
 
 
 def _cell(broker: BrokerNode, tiles: Child) -> Element:

@@ -71,7 +71,7 @@ def _form(visit: Visit, query: Query, run: object) -> Child:
             field("Filter", "where", query.where, wide=True, placeholder=example, class_="mono"),
             field("Key", "key", query.key, placeholder="any"),
             field("Partitions", "partition", query.partition, placeholder="all"),
-            field("From", "start", query.start, placeholder="1h, time or offset"),
+            field("From", "start", query.start, placeholder="1h, time, offset"),
             field("Until", "until", query.until, placeholder="the end"),
             field("Columns", "columns", query.columns, placeholder="all; or a, b.c"),
             choice("Order", "order", ORDERS, query.order),

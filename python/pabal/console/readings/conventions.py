@@ -75,7 +75,8 @@ def _usual_drafts(source: Source, topic: str) -> dict[Part, Draft]:
     for part in _PARTS:
         views = (view_of(record, part, "", decoder) for record in records)
         spelling = next((one.spelling or "text" for one in views if one.data), "")
-        if source.registry and (not spelling or spelling.startswith("schema")):
+        # A key keeps its schema: with another id, it would be another key.
+        if source.registry and (not spelling or (part == "value" and "schema" in spelling)):
             with suppress(RegistryError):  # Subjects may be named after records instead.
                 source.registry.version(f"{topic}-{part}")
                 spelling = "schema"
@@ -102,4 +103,4 @@ def partition_of(source: Source, topic: TopicDescription, key: bytes) -> tuple[i
     is_sure = is_certain and rules == ((name, count),)
     fit = "fits" if is_sure else "may not have placed all of"
     (partition,) = partitions_for([key], count, partitioner=name)
-    return partition, f"That is by {HASHES[name][0]}, which {fit} the topic's keys."
+    return partition, f"That is by {HASHES[name][0]}, which {fit} the newest keys."

@@ -136,6 +136,7 @@ def _follows(shown: Results) -> bool:
 
 def _repeated(reading: Reading, shown: Results, extent: Extent) -> Generator[Results, None, None]:
     """The earlier rows stay until the search has ended."""
+    shown = replace(shown, is_outdated=extent.differs_from(shown.extent))
     with closing(_search(reading, shown.query, shown.screen, extent)) as steps:
         for latest in steps:
             yield latest if latest.report.ending else shown
