@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
+from pabal._base.arguments import whole
 from pabal._base.plurals import counted
 from pabal.console.actions.groups import group_address, plan_text, reset_group
 from pabal.console.markup.elements import Child, tag
@@ -25,7 +26,7 @@ from pabal.reset import parse_place
 __all__ = ["reset_form", "reset_page"]
 
 _PLACES = (
-    "Write earliest, latest, an offset, +N or -N records, a time like 2026-11-21 10:00, or PT1H "
+    "Write earliest, latest, an offset, +N or -N records, a time like 2026-11-21 10:00, or 1h "
     "for an hour ago. A place outside the log becomes its start or its end."
 )
 
@@ -45,7 +46,9 @@ def _preview(
     """It is read once, so that it cannot change between the viewer's look and click."""
     admin, place = reading.answering_admin(), parse_place(to.strip())
     before = admin.list_group_offsets(group, timeout=TIMEOUT)
-    if isinstance(place, timedelta):
+    if isinstance(place, int):
+        whole(place, "an offset")  # The error of the call would name its argument.
+    elif isinstance(place, timedelta):
         since = subjects.cluster_time(reading.source) - place.total_seconds()
         place = datetime.fromtimestamp(max(since, 0), timezone.utc)
     after = admin.reset_group_offsets(group, *topics, to=place, dry_run=True, timeout=TIMEOUT)
