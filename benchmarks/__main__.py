@@ -23,6 +23,7 @@ TABLES_WITH_OPTIONS = {
     "links": "links",
     "queues": "queues",
     "search": "search",
+    "tables": "tables",
     "streams": "streams.rows",
 }
 NAMES = (*page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "summary", "page")
@@ -75,7 +76,7 @@ def parse_arguments() -> argparse.Namespace:
         type=int,
         metavar="N",
         help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
-        "links, queues and search",
+        "links, queues, search and tables",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

@@ -28,10 +28,8 @@ def column_items(values: Iterable[object], name: str, *, keeps_nan: bool = False
     """
     # Iterating over a mapping or a table would give its keys or its columns.
     if isinstance(values, Mapping) or hasattr(values, "columns"):
-        raise TypeError(
-            f"{name} must be a list or one column, not {type(values).__name__}; "
-            "send_arrow() sends the rows of a table"
-        )
+        hint = "; Topic.write() sends the rows of a table" if name == "values" else ""
+        raise TypeError(f"{name} must be a list or one column, not {type(values).__name__}{hint}")
     column: Any = values
     if hasattr(column, "to_pylist"):
         return list(column.to_pylist())

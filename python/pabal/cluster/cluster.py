@@ -317,7 +317,9 @@ class Cluster:
         """
         from pabal.registry import Registry
 
-        return self._parts.start_service(Registry, user, options)
+        registry = self._parts.start_service(Registry, user, options)
+        self._parts.registries.append(registry)
+        return registry
 
     def console(self, *, user: str | None = None, **options: Any) -> Console:
         """A `pabal.Console` with these options and buttons for faults. It ends with the cluster.

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from pabal.admin import Admin
+    from pabal.registry import Registry
 
 __all__ = ["Parts"]
 
@@ -94,6 +95,7 @@ class Parts:
         self.services: list[Callable[[], object]] = []  # Called before the brokers stop.
         # Each raises if waiting has become pointless, because an application has died.
         self.wait_checks: list[Callable[[], None]] = []
+        self.registries: list[Registry] = []
         self._pid = os.getpid()
         self.has_chosen_id = self.layout.first_id != 0
         self._isolation = isolation
@@ -248,6 +250,11 @@ class Parts:
     def watch_fetches(self) -> FetchCounters:
         """Counters of fetches for one wait, which closes them."""
         return FetchCounters(self.fault_table.file)
+
+    @property
+    def registry_url(self) -> str | None:
+        """The newest open schema registry, by which the cluster's topics decode their records."""
+        return next((one.url for one in reversed(self.registries) if not one.is_closed), None)
 
     def start_service(
         self, kind: Callable[..., S], user: str | None, options: Mapping[str, object]

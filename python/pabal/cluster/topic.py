@@ -21,6 +21,7 @@ from pabal.waits.groups import until_committed
 from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
+    import polars
     from typing_extensions import Unpack
 
     from pabal.cluster.broker import Broker
@@ -28,14 +29,17 @@ if TYPE_CHECKING:
     from pabal.explore.picture import Picture
     from pabal.producer import Headers
     from pabal.registry_client import RegistryClient
+    from pabal.rows import changes
     from pabal.search import Found
     from pabal.serializers import Format, Serializer
     from pabal.settings import AdminSettings, Partitioner, PartitionerName
     from pabal.streams import Expr
-    from pabal.tables import ReadOptions, Row, Rows, TopicConfig, WaitOptions
+    from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
     from pabal.tables.arrivals import Arrivals, Condition
     from pabal.tables.chunks import Key
+    from pabal.tables.frame_reading import FrameReader
     from pabal.tables.scan import Scan
+    from pabal.tables.streaming import TopicStreams
 
 __all__ = ["PartitionState", "Topic"]
 
@@ -71,6 +75,9 @@ class Topic(Connected):
     >>> same.partitions, len(same), same.tail().values
     (2, 1, [{'guest': 'ann', 'cups': 2}])
     """
+
+    _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
+    _streams: TopicStreams | None = None
 
     def __init__(
         self,
@@ -265,7 +272,9 @@ class Topic(Connected):
         chunks = writing.chunks_of(data, recipe, of_file)
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
-        return writing.send(self._login(options), self._name, chunks, partition, headers)
+        settings = self._login(options)
+        count, self._written = writing.send(settings, self._name, chunks, partition, headers)
+        return count
 
     def read(self, where: str | Expr | None = None, **options: Unpack[ReadOptions]) -> Rows:
         """The records up to the present end, decoded, as a list that displays as a table.
@@ -344,6 +353,73 @@ class Topic(Connected):
         """
         return self._scan(where, options).count()
 
+    def to_polars(
+        self, where: str | Expr | None = None, **options: Unpack[FrameOptions]
+    ) -> polars.DataFrame:
+        """The records as a frame: partition, offset, timestamp, key and a column for each field.
+
+        The rows are in order of partition and offset. It needs pyarrow.
+
+        Parameters
+        ----------
+        where : str or Expr, optional
+            A filter, as for `search`.
+        **options
+            Those of `read`, and ``metadata``, ``columns`` and ``schema``: see
+            `pabal.tables.FrameOptions`.
+
+        Raises
+        ------
+        pabal.serializers.SerializationError
+            If a record does not fit the columns. The message has its partition, offset and field.
+
+        Examples
+        --------
+        >>> import polars
+        >>> frame = polars.DataFrame({"guest": ["ann", "bob"], "cups": [2, None]})
+        >>> orders = cluster.create_topic("orders")
+        >>> orders.write(frame, key="guest")
+        2
+        >>> orders.to_polars().columns
+        ['partition', 'offset', 'timestamp', 'key', 'guest', 'cups']
+        >>> orders.to_polars(metadata=False).equals(frame)
+        True
+        """
+        frame: polars.DataFrame = self._frame_reader(where, options).to_polars()
+        return frame
+
+    def to_pandas(self, where: str | Expr | None = None, **options: Unpack[FrameOptions]) -> Any:
+        """Like `to_polars`, as a ``pandas.DataFrame``.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b'{"cups": 2}').result()
+        >>> cluster.topic("orders").to_pandas(columns=["offset", "cups"])
+           offset  cups
+        0       0     2
+        """
+        return self._frame_reader(where, options).to_pandas()
+
+    def to_arrow(self, where: str | Expr | None = None, **options: Unpack[FrameOptions]) -> Any:
+        """Like `to_polars`, as a ``pyarrow.Table``.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b'{"cups": 2}').result()
+        >>> cluster.topic("orders").to_arrow(metadata=False).schema
+        cups: int64
+        """
+        return self._frame_reader(where, options).to_arrow()
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        """Stream the columns of `to_arrow`, so that DuckDB can query the topic by its variable."""
+        from pabal.tables.streaming import TopicStreams
+
+        self._streams = self._streams or TopicStreams()
+        current_id = _requests.topics.describe(self._admin(), self._name).id
+        stream = self._streams.open(self._scan(None, {}), current_id, self._written)
+        return stream.__arrow_c_stream__(requested_schema)
+
     def __iter__(self) -> Iterator[Row]:
         """Yield the records of `read` one by one, without keeping them in memory."""
         return self._scan(None, {}).rows()
@@ -357,7 +433,7 @@ class Topic(Connected):
     def _scan(self, where: str | Expr | None, options: ReadOptions) -> Scan:
         from pabal.tables.scan import Scan
 
-        options.setdefault("registry", self._registry)
+        options.setdefault("registry", self._usual_registry())
         return Scan(self._name, self._login({}), where, options)
 
     def wait_for(
@@ -461,8 +537,20 @@ class Topic(Connected):
     def _arrivals(self, where: Condition, options: WaitOptions) -> Arrivals:
         from pabal.tables.arrivals import Arrivals
 
-        options.setdefault("registry", self._registry)
+        options.setdefault("registry", self._usual_registry())
         return Arrivals(self._name, self._login({}), where, options)
+
+    def _usual_registry(self) -> str | RegistryClient | None:
+        return self._registry if isinstance(self._site, RemoteCluster) else self._site.registry_url
+
+    def _frame_reader(self, where: str | Expr | None, options: FrameOptions) -> FrameReader:
+        from pabal.tables.frame_reading import FrameReader
+        from pabal.tables.options import FrameOptions, check_options
+
+        check_options(options, FrameOptions)
+        columns, schema = options.pop("columns", None), options.pop("schema", None)
+        metadata = options.pop("metadata", True)
+        return FrameReader(self._scan(where, options), self._written, columns, schema, metadata)
 
     def search(
         self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
@@ -480,6 +568,7 @@ class Topic(Connected):
         """
         from pabal.search import search
 
+        options.setdefault("registry", self._usual_registry())
         return search(topic=self._name, where=where, limit=limit, **self._login(options))
 
     def plot(

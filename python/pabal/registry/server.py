@@ -87,14 +87,21 @@ class Registry(Connected):
             )
             self._url = parts.enter_context(server).url
             self._parts = parts.pop_all()
+        self._is_closed = False
 
     @property
     def url(self) -> str:
         """The address for clients, such as ``http://127.0.0.1:8081``."""
         return self._url
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether `close` was called."""
+        return self._is_closed
+
     def close(self) -> None:
         """Answer the requests that are being served, and stop. The schemas stay in the topic."""
+        self._is_closed = True
         self._parts.close()
 
     def __enter__(self) -> Self:

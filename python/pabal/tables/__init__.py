@@ -4,4 +4,12 @@ from pabal.tables.options import FileOptions, FrameOptions, ReadOptions, WaitOpt
 from pabal.tables.row import Row, Rows
 from pabal.tables.topic_config import TopicConfig
 
-__all__ = ["FileOptions", "FrameOptions", "ReadOptions", "Row", "Rows", "TopicConfig", "WaitOptions"]
+__all__ = [
+    "FileOptions",
+    "FrameOptions",
+    "ReadOptions",
+    "Row",
+    "Rows",
+    "TopicConfig",
+    "WaitOptions",
+]

@@ -20,7 +20,7 @@ from pabal.descriptions import TopicPartition
 from pabal.records import Record
 from pabal.search.filtering import Sieve
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.encoding import key_bytes
+from pabal.tables.encoding import sought_key
 from pabal.tables.options import ReadOptions, WaitOptions, check_options
 from pabal.tables.row import Row, Rows
 from pabal.waits.loop import NotYet, Wait
@@ -56,7 +56,7 @@ class Arrivals:
                 "pass an offset or a time from before the application wrote"
             )
         self._function = where if callable(where) else None
-        key = key_bytes(options.get("key"))
+        key = sought_key(options.get("key"))
         self._sieve = Sieve(None if callable(where) else where, key, options.get("registry"))
         self._noun = "record" if where is None and key is None else "matching record"
         self._decoder = RowDecoder(ReadOptions(**options))

@@ -12,7 +12,7 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
 from pabal.rows.json_values import from_json
-from pabal.search.decoding import Decoder, Part, framed
+from pabal.search.decoding import Decoder, Encoded, Part, framed
 from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
 from pabal.tables.field_types import IS_TEXT
 from pabal.tables.options import ReadOptions
@@ -40,6 +40,10 @@ class Misfits:
         self._count += 1
         self._first = self._first or str(error)
 
+    def clear(self) -> None:
+        """Forget the skipped records, which are about to be read again."""
+        self._count, self._first = 0, ""
+
     def report(self) -> None:
         """Warn of the skipped records."""
         if self._count:
@@ -57,6 +61,11 @@ class RowDecoder:
         }
         registry = options.get("registry")
         self._schemas = None if registry is None else Decoder(registry)
+        self.has_registry = registry is not None
+
+    def has_deserializer(self, part: Part) -> bool:
+        """Return whether the caller has chosen one."""
+        return self._chosen[part] is not None
 
     def rows(self, records: Iterable[Record]) -> Iterator[Row]:
         """Yield the rows of the records that are not skipped."""
@@ -67,23 +76,28 @@ class RowDecoder:
         place = record.topic, record.partition, record.offset
         part: Part = "key"
         try:
-            key = self._decoded(record, part)
-            value = self._decoded(record, part := "value")
-        except (RegistryUnavailableError, ImportError):
-            raise
-        except Exception as error:
+            key = self.decode(record, part)
+            value = self.decode(record, part := "value")
+        except ValueError as error:
             self.misfits.add(*place, part, f"cannot be deserialized: {error}")
             return None
         return Row(*place, record.timestamp, key, value, record.headers)
 
-    def _decoded(self, record: Record, part: Part) -> object:
+    def decode(self, record: Encoded, part: Part) -> object:
+        """Return a key or value, or raise a `ValueError` if the record is to blame."""
         if (data := getattr(record, part)) is None:
             return None
-        if deserializer := self._chosen[part]:
-            return _fields(deserializer(data))
-        # Registries start at the id 1, and small binary numbers with zeros.
-        if self._schemas and (frame := framed(record, part)) and frame[0]:
-            return _fields(self._schemas.deserialize(*frame))
+        try:
+            if deserializer := self._chosen[part]:
+                return _fields(deserializer(data))
+            # Registries start at the id 1, and small binary numbers with zeros.
+            if self._schemas and (frame := framed(record, part)) and frame[0]:
+                return _fields(self._schemas.deserialize(*frame))
+        except (RegistryUnavailableError, ImportError):
+            raise
+        except Exception as error:  # A deserializer may raise anything.
+            hint = "" if self._chosen[part] else f"; {part}_deserializer= chooses another format"
+            raise ValueError(f"{str(error) or type(error).__name__}{hint}") from error
         text = text_or_bytes(data)
         if part == "key" or isinstance(text, bytes) or IS_TEXT in record.headers:
             return text

@@ -6,6 +6,7 @@ import dataclasses
 from collections.abc import Mapping
 from enum import Enum
 from typing import Any
+from uuid import UUID
 
 from pabal._base.frame_values import is_missing, python_value
 from pabal.rows.changes import Headers
@@ -57,9 +58,20 @@ def key_bytes(key: object) -> bytes | None:
     data = as_data(key)
     if isinstance(data, bytes | bytearray | memoryview):
         return bytes(data)
-    if isinstance(data, float) and data.is_integer():
-        data = int(data)  # pandas turns a column of integers into floats if one is missing.
-    return None if data is None else to_text(data).encode()
+    if isinstance(data, dict):
+        data = {name: _whole(item) for name, item in data.items()}
+    return None if data is None else to_text(_whole(data)).encode()
+
+
+def sought_key(key: object) -> bytes | int | UUID | None:
+    """Return a key for a filter, which finds numbers and UUIDs in their binary forms too."""
+    data = as_data(key)
+    return data if type(data) in (int, UUID) else key_bytes(data)
+
+
+def _whole(value: object) -> object:
+    """Return 7 for 7.0, since pandas turns a column of integers into floats if one is missing."""
+    return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
 def encoded(data: Any) -> tuple[bytes | None, Headers]:

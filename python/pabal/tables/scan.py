@@ -9,11 +9,12 @@ from datetime import datetime
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
+from uuid import UUID
 
 from pabal._base.arguments import INT32, INT64, LOG_START, flag, items, timestamp, whole
 from pabal._base.duration import seconds
 from pabal._base.notices import warn
-from pabal._base.positions import bound, offsets_at
+from pabal._base.positions import Bound, bounds, offsets_at
 from pabal._base.real_time import attempts, monotonic
 from pabal.consumer import Consumer
 from pabal.display import progress_line
@@ -23,7 +24,7 @@ from pabal.search.filtering import Sieve, Sifted
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.encoding import key_bytes
+from pabal.tables.encoding import sought_key
 from pabal.tables.options import ReadOptions, check_options
 from pabal.tables.row import Row
 
@@ -58,17 +59,17 @@ class Scan:
         self.topic = topic
         self.options = options
         self.ranges: dict[int, range] = {}
-        self._settings = dict(login)
-        self._servers = self._settings.pop("bootstrap_servers")
+        self._login = login
         self._where = where
-        self._key = key_bytes(options.get("key"))
+        self._key = sought_key(options.get("key"))
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
-        limit, since, until = options.get("limit"), options.get("since"), options.get("until")
+        limit = options.get("limit")
         self._limit = None if limit is None else whole(limit, "limit")
-        self._since = bound("earliest" if since is None else since, "since")
-        self._until = bound("latest" if until is None else until, "until")
+        since, until = bounds(options.get("since"), options.get("until"))
+        self._since: Bound = "earliest" if since is None else since
+        self._until: Bound = "latest" if until is None else until
         self.times = range(
             timestamp(self._since) if isinstance(self._since, datetime) else ALL_TIMES.start,
             timestamp(self._until) if isinstance(self._until, datetime) else ALL_TIMES.stop,
@@ -83,9 +84,16 @@ class Scan:
             yield from islice(decoder.rows(records), self._limit)
         decoder.misfits.report()
 
-    def records(self) -> Iterator[Record]:
+    def records(self, decoder: RowDecoder | None = None) -> Generator[Record, None, None]:
         """Yield the same records without decoding them."""
-        return islice(self._records(RowDecoder(self.options), False), self._limit)
+        with closing(self._records(decoder or RowDecoder(self.options), False)) as records:
+            yield from islice(records, self._limit)
+
+    def newest(self, count: int) -> list[Record]:
+        """Return the last records of the whole topic, whatever the options choose."""
+        whole_topic = Scan(self.topic, self._login, None, {"timeout": self._timeout})
+        with closing(whole_topic._merged(Sieve(), backwards=True)) as records:
+            return list(islice(records, count))
 
     def count(self) -> int:
         """Return the number of records. Offsets cannot tell it, since some have no record."""
@@ -127,7 +135,7 @@ class Scan:
     def _sieve(self) -> Sieve:
         return _TimeSieve(self.times, self._where, self._key, self.options)
 
-    def _merged(self, sieve: Sieve, backwards: bool) -> Iterator[Record]:
+    def _merged(self, sieve: Sieve, backwards: bool) -> Generator[Record, None, None]:
         with self._reading(sieve) as (reader, advance):
             merge = Merge(reader, self.ranges, Room(math.inf, math.inf), backwards=backwards)
             for record in merge:
@@ -149,7 +157,9 @@ class Scan:
     def _reading(self, sieve: Sieve) -> Iterator[tuple[Reader, Callable[[float], None]]]:
         """Yield a reader, and a function to call with the share that is read after each poll."""
         level = self.options.get("isolation_level", "read_committed")
-        reader = Reader(self._servers, self.topic, sieve, level, self._timeout, self._settings)
+        settings = dict(self._login)
+        servers = settings.pop("bootstrap_servers")
+        reader = Reader(servers, self.topic, sieve, level, self._timeout, settings)
 
         def advance(share: float) -> None:
             if reader.problems:
@@ -186,9 +196,9 @@ class Scan:
         ends = reader.ends(partitions)
         starts = reader.offsets(ends, LOG_START)
         look_up = partial(reader.offsets, starts)
-        until = "latest" if isinstance(self._until, datetime) else self._until
+        until: Bound = "latest" if isinstance(self._until, datetime) else self._until
         firsts = offsets_at(self._since, starts, ends, look_up)
-        stops = offsets_at(bound(until, "until"), starts, ends, look_up)
+        stops = offsets_at(until, starts, ends, look_up)
         return {one: range(firsts[one], stops[one]) for one in sorted(firsts)}
 
     def _warn(self, notes: list[str]) -> None:
@@ -200,7 +210,11 @@ class _TimeSieve(Sieve):
     """Also requires that the timestamp is in a range."""
 
     def __init__(
-        self, times: range, where: str | Expr | None, key: bytes | None, options: ReadOptions
+        self,
+        times: range,
+        where: str | Expr | None,
+        key: bytes | int | UUID | None,
+        options: ReadOptions,
     ) -> None:
         super().__init__(where, key, options.get("registry"))
         self._times = times

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 
 from pabal import _requests
+from pabal._base.guesses import did_you_mean
 from pabal._base.properties import property_texts
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
@@ -58,7 +59,7 @@ class TopicConfig(Mapping[str, str]):
 
     def __getitem__(self, name: str) -> str:
         if name not in (values := self._values()):
-            raise KeyError(f"a topic has no setting {name!r}")
+            raise KeyError(f"a topic has no setting {name!r}{did_you_mean(str(name), values)}")
         return values[name]
 
     def __setitem__(self, name: str, value: object) -> None:

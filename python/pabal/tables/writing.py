@@ -13,6 +13,7 @@ from typing import Any
 from pabal._base.frame_values import column_items
 from pabal._base.plurals import counted
 from pabal.producer import BulkDelivery, Headers, Producer
+from pabal.rows import changes
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values
 from pabal.tables.text_files import chunks_of_file
 
@@ -54,11 +55,12 @@ def send(
     chunks: Iterable[Chunk],
     partition: int | None,
     headers: Headers | None,
-) -> int:
-    """Return the number of records when the brokers have acknowledged all."""
+) -> tuple[int, changes.Headers]:
+    """Wait for the brokers. Return the number of records, and the headers of the last chunk."""
     common = list(headers.items() if isinstance(headers, Mapping) else headers or ())
     pending: deque[BulkDelivery] = deque()
     count = 0
+    own: changes.Headers = ()
     with ExitStack() as stack:
         producer = stack.enter_context(Producer(**settings))
         if is_atomic := bool(settings.get("transactional_id")):
@@ -81,7 +83,7 @@ def send(
         producer.flush()
         for delivery in pending:
             delivery.result()
-    return count
+    return count, own
 
 
 def _is_frame(data: object) -> bool:

@@ -1,0 +1,104 @@
+"""The records for a data frame or a Parquet file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from pabal import _core
+from pabal._base.libraries import library
+from pabal.rows.column_types import Field, Type
+from pabal.rows.frames import library_of
+from pabal.rows.json_values import to_json
+from pabal.tables.arrow_types import column_type, pa, pc
+from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, milliseconds
+from pabal.tables.core_columns import write_json
+from pabal.tables.field_types import PANDAS, PLAIN, FieldTypes, declaration
+from pabal.tables.pandas_frames import from_pandas
+
+
+def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
+    """Yield a JSON object for each row. An empty frame has one chunk, with only its headers."""
+    notes: dict[str, Any] = {}
+    if library_of(type(frame)) == "pandas":
+        frame, notes = from_pandas(frame)
+    if recipe.value_serializer:
+        rows = (row for batch in _batches(frame) for row in batch.to_pylist())
+        yield from chunks_of_values(rows, recipe)
+        return
+    for batch in _batches(frame):
+        types = _types(batch)
+        recipe.check_fields(types)
+        hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
+        headers = [*declaration(hidden), *([(PANDAS, to_json(notes).encode())] if notes else [])]
+        times = None if recipe.timestamp is None else _timestamps(batch[recipe.timestamp])
+        values = write_json(batch, types) if types else [b"{}"] * len(batch)
+        yield Chunk(values, _keys(batch, recipe), times, headers)
+
+
+def _batches(frame: Any) -> Iterator[Any]:
+    """Yield the rows in at least one record batch."""
+    if isinstance(frame, Path):
+        try:
+            file = library("pyarrow.parquet", "pyarrow").ParquetFile(frame)
+        except ValueError as error:
+            raise ValueError(f"{frame}: {error}") from None
+        schema, batches = file.schema_arrow, file.iter_batches(CHUNK_ROWS)
+    elif library_of(type(frame)) == "polars":  # Its own stream would first copy the whole frame.
+        frame = frame.lazy().collect()
+        if objects := [name for name, kind in frame.schema.items() if str(kind) == "Object"]:
+            raise TypeError(f"column {objects[0]} holds Python objects: convert them first")
+        parts = frame.iter_slices(CHUNK_ROWS) if len(frame) else [frame]
+        for part in parts:
+            yield pa.record_batch({one.name: one.rechunk().to_arrow() for one in part})
+        return
+    else:
+        batches = pa.RecordBatchReader.from_stream(frame)
+        schema = batches.schema
+    is_empty = True
+    for batch in batches:
+        for start in range(0, len(batch), CHUNK_ROWS):
+            is_empty = False
+            yield batch.slice(start, CHUNK_ROWS)
+    if is_empty:
+        yield pa.record_batch([pa.nulls(0, one.type) for one in schema], schema.names)
+
+
+def _types(batch: Any) -> FieldTypes:
+    types: FieldTypes = {}
+    for name, column in zip(batch.schema.names, batch.columns, strict=True):
+        if name in types:
+            raise ValueError(f"two columns are named {name}: rename one")
+        try:
+            types[name] = column_type(column)
+        except TypeError as error:
+            raise TypeError(f"column {name}: {error}") from None
+    return types
+
+
+def _shows(column: Any, kind: object) -> bool:
+    """Return whether a reader infers the type from the JSON alone."""
+    if kind not in PLAIN.values() or column.null_count == len(column):
+        return False
+    return kind != "double" or not pc.is_finite(column).false_count
+
+
+def _keys(batch: Any, recipe: Recipe) -> list[bytes | None] | None:
+    if recipe.key is None:
+        return None
+    if recipe.key_fields:
+        batch = batch.select(recipe.key_fields)
+    if len(recipe.key_fields) == 1 and not recipe.key_serializer:
+        kind = column_type(column := batch[0])
+        if pa.types.is_integer(column.type) or kind == "string":  # Without a call for each row.
+            texts = pa.record_batch({"key": column if kind == "string" else column.cast("string")})
+            return _core.Frame.from_arrow(texts, (Field("key", Type("text")),)).encode("plain")
+    return list(map(recipe.key_of, batch.to_pylist()))
+
+
+def _timestamps(column: Any) -> list[int]:
+    if pa.types.is_timestamp(column.type):
+        column = column.cast(pa.timestamp("ms", column.type.tz), safe=False)
+        column = column.view(pa.int64()) if column.type.tz else column
+    return list(map(milliseconds, column.to_pylist()))

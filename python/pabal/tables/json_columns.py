@@ -1,0 +1,128 @@
+"""Reads JSON objects into columns, and learns the columns on the way.
+
+The core reads every object. Python sees only those that it refuses, and widens the types for them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from typing import Any
+
+from pabal.rows.csv_layout import MAX_COLUMNS
+from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.rows.type_names import is_real
+from pabal.tables.arrow_types import pa, pc
+from pabal.tables.core_columns import read_json
+from pabal.tables.field_types import FieldType, FieldTypes, type_of, widened
+
+
+class JsonColumns:
+    """The fields that have appeared so far, as `types`.
+
+    ``chosen`` has the caller's types, which never change. Fields that are not ``wanted`` may hold
+    anything.
+    """
+
+    def __init__(self, chosen: FieldTypes, wanted: Collection[str] | None) -> None:
+        self.types: FieldTypes = {}
+        self.chosen = chosen
+        self._wanted = wanted
+
+    def declare(self, types: FieldTypes) -> None:
+        """Make the columns fit these types too."""
+        self.types = self.types | {name: self._wider(name, kind) for name, kind in types.items()}
+
+    def read(self, values: Any, declared: FieldTypes) -> tuple[dict[str, Any], dict[int, str]]:
+        """Return the columns, and why some rows do not fit them. A null is a row of nulls."""
+        present = values.drop_null()
+        self._add_names(present[:1])  # So that the columns are in the order of the fields.
+        self.declare(declared)
+        values = values.fill_null(b"{}") if values.null_count else values
+        if "null" in self.types.values() and len(present):
+            with suppress(ValueError, RecursionError):  # Saves a pass in which every row fails.
+                self._learn(present[0].as_py())
+        examined: dict[int, str] = {}
+        while True:
+            columns, reasons = read_json(values, self.types)
+            refused = sorted(reasons.keys() - examined.keys())[: 8 * (len(examined) + 1)]
+            if not refused:
+                break
+            texts = values.take(refused).to_pylist()
+            for at, row in enumerate(refused):
+                try:
+                    texts[at], examined[row] = self._learn(texts[at]), ""
+                except (ValueError, RecursionError) as error:
+                    examined[row] = str(error)
+            values = pc.replace_with_mask(values, mask_of(refused, len(values)), _array(texts))
+        self._add_names(present[-1:])  # The core accepts an unknown field that is null.
+        hint = "; schema={name: type} chooses a field's type, and str takes every value"
+        return columns, {row: examined[row] or reason + hint for row, reason in reasons.items()}
+
+    def _wider(self, name: str, kind: FieldType) -> FieldType:
+        if self._wanted is not None and name not in self._wanted:
+            return "any"
+        return self.chosen.get(name) or widened(self.types.get(name, "null"), kind)
+
+    def _add_names(self, values: Any) -> None:
+        for text in values.to_pylist():
+            with suppress(ValueError):
+                self.declare(dict.fromkeys(json_object(text), "null"))
+
+    def _learn(self, text: bytes) -> bytes:
+        """Widen the types for an object, and return it with numbers that the core accepts."""
+        row, types = json_object(text), dict(self.types)
+        to_json(row).encode()  # Refuses half a surrogate pair.
+        for name, value in row.items():
+            old = types.get(name, "null")
+            new = old if old == "any" else self._wider(name, type_of(value))
+            row[name] = _respelled(value, new, may_round=name in self.chosen)
+            if old in ("null", new) or not _fits(row[name], old):
+                types[name] = new
+        if types != self.types and _field_count(types) > MAX_COLUMNS:
+            raise ValueError(
+                f"the records have more than {MAX_COLUMNS} different fields; "
+                "schema={name: str} keeps an object as text"
+            )
+        self.types = types
+        return to_json(row).encode()
+
+
+def json_object(text: bytes) -> dict[str, Any]:
+    """Return a JSON object, or raise a `ValueError`."""
+    with suppress(ValueError):
+        if isinstance(row := from_json(text), dict):
+            return row
+    raise ValueError(f"expected a JSON object, found {text[:40]!r}")
+
+
+def mask_of(rows: Collection[int], count: int) -> Any:
+    """Return ``count`` truth values, of which those at these indexes are true."""
+    return pc.is_in(pc.cumulative_sum(pa.repeat(1, count), start=-1), pa.array(list(rows), "int64"))
+
+
+def _array(texts: list[bytes]) -> Any:
+    return pa.array(texts, pa.large_binary())
+
+
+def _fits(value: object, kind: FieldType) -> bool:
+    return not read_json(_array([to_json({"value": value}).encode()]), {"value": kind})[1]
+
+
+def _respelled(value: Any, kind: FieldType, *, may_round: bool) -> object:
+    """Return floats in their shortest form. Programs in C write 0.1 as 0.10000000000000001."""
+    match value, kind:
+        case dict(), dict():
+            return {n: _respelled(v, kind.get(n), may_round=may_round) for n, v in value.items()}
+        case list(), [_, item, *_]:
+            return [_respelled(one, item, may_round=may_round) for one in value]
+        case int() | float(), "double" | "float" if not isinstance(value, bool):
+            if may_round or is_real(value, "float32" if kind == "float" else "float64"):
+                return pa.scalar(float(to_text(value)), kind).as_py()
+    return value
+
+
+def _field_count(kind: FieldType) -> int:
+    if isinstance(kind, dict):
+        return sum(map(_field_count, kind.values()))
+    return _field_count(kind[1]) if isinstance(kind, list) else 1

@@ -1,0 +1,61 @@
+"""What a pandas frame has beyond an Arrow table: an index, and several dtypes for one type."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from pabal._base.libraries import library
+from pabal.tables.arrow_types import pa
+
+# The dtypes that `to_pandas` would not choose for their Arrow types.
+_KEPT_DTYPES = (
+    *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64)),
+    *("Float32", "Float64", "boolean", "string"),
+)
+
+
+def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
+    """Return a table, and the notes that `to_pandas` needs. Row numbers are not a column."""
+    notes: dict[str, Any] = {}
+    labels = list(frame.index.names)
+    if labels != [None] or frame.index.dtype.kind not in "iu":
+        is_repeated = all(
+            one in frame and (frame.index.get_level_values(one) == frame[one]).all()
+            for one in labels
+        )
+        if not is_repeated:
+            frame = frame.reset_index()
+            notes["index"] = dict(zip(map(str, frame.columns), labels, strict=False))
+    dtypes = {str(name): str(dtype) for name, dtype in frame.dtypes.items()}
+    if kept := {name: dtype for name, dtype in dtypes.items() if dtype in _KEPT_DTYPES}:
+        notes["dtypes"] = kept
+    return pa.Table.from_pandas(frame, preserve_index=False), notes
+
+
+def to_pandas(table: Any, notes: Mapping[str, Any]) -> Any:
+    """Return a frame. Integers with nulls get a nullable dtype, since floats would round them."""
+    pandas = library("pandas", "pandas")
+    dtypes, index = notes.get("dtypes", {}), notes.get("index", {})
+    columns = {
+        name: _series(pandas, table[name], dtypes.get(name) in _KEPT_DTYPES)
+        for name in table.column_names
+    }
+    frame = pandas.DataFrame(columns, index=range(len(table)), copy=False)
+    if index and index.keys() <= columns.keys():
+        return frame.set_index(list(index)).rename_axis(list(index.values()))
+    return frame
+
+
+def _series(pandas: Any, column: Any, is_nullable: bool) -> Any:
+    if is_nullable or (column.null_count and pa.types.is_integer(column.type)):
+        nullable = {
+            pa.type_for_alias(one): pandas.api.types.pandas_dtype(one) for one in _KEPT_DTYPES
+        }
+        return column.to_pandas(types_mapper=nullable.get)
+    if pa.types.is_nested(column.type):  # Arrow would make arrays of NumPy, with floats for nulls.
+        return pandas.Series(column.to_pylist(), dtype=object)
+    series = column.to_pandas()
+    if pa.types.is_dictionary(column.type) and not column.type.ordered:
+        return series.cat.reorder_categories(series.cat.categories.sort_values())
+    return series

@@ -1,0 +1,157 @@
+"""The columns for the keys of records, or for their values."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from types import SimpleNamespace
+from typing import Any, Literal, NamedTuple
+
+from pabal._base.notices import warn
+from pabal.rows.changes import Headers
+from pabal.rows.json_values import to_json
+from pabal.search.decoding import Part
+from pabal.tables.arrow_types import pa, pc
+from pabal.tables.core_columns import nulls, read_json
+from pabal.tables.declarations import SCHEMA_IDS, declared_types
+from pabal.tables.decoding import RowDecoder
+from pabal.tables.encoding import as_data
+from pabal.tables.field_types import IS_TEXT, FieldTypes, type_of, widened
+from pabal.tables.json_columns import JsonColumns, json_object
+
+Form = Literal["plain", "objects", "deserialized"]
+_Result = tuple[dict[str, Any], dict[int, str]]
+
+# The types to try for plain values, after those that had a type already.
+_PLAIN_TYPES = {
+    "null": ("int64", "double", "bool"),
+    "int64": ("int64", "double"),
+    "double": ("double",),
+    "bool": ("bool",),
+}
+_OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
+_SCHEMA_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
+
+
+class Piece(NamedTuple):
+    """The columns of one batch, with what was known about the topic when they were read."""
+
+    columns: dict[str, Any]
+    form: Form
+    types: FieldTypes
+
+
+class PartColumns:
+    """One column of plain keys or values, until a record shows that they have fields."""
+
+    def __init__(self, part: Part, decoder: RowDecoder, fields: JsonColumns) -> None:
+        self._part: Part = part
+        self._decoder = decoder
+        self._fields = fields
+        self._form: Form = "deserialized" if decoder.has_deserializer(part) else "plain"
+        self._plain = "string" if part == "key" else "null"
+
+    @property
+    def types(self) -> FieldTypes:
+        """The columns that are known so far."""
+        is_plain = self._form == "plain" and self._plain != "null"
+        return {self._part: self._plain} if is_plain else self._fields.types
+
+    def read(self, batch: Any, headers: Headers) -> tuple[Piece, dict[int, str]]:
+        """Return the columns of a batch, and why some of its rows are of no use."""
+        data = batch[self._part]
+        if self._decoder.has_registry and self._has_schemas(data, headers):
+            self._form = "deserialized"
+        if self._form == "plain" and self._part == "value" and _has_object(data):
+            self._form = "objects"
+        if data.null_count == len(data):
+            columns, reasons = {}, {}
+        elif self._form == "deserialized":
+            columns, reasons = self._read_deserialized(batch, headers)
+        elif self._form == "objects":
+            columns, reasons = self._read_objects(data, declared_types(headers))
+        elif self._part in self._fields.chosen:
+            self._form = "deserialized"
+            return self.read(batch, headers)
+        else:
+            columns, reasons = {self._part: self._read_plain(data, headers)}, {}
+        filled = {
+            name: kind for name, kind in self.types.items() if name in columns and kind != "null"
+        }
+        return Piece({name: columns[name] for name in filled}, self._form, filled), reasons
+
+    def is_current(self, piece: Piece) -> bool:
+        """Return whether later records have only added columns to those of a piece."""
+        types = self.types
+        return all(
+            piece.form == self._form and types[name] == kind for name, kind in piece.types.items()
+        )
+
+    def column(self, piece: Piece, name: str, count: int) -> Any:
+        """Return a column of a current piece, which may have been unknown when that was read."""
+        if name in piece.columns:
+            return piece.columns[name]
+        return nulls(count, self.types.get(name, "null"))
+
+    def _has_schemas(self, data: Any, headers: Headers) -> bool:
+        has_header = SCHEMA_IDS[self._part] in dict(headers)
+        return has_header or any(pc.starts_with(data, magic).true_count for magic in "\0\1")
+
+    def _read_objects(self, texts: Any, declared: FieldTypes) -> _Result:
+        columns, reasons = self._fields.read(texts, declared)
+        return columns, {row: f"does not fit the columns: {why}" for row, why in reasons.items()}
+
+    def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
+        declared = declared_types(headers) if self._part == "value" else {}
+        inferred: FieldTypes = {}
+        texts: list[bytes | None] = [None] * len(batch)
+        failures = {}
+        for row, fields in enumerate(batch.select([self._part, "headers"]).to_pylist()):
+            fields["headers"] = [(one["key"], one["value"]) for one in fields["headers"]]
+            try:
+                decoded = self._decoder.decode(SimpleNamespace(**fields), self._part)
+                if (data := as_data(decoded, keeps_nan=True)) is None:
+                    continue
+                if self._part == "key" or not isinstance(data, dict):
+                    data, declared = {self._part: data}, {}
+                texts[row] = to_json(data).encode()
+                inferred = widened(inferred, type_of(data))
+            except (ValueError, TypeError) as error:
+                failures[row] = f"cannot be deserialized: {error}"
+        columns, reasons = self._read_objects(
+            pa.array(texts, pa.large_binary()), inferred | declared
+        )
+        return columns, reasons | failures
+
+    def _read_plain(self, data: Any, headers: Headers) -> Any:
+        if kinds := () if IS_TEXT in headers else _PLAIN_TYPES.get(self._plain, ()):
+            start, end, nothing = (pa.scalar(one, data.type) for one in (b'{"v":', b"}", b""))
+            objects = pc.binary_join_element_wise(start, data.fill_null(b"null"), end, nothing)
+            has_point = pc.match_substring(data, ".").true_count
+            for kind in kinds:
+                columns, reasons = read_json(objects, {"v": kind})
+                is_whole = not reasons and columns["v"].null_count == data.null_count
+                if is_whole and not (kind == "int64" and has_point):
+                    self._plain = kind
+                    return columns["v"]
+        if self._plain != "binary":
+            with suppress(ValueError):
+                if (
+                    0 not in bytes(data.buffers()[2])
+                    or not pc.match_substring(data, "\0").true_count
+                ):
+                    texts, self._plain = data.cast(pa.string()), "string"
+                    return texts
+            if self._part == "value" and not pc.match_substring_regex(data, _SCHEMA_ID).false_count:
+                warn(
+                    "the values seem to be Avro or Protobuf: pass registry=URL to get their fields"
+                )
+        self._plain = "binary"
+        return data.cast(pa.binary())
+
+
+def _has_object(data: Any) -> bool:
+    for text in data.filter(pc.match_substring_regex(data, _OBJECT_START)):
+        with suppress(ValueError):
+            json_object(text.as_py())
+            return True
+    return False
