@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
 import pytest
-from IPython.core.interactiveshell import InteractiveShell
-from traitlets.config import Config
 
 import pabal
 from pabal.streams import Streams, col, record, tumbling
 from streams.shop import shop as whole_shop
+from support.cells import notebook
 
 FIRST_CELL = """
 from pabal.streams import Streams, col
@@ -25,21 +23,16 @@ Cell = Callable[..., Any]
 
 
 @pytest.fixture
-def cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cell]:
+def cell(tmp_path: Path) -> Iterator[Cell]:
     """Runs a cell in IPython, with an id as JupyterLab sends it, and returns the results."""
-    monkeypatch.setenv("IPYTHONDIR", str(tmp_path))
-    monkeypatch.setitem(sys.modules, "__main__", sys.modules["__main__"])  # The shell replaces it.
-    shell: Any = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
+    with notebook(tmp_path) as run_cell:
 
-    def run(code: str, id: str | None = None) -> Any:
-        shell.parent_header = {"metadata": {"cellId": id}} if id else {}
-        shell.run_cell(code, store_history=True).raise_error()
-        return lambda: shell.user_ns["shop"].apply(numbers=[1, 2])
+        def run(code: str, id: str | None = None) -> Any:
+            variables = run_cell(code, id)
+            return lambda: variables["shop"].apply(numbers=[1, 2])
 
-    run(FIRST_CELL)
-    yield run
-    shell.cleanup()
-    InteractiveShell.clear_instance()
+        run(FIRST_CELL)
+        yield run
 
 
 def test_an_edited_cell_replaces_all_its_steps(cell: Cell) -> None:

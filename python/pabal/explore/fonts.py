@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import importlib.util
 import unicodedata
-import warnings
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from pabal._base.notices import warn
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -44,11 +45,9 @@ def make_readable(axes: Axes) -> None:
         axes.set_yticks(axes.get_yticks(), ticks)
         for label in labels:
             label.set_text(label.get_text().translate(spelling))
-        warnings.warn(
+        warn(
             f"no installed font has {''.join(sorted(missing))[:10]}, so the chart spells such "
             'letters out; install a font, for Korean with: pip install "pabal[plot]"',
-            RuntimeWarning,
-            stacklevel=3,
         )
 
 
