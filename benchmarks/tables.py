@@ -141,7 +141,7 @@ def run(options: Options) -> None:
                 own, before, after, size = measured(step, address, count)
                 other = measured(f"confluent {step}", address, count)[0]
                 report.add(f"{step}, records per processor s", "pabal", count / own)
-                report.add(f"{step}, records per processor s", "confluent-kafka", count / other)
+                report.add(f"{step}, the same with confluent-kafka", "pabal", count / other)
                 report.add(f"{step}, times as many", "pabal", other / own, "≥ 5")
                 report.add(f"{step}, growth of peak MB", "pabal", after - before)
                 if size:

@@ -1,15 +1,15 @@
 """Reads the records of a scan into a table with a column for each field.
 
-A late record may widen a column, as 2.5 does after integers. The records are then read again, so
-that every value is checked against its final type, and none is converted twice.
+A late record may add a column, or widen one, as 2.5 does after integers. The records are then read
+again, so that every value is checked against its final type.
 """
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing
 from operator import itemgetter
-from typing import Any, NamedTuple
+from typing import Any
 
 from pabal._base.arguments import flag, items
 from pabal._base.guesses import did_you_mean
@@ -18,26 +18,17 @@ from pabal._base.notices import warn
 from pabal.rows.changes import Headers
 from pabal.search.decoding import Part
 from pabal.tables.arrow_types import chosen_types, pa, pc
+from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import declared_types, distinct_headers, pandas_notes
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.json_columns import JsonColumns, mask_of
 from pabal.tables.pandas_frames import to_pandas
-from pabal.tables.part_columns import PartColumns, Piece
+from pabal.tables.part_columns import PartColumns
 from pabal.tables.record_batches import batch_of, batches_of, runs_of
 from pabal.tables.row import METADATA, name_beside
 from pabal.tables.scan import Scan
 
 _SAMPLE_RECORDS = 16
-_NOTHING = Piece({}, "plain", {})
-
-
-class _Decoded(NamedTuple):
-    """The columns of a batch, and which of its rows are skipped."""
-
-    records: Any  # Without keys and values.
-    keys: Piece
-    values: Piece
-    skipped: Sequence[int]
 
 
 class FrameReader:
@@ -63,38 +54,21 @@ class FrameReader:
         self._keys = PartColumns("key", self._decoder, JsonColumns({}, None))
         self._values = PartColumns("value", self._decoder, self._fields)
         self._notes: dict[str, Any] = {}
-        self._kept = ["partition"]  # The columns of the records that are needed.
-        shown = (
-            METADATA * metadata
-            if self._wanted is None
-            else [one.lstrip("_") for one in self._wanted]
-        )
-        self._kept += [name for name in ("offset", "timestamp", "headers") if name in shown]
-        self._needs_keys = "key" in shown
+        names = METADATA * metadata if self._wanted is None else self._wanted
+        self._needs_keys = "key" in [name.lstrip("_") for name in names]
 
     def to_arrow(self) -> Any:
         """Return the rows in order of partition and offset."""
-        parts = list(self._decode(self._scan))
-        while not all(map(self._is_current, parts)):
-            parts.clear()
-            parts += self._decode(self._scan)
-        self._decoder.misfits.report()
-        self._complete_types(self._scan)
-        runs = []
-        for part in parts:
-            batch, partitions = self._assembled(part), _without(part.records[0], part.skipped)
-            runs += [(partition, batch[rows]) for partition, rows in runs_of(partitions)]
-        ordered = [batch for _, batch in sorted(runs, key=itemgetter(0))]
-        return pa.Table.from_batches(ordered or [self.empty()])
+        return pa.Table.from_batches(self._runs(lambda batch: batch))
 
     def to_polars(self) -> Any:
         """Return the same as a frame of Polars."""
         polars = library("polars", "polars")
-        frame = polars.from_arrow(self.to_arrow(), rechunk=False)
+        frame = polars.concat(self._runs(polars.from_arrow), rechunk=False)
         for name, kind in self._values.types.items():
             match kind:
                 case ["category", "string", True, listed] if name in frame:
-                    frame = frame.cast({name: polars.Enum(listed)})
+                    frame = frame.with_columns(frame[name].cast(polars.Enum(listed)))
         return frame
 
     def to_pandas(self) -> Any:
@@ -112,38 +86,51 @@ class FrameReader:
 
     def stream(self, scan: Scan) -> Iterator[Any]:
         """Yield record batches for records that `learn` has seen."""
-        with closing(self._decode(scan)) as parts:
-            yield from map(self._assembled, parts)
+        with closing(self._decode(scan)) as batches:
+            yield from (rows for _, rows in batches)
 
     def empty(self) -> Any:
         """Return a record batch with the columns that are known, and no rows."""
-        return self._assembled(_Decoded(batch_of([]), _NOTHING, _NOTHING, ()))
+        return self._assembled(batch_of([]), {}, {})
 
-    def _decode(self, scan: Scan) -> Generator[_Decoded, None, None]:
+    def _runs(self, convert: Callable[[Any], Any]) -> list[Any]:
+        """Return the rows in pieces. Each is converted at once, so that none is kept twice."""
+        runs: list[tuple[int, Any]] = []
+        knowledge: object = None
+        while knowledge != self._knowledge():
+            runs, knowledge = [], None
+            for partitions, rows in self._decode(self._scan):
+                knowledge = knowledge or self._knowledge()
+                if knowledge == self._knowledge():
+                    converted = convert(_compact(rows))
+                    runs += [(partition, converted[at]) for partition, at in runs_of(partitions)]
+            self._complete_types(self._scan)
+            knowledge = knowledge or self._knowledge()
+        self._decoder.misfits.report()
+        return [rows for _, rows in sorted(runs, key=itemgetter(0))] or [convert(self.empty())]
+
+    def _knowledge(self) -> object:
+        return self._keys.knowledge, self._values.knowledge
+
+    def _decode(self, scan: Scan) -> Generator[tuple[Any, Any], None, None]:
+        """Yield the partitions and the rows of the records that fit, batch by batch."""
         self._decoder.misfits.clear()
         with closing(batches_of(scan, self._decoder)) as batches:
             for batch in batches:
-                headers = distinct_headers(batch)
+                headers, partitions = distinct_headers(batch), batch["partition"]
                 self._notes = pandas_notes(headers) or self._notes
-                keys, of_keys = (
-                    self._keys.read(batch, headers) if self._needs_keys else (_NOTHING, {})
-                )
-                values, of_values = self._values.read(batch, headers)
+                keys, of_keys = self._keys.read(batch, headers) if self._needs_keys else ({}, {})
+                fields, of_values = self._values.read(batch, headers)
                 reasons = of_values | of_keys
                 for row in sorted(reasons):
-                    partition, offset = (
-                        batch["partition"][row].as_py(),
-                        batch["offset"][row].as_py(),
-                    )
+                    partition, offset = partitions[row].as_py(), batch["offset"][row].as_py()
                     part: Part = "key" if row in of_keys else "value"
                     self._decoder.misfits.add(scan.topic, partition, offset, part, reasons[row])
-                # These are copies, because each column of a poll keeps all its memory alive.
-                records = {name: pa.concat_arrays([batch[name]]) for name in self._kept}
-                keys.columns.update({n: pa.concat_arrays([one]) for n, one in keys.columns.items()})
-                yield _Decoded(pa.record_batch(records), keys, values, list(reasons))
-
-    def _is_current(self, part: _Decoded) -> bool:
-        return self._keys.is_current(part.keys) and self._values.is_current(part.values)
+                rows = self._assembled(batch, keys, fields)
+                if reasons:
+                    fits = pc.invert(mask_of(reasons, len(rows)))
+                    partitions, rows = partitions.filter(fits), rows.filter(fits)
+                yield partitions, rows
 
     def _complete_types(self, scan: Scan) -> None:
         """Add the columns that no chosen record has, so that queries work on an empty range."""
@@ -158,27 +145,34 @@ class FrameReader:
             if known and name not in known:
                 warn(f"schema has {name!r}, which no record has{did_you_mean(name, known)}")
         self._fields.declare(self._fields.chosen)
+        names = [*self._own_names(), *self._values.types]
+        if known and (missing := [name for name in self._wanted or () if name not in names]):
+            raise ValueError(f"{scan.topic} has no column {missing[0]!r}, only {', '.join(names)}")
 
-    def _assembled(self, part: _Decoded) -> Any:
-        fields, count = self._values.types, len(part.records)
-        own = {name_beside(name, fields): name for name in (*METADATA, "headers")}
-        usual = [*list(own)[: len(METADATA) * self._has_metadata], *fields]
-        columns = {}
-        for name in usual if self._wanted is None else self._wanted:
+    def _own_names(self) -> dict[str, str]:
+        """Return the columns of a record, by their names in the frame."""
+        return {name_beside(name, self._values.types): name for name in (*METADATA, "headers")}
+
+    def _assembled(self, batch: Any, keys: dict[str, Any], fields: dict[str, Any]) -> Any:
+        own = self._own_names()
+
+        def column(name: str) -> Any:
+            read, types = fields, self._values.types
             if own.get(name) == "key":
-                columns[name] = self._keys.column(part.keys, "key", count)
+                name, read, types = "key", keys, self._keys.types
             elif name in own:
-                columns[name] = part.records[own[name]]
-            elif name in fields or not fields:
-                columns[name] = self._values.column(part.values, name, count)
-            else:
-                known = ", ".join([*own, *fields])
-                raise ValueError(f"{self._scan.topic} has no column {name!r}, only {known}")
+                return batch[own[name]]
+            return read[name] if name in read else nulls(len(batch), types.get(name, "null"))
+
+        shown = [name for name in own if self._has_metadata and own[name] in METADATA]
+        names = [*shown, *self._values.types] if self._wanted is None else self._wanted
         # A batch without columns keeps its number of rows only this way.
-        return _without(
-            pa.record_batch(columns) if columns else part.records.select([]), part.skipped
+        return (
+            pa.record_batch({name: column(name) for name in names}) if names else batch.select([])
         )
 
 
-def _without(rows: Any, skipped: Sequence[int]) -> Any:
-    return rows.filter(pc.invert(mask_of(skipped, len(rows)))) if skipped else rows
+def _compact(rows: Any) -> Any:
+    """Return a copy, because each column from the core keeps all memory of its batch alive."""
+    columns = [pa.concat_arrays([column]) for column in rows.columns]
+    return pa.record_batch(columns, schema=rows.schema) if columns else rows

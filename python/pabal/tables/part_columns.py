@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 from types import SimpleNamespace
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal
 
 from pabal._base.notices import warn
 from pabal.rows.changes import Headers
 from pabal.rows.json_values import to_json
 from pabal.search.decoding import Part
 from pabal.tables.arrow_types import pa, pc
-from pabal.tables.core_columns import nulls, read_json
+from pabal.tables.core_columns import read_json
 from pabal.tables.declarations import SCHEMA_IDS, declared_types
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import as_data
@@ -32,14 +32,6 @@ _OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
 _SCHEMA_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
 
 
-class Piece(NamedTuple):
-    """The columns of one batch, with what was known about the topic when they were read."""
-
-    columns: dict[str, Any]
-    form: Form
-    types: FieldTypes
-
-
 class PartColumns:
     """One column of plain keys or values, until a record shows that they have fields."""
 
@@ -56,41 +48,27 @@ class PartColumns:
         is_plain = self._form == "plain" and self._plain != "null"
         return {self._part: self._plain} if is_plain else self._fields.types
 
-    def read(self, batch: Any, headers: Headers) -> tuple[Piece, dict[int, str]]:
+    @property
+    def knowledge(self) -> object:
+        """Changes whenever earlier records would now be read differently."""
+        return self._form, self.types
+
+    def read(self, batch: Any, headers: Headers) -> _Result:
         """Return the columns of a batch, and why some of its rows are of no use."""
         data = batch[self._part]
+        if data.null_count == len(data):
+            return {}, {}
         if self._decoder.has_registry and self._has_schemas(data, headers):
             self._form = "deserialized"
         if self._form == "plain" and self._part == "value" and _has_object(data):
             self._form = "objects"
-        if data.null_count == len(data):
-            columns, reasons = {}, {}
-        elif self._form == "deserialized":
-            columns, reasons = self._read_deserialized(batch, headers)
-        elif self._form == "objects":
-            columns, reasons = self._read_objects(data, declared_types(headers))
-        elif self._part in self._fields.chosen:
+        if self._form == "plain" and self._part in self._fields.chosen:
             self._form = "deserialized"
-            return self.read(batch, headers)
-        else:
-            columns, reasons = {self._part: self._read_plain(data, headers)}, {}
-        filled = {
-            name: kind for name, kind in self.types.items() if name in columns and kind != "null"
-        }
-        return Piece({name: columns[name] for name in filled}, self._form, filled), reasons
-
-    def is_current(self, piece: Piece) -> bool:
-        """Return whether later records have only added columns to those of a piece."""
-        types = self.types
-        return all(
-            piece.form == self._form and types[name] == kind for name, kind in piece.types.items()
-        )
-
-    def column(self, piece: Piece, name: str, count: int) -> Any:
-        """Return a column of a current piece, which may have been unknown when that was read."""
-        if name in piece.columns:
-            return piece.columns[name]
-        return nulls(count, self.types.get(name, "null"))
+        if self._form == "deserialized":
+            return self._read_deserialized(batch, headers)
+        if self._form == "objects":
+            return self._read_objects(data, declared_types(headers))
+        return {self._part: self._read_plain(data, headers)}, {}
 
     def _has_schemas(self, data: Any, headers: Headers) -> bool:
         has_header = SCHEMA_IDS[self._part] in dict(headers)
@@ -135,10 +113,7 @@ class PartColumns:
                     return columns["v"]
         if self._plain != "binary":
             with suppress(ValueError):
-                if (
-                    0 not in bytes(data.buffers()[2])
-                    or not pc.match_substring(data, "\0").true_count
-                ):
+                if not pc.match_substring(data, "\0").true_count:
                     texts, self._plain = data.cast(pa.string()), "string"
                     return texts
             if self._part == "value" and not pc.match_substring_regex(data, _SCHEMA_ID).false_count:

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from pabal.streams import Expr
 
 ALL_TIMES = range(-INT64 - 1, INT64 + 1)
-_BATCH_RECORDS = 65_536
+_BATCH_RECORDS = 16_384
 
 
 class Scan:
