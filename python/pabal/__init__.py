@@ -123,7 +123,7 @@ _ORIGINS = {
 }
 
 
-def __getattr__(name: str) -> object:
+def _load(name: str) -> object:
     import importlib.util
 
     if name in _ORIGINS:
@@ -131,8 +131,15 @@ def __getattr__(name: str) -> object:
         return value
     if name.isidentifier() and name != "__main__" and importlib.util.find_spec(f"pabal.{name}"):
         return importlib.import_module(f"pabal.{name}")
-    raise AttributeError(f"module 'pabal' has no attribute {name!r}")
+    from pabal._base.guesses import hint
+
+    way = "" if name.startswith("_") else hint("pabal", name, __all__)
+    raise AttributeError(f"module 'pabal' has no attribute {name!r}{way}", name=name)
+
+
+if not TYPE_CHECKING:  # Type checkers would accept every name.
+    __getattr__ = _load
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
+    return sorted({*__all__, *(name for name in globals() if name.startswith("__"))})

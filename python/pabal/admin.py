@@ -12,7 +12,7 @@ from __future__ import annotations
 import atexit
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -31,14 +31,15 @@ from pabal._base.arguments import (
     mapping_of,
     offset,
     text,
-    timestamp,
     topic_count,
     topic_partition,
     topic_partitions,
     whole,
 )
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
+from pabal._base.positions import Position, position_in, timestamp_of
 from pabal._base.properties import CONFIG_RESOURCES, ConfigOperation, property_texts
 from pabal._client.client_config import bootstrap_text
 from pabal._requests import Client
@@ -103,6 +104,7 @@ Resource = Literal["topic", "broker", "group", "client-metrics"]
 _NAMED_OFFSETS = {"earliest": LOG_START, "latest": LOG_END, "max_timestamp": MAX_TIMESTAMP}
 
 
+@guiding()
 class Admin:
     """Administers a cluster of pabal or Apache Kafka.
 
@@ -368,7 +370,7 @@ class Admin:
     def list_offsets(
         self,
         partitions: str | Iterable[Partition],
-        at: Literal["earliest", "latest", "max_timestamp"] | datetime | int = "latest",
+        at: Position | Literal["max_timestamp"] = "latest",
         *,
         timeout: Duration | None = None,
     ) -> dict[TopicPartition, int | None]:
@@ -378,9 +380,9 @@ class Admin:
         ----------
         partitions : str or iterable of (str, int)
             A topic, or single partitions.
-        at : {"earliest", "latest", "max_timestamp"} or datetime or int
+        at : {"earliest", "latest", "max_timestamp"} or datetime, str, timedelta or int
             The log start offset; the log end offset; the record with the latest timestamp; or the
-            first record at or after a time, a `datetime` or milliseconds since 1970.
+            first record at or after a time or a duration ago. An int is milliseconds since 1970.
 
         Returns
         -------
@@ -1329,12 +1331,12 @@ def _voter(node: int, directory_id: str) -> tuple[int, str]:
 
 
 def _timestamp(at: object) -> int:
-    if isinstance(at, str):
+    if isinstance(at, str) and not isinstance(position_in(at), datetime | timedelta):
         if at in _NAMED_OFFSETS:
             return _NAMED_OFFSETS[at]
         choices = ", ".join(map(repr, _NAMED_OFFSETS))
         raise ValueError(f"at must be {choices}, a datetime or milliseconds since 1970, not {at!r}")
-    return timestamp(at, "at")
+    return timestamp_of(at, "at")
 
 
 def _replicas(replicas: Sequence[Sequence[int]] | None) -> list[list[int]]:

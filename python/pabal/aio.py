@@ -32,9 +32,10 @@ from pabal import admin as blocking_admin
 from pabal import consumer as blocking_consumer
 from pabal import producer as blocking_producer
 from pabal._base import ending
-from pabal._base.arguments import Connected
+from pabal._base.arguments import Connected, TopicName, named
 from pabal._base.duration import Duration, seconds
-from pabal._base.local_clusters import Address
+from pabal._base.guesses import guiding
+from pabal._base.local_clusters import Address, ClusterHandle
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.poller import LONGEST_END, Batch, Poller
 from pabal._client.ranges import RangeReader, Ranges
@@ -73,6 +74,7 @@ _POLL_SECONDS = 1.0
 _SLICE_SECONDS = 0.05
 
 
+@guiding()
 class _Client(Connected, Generic[Blocking]):
     """A client for asyncio: a blocking client, and one thread in which its calls wait."""
 
@@ -189,7 +191,7 @@ class Producer(_Client[blocking_producer.Producer]):
 
     async def send(
         self,
-        topic: str,
+        topic: TopicName,
         value: object = None,
         *,
         key: object = None,
@@ -202,6 +204,7 @@ class Producer(_Client[blocking_producer.Producer]):
         The coroutine itself waits only for the topic's metadata, or while the buffer is full.
         """
         self._check_loop()
+        topic = named(topic)
         key, value = self._steps.prepare(topic, key, value)
         if partition is None and self._steps.choose_partition is not None:
             count = await self._call(self._core.partitions, topic)
@@ -220,7 +223,7 @@ class Producer(_Client[blocking_producer.Producer]):
 
     async def send_and_wait(
         self,
-        topic: str,
+        topic: TopicName,
         value: object = None,
         *,
         key: object = None,
@@ -402,18 +405,16 @@ class Consumer(_Client[blocking_consumer.Consumer]):
 
     def __init__(
         self,
-        *topics: str,
+        *topics: TopicName | ClusterHandle,
         bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[ConsumerArguments],
     ) -> None:
-        self._topics = topics
-        super().__init__(
-            lambda: blocking_consumer.Consumer(bootstrap_servers=bootstrap_servers, **config)
-        )
+        address, self._topics = blocking_consumer.address_and_topics(topics, bootstrap_servers)
+        super().__init__(lambda: blocking_consumer.Consumer(bootstrap_servers=address, **config))
         self._poller = blocking_consumer.poller_of(self._blocking)
 
     async def subscribe(
-        self, *topics: str | Iterable[str], pattern: str | re.Pattern[str] | None = None
+        self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None
     ) -> None:
         """Read these topics, or all whose names match ``pattern``."""
         self._topics = ()
@@ -454,6 +455,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         # Records count as read once they are yielded, as with `pabal.Consumer`.
         poller = self._poller
         while not poller.is_closed:
+            poller.follow()
             if not poller.ahead:
                 poller.ahead.extend(await self.poll(timeout=_POLL_SECONDS))
             while poller.ahead:
@@ -536,7 +538,7 @@ class Queue(_Client[queue_client.QueueClient]):
     def __init__(
         self,
         bootstrap_servers: Address,
-        *topics: str,
+        *topics: TopicName,
         group: str,
         **config: Unpack[QueueArguments],
     ) -> None:

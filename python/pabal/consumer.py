@@ -6,9 +6,11 @@ import atexit
 import re
 import weakref
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import datetime
+from contextlib import contextmanager
+from datetime import timedelta
+from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base import ending
@@ -16,19 +18,22 @@ from pabal._base.arguments import (
     LOG_END,
     LOG_START,
     Connected,
+    TopicName,
+    either,
     flag,
     mapping_of,
     text,
-    timestamp,
     topic_names,
     topic_partition,
     topic_partitions,
-    whole,
 )
 from pabal._base.duration import Duration, seconds
-from pabal._base.local_clusters import Address, located
+from pabal._base.guesses import guiding
+from pabal._base.local_clusters import Address, ClusterHandle, located
 from pabal._base.plurals import counted
+from pabal._base.positions import Bound, Position, bound, offsets_at, position_in, timestamp_of
 from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._base.topic_changes import followers
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.offset_commits import positions_of
@@ -50,16 +55,21 @@ __all__ = ["ArrowBatch", "Consumer", "OffsetAndMetadata", "Record", "TopicPartit
 _BRIEF = 0.5
 
 
+@guiding()
 class Consumer(Connected):
     """Reads records. A thread of the core fetches them ahead.
 
     Parameters
     ----------
-    *topics : str
+    *topics : str or Topic
         Topics to read. With a ``group_id`` the partitions are shared among the group's members;
         without one, the consumer reads all of them.
     bootstrap_servers : str, list of str or Cluster
-        ``host:port`` of some brokers of the cluster.
+        ``host:port`` of some brokers of the cluster. As with the other clients, the address can
+        also be the first argument.
+    since : int, str, datetime or timedelta, optional
+        Where to start: ``"earliest"``, ``"latest"``, a duration before now such as ``"1h"``, a time
+        or an offset. A group takes the first three, and only where it has no committed offset.
     key_deserializer, value_deserializer : str or callable, optional
         Turn bytes into objects; see `pabal.serializers`. They run in `poll`.
     on_assigned, on_revoked, on_lost : callable, optional
@@ -94,8 +104,9 @@ class Consumer(Connected):
 
     def __init__(
         self,
-        *topics: str,
+        *topics: TopicName | ClusterHandle,
         bootstrap_servers: Address = "localhost:9092",
+        since: Position | None = None,
         key_deserializer: Deserializer | Format | None = None,
         value_deserializer: Deserializer | Format | None = None,
         on_assigned: RebalanceListener | None = None,
@@ -107,7 +118,12 @@ class Consumer(Connected):
             if "group_id" in config:
                 raise TypeError("group_id and group are the same setting; give one of them")
             config["group_id"] = config.pop("group")
-        servers, given = located(bootstrap_servers, config)
+        address, names = address_and_topics(topics, bootstrap_servers)
+        servers, given = located(address, config)
+        self._since: Bound | None = None
+        if since is not None:
+            either(since=since, auto_offset_reset=given.get("auto_offset_reset"))
+            given["auto_offset_reset"], self._since = _start(since, given.get("group_id"))
         options = resolve("Consumer", CONSUMER, given)
         group_options(options)
         self._group: str | None = options["group_id"]
@@ -131,24 +147,25 @@ class Consumer(Connected):
             record_deserializer(value_deserializer, "value"),
         )
         self._poller = Poller(
-            self._core, self._bootstrap, options, listeners, "auto_offset_reset" in config
+            self._core, self._bootstrap, options, listeners, "auto_offset_reset" in given
         )
         _open_consumers.add(self)
-        if topics:
+        if names:
             try:
-                self.subscribe(*topics)
+                self.subscribe(*names)
             except BaseException:
                 self._core.stop(_BRIEF)
                 raise
 
     def subscribe(
-        self, *topics: str | Iterable[str], pattern: str | re.Pattern[str] | None = None
+        self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None
     ) -> None:
         """Read these topics, or all whose full names match ``pattern``.
 
         The topics may also be given as one list. In a group new topics that match the pattern are
         added as they appear: by the brokers, or in the classic protocol by the members, every
-        ``metadata_max_age_ms``. Without a group the pattern is matched only once.
+        ``metadata_max_age_ms``. Without a group the pattern is matched only once. Topics that this
+        process creates in a `pabal.Cluster` are added at once in either case.
 
         Examples
         --------
@@ -164,8 +181,25 @@ class Consumer(Connected):
         expression = pattern.pattern if isinstance(pattern, re.Pattern) else pattern
         if expression is not None and not text(expression, "pattern"):
             raise ValueError("pattern must not be empty")
-        with self._poller.reassigning():
+        with self._reassigning():
             self._poller.subscription.replace(names, pattern)
+
+    @contextmanager
+    def _reassigning(self) -> Iterator[None]:
+        with self._poller.reassigning():
+            before = self._core.assignment()
+            yield
+        if self._since is not None:
+            self._place(list(set(self._core.assignment()).difference(before)), self._since)
+
+    def _place(self, partitions: list[Partition], place: Bound) -> None:
+        look_up = partial(list_offsets, self._core, partitions, limit=self._call_seconds)
+        for one, at in offsets_at(place, look_up(LOG_START), look_up(LOG_END), look_up).items():
+            self._poller.seek(one, at)
+
+    def _these_or_all(self, partitions: Sequence[Partition]) -> list[Partition]:
+        self._poller.follow()
+        return topic_partitions(partitions) or self._core.assignment()
 
     def unsubscribe(self) -> None:
         """Stop reading, and leave the group.
@@ -198,8 +232,9 @@ class Consumer(Connected):
         0
         """
         wanted = topic_partitions(partitions)
-        with self._poller.reassigning():
+        with self._reassigning():
             self._core.assign(wanted, None if self._group is None else self._call_seconds)
+            self._poller.subscription.give_way()
 
     def assignment(self) -> list[TopicPartition]:
         """Return the partitions that the consumer reads now.
@@ -211,6 +246,7 @@ class Consumer(Connected):
         ...     consumer.assignment()
         [TopicPartition(topic='orders', partition=0)]
         """
+        self._poller.follow()
         return [TopicPartition(*one) for one in self._core.assignment()]
 
     def poll(self, timeout: Duration = 0.0, max_records: int | None = None) -> list[Record]:
@@ -328,13 +364,14 @@ class Consumer(Connected):
         1
         """
         while not self._poller.is_closed:
+            self._poller.follow()
             if not self._poller.ahead:
                 self._poller.ahead.extend(self.poll(timeout=1.0))
             while self._poller.ahead:
                 yield self._poller.ahead.popleft()
 
-    def seek(self, partition: Partition, offset: int) -> None:
-        """Continue reading a partition at ``offset``.
+    def seek(self, partition: Partition, offset: Position) -> None:
+        """Continue reading a partition at an offset, or another position that ``since`` takes.
 
         Examples
         --------
@@ -345,7 +382,11 @@ class Consumer(Connected):
         ...     consumer.poll(timeout=10)[0].value
         b'coffee'
         """
-        self._poller.seek(topic_partition(partition), whole(offset, "an offset"))
+        wanted, place = topic_partition(partition), bound(offset, "an offset")
+        if isinstance(place, int):
+            self._poller.seek(wanted, place)
+        else:
+            self._place([wanted], place)
 
     def seek_to_beginning(self, *partitions: Partition) -> None:
         """Continue at the log start offset, in these partitions or in all.
@@ -366,17 +407,17 @@ class Consumer(Connected):
         self._reset(partitions, LOG_END)
 
     def _reset(self, partitions: Sequence[Partition], to: int) -> None:
-        wanted = topic_partitions(partitions) or self._core.assignment()
+        wanted = self._these_or_all(partitions)
         for one, at in list_offsets(self._core, wanted, to, self._call_seconds).items():
             self._poller.seek(one, at, to)
 
-    def seek_to_time(self, moment: datetime | int, *partitions: Partition) -> None:
+    def seek_to_time(self, moment: Position, *partitions: Partition) -> None:
         """Continue at the first record at or after a time, or at the log's end if there is none.
 
         Parameters
         ----------
-        moment : datetime or int
-            The time; an int is milliseconds since 1970.
+        moment : datetime, str, timedelta or int
+            A time, or a duration before now; an int is milliseconds since 1970.
         *partitions
             The partitions; by default all that are assigned.
 
@@ -389,8 +430,8 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         1
         """
-        since = timestamp(moment)
-        wanted = topic_partitions(partitions) or self._core.assignment()
+        since = timestamp_of(moment)
+        wanted = self._these_or_all(partitions)
         found = self.offsets_for_times({TopicPartition(*one): since for one in wanted})
         ends = [one for one in wanted if found[TopicPartition(*one)] is None]
         if ends:
@@ -401,7 +442,7 @@ class Consumer(Connected):
                 self._poller.seek(one, at)
 
     def offsets_for_times(
-        self, moments: Mapping[Partition, datetime | int]
+        self, moments: Mapping[Partition, Position]
     ) -> dict[TopicPartition, int | None]:
         """Return each partition's first offset at or after a time; None if all records are older.
 
@@ -414,7 +455,7 @@ class Consumer(Connected):
         {TopicPartition(topic='orders', partition=0): 1}
         """
         given = mapping_of(moments, "times by partition")
-        queries = [(*topic_partition(one), timestamp(since)) for one, since in given.items()]
+        queries = [(*topic_partition(one), timestamp_of(since)) for one, since in given.items()]
         self._await_metadata({topic for topic, _, _ in queries})
         offsets = self._core.list_offsets(queries, self._call_seconds)
         return {
@@ -440,7 +481,7 @@ class Consumer(Connected):
         return self._listed(partitions, LOG_END)
 
     def _listed(self, partitions: Sequence[Partition], what: int) -> dict[TopicPartition, int]:
-        wanted = topic_partitions(partitions) or self._core.assignment()
+        wanted = self._these_or_all(partitions)
         self._await_metadata({topic for topic, _ in wanted})
         offsets = list_offsets(self._core, wanted, what, self._call_seconds)
         return {TopicPartition(*one): at for one, at in offsets.items()}
@@ -465,6 +506,7 @@ class Consumer(Connected):
         0
         """
         wanted = topic_partition(partition)
+        self._poller.follow()
         if (ahead := first_offsets(self._poller.ahead).get(wanted)) is not None:
             return ahead
         limit = seconds(timeout, "timeout")
@@ -597,6 +639,7 @@ class Consumer(Connected):
             return
         self._poller.is_closed = True
         _open_consumers.discard(self)
+        followers.pop(self._poller.follower, None)
         deadline = monotonic() + limit
         try:
             self._poller.release(limit)
@@ -627,6 +670,31 @@ class Consumer(Connected):
         group = "" if self._group is None else f" group={self._group!r}"
         count = len(self._core.assignment())
         return f"<pabal.Consumer {self._bootstrap}{group} {counted(count, 'partition')}>"
+
+
+def address_and_topics(given: tuple[Any, ...], keyword: Address) -> tuple[Address, tuple[Any, ...]]:
+    """Split a consumer's positional arguments. No topic has a name that ends in ``:PORT``."""
+    first = given[0] if given else None
+    is_text = isinstance(first, str) and re.search(r":\d+$", first) is not None
+    if keyword == "localhost:9092" and (is_text or isinstance(first, ClusterHandle)):
+        return given[0], given[1:]
+    if any(isinstance(one, ClusterHandle) for one in given):
+        raise TypeError('give the address once, and first: pabal.Consumer(cluster, "orders")')
+    return keyword, given
+
+
+def _start(since: Position, group: str | None) -> tuple[str | timedelta, Bound | None]:
+    """Return ``auto_offset_reset``, and where to seek in the partitions that the user chooses."""
+    place = bound(since, "since")
+    if group is None:
+        return "earliest", None if place == "earliest" else place
+    reset = position_in(since) if isinstance(since, str) else since
+    if not isinstance(reset, str | timedelta):
+        raise ValueError(
+            f"group {group} continues at its committed offsets: to move them, call "
+            f"cluster.group({group!r}).reset(topic, to={since!r}), and leave out since"
+        )
+    return reset, None
 
 
 def poller_of(consumer: Consumer) -> Poller:

@@ -7,8 +7,9 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from pabal import _requests
-from pabal._base.arguments import INT32, Connected, flag, items, text, whole
+from pabal._base.arguments import INT32, Connected, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal._base.plurals import counted
 from pabal._requests import Client
@@ -41,6 +42,7 @@ SHARE_COLUMNS = (
 _UNKNOWN = "\N{EN DASH}"
 
 
+@guiding()
 class Group(Connected):
     """A consumer group. Each property asks the group's coordinator when it is read.
 
@@ -223,7 +225,7 @@ class Group(Connected):
 
     def reset(
         self,
-        *topics: str,
+        *topics: TopicName,
         to: Place,
         partitions: Iterable[int] | None = None,
         dry_run: bool = False,
@@ -236,9 +238,10 @@ class Group(Connected):
         ----------
         *topics : str
             By default all topics with a committed offset.
-        to : "earliest", "latest", "current", int, datetime, timedelta or pabal.reset.Shift
+        to : "earliest", "latest", "current", int, datetime, timedelta, str or pabal.reset.Shift
             The log start or end offset; the committed offset; an offset; the first record at or
             after a time; the same, this long ago; or the committed offset plus a number of records.
+            Times and durations can be texts, such as ``"1h"``.
             An offset outside the log becomes the nearest one inside.
         partitions : iterable of int, optional
             The partitions of each topic; by default all.
@@ -276,8 +279,7 @@ class Group(Connected):
             else [whole(one, "a partition", 0, INT32) for one in items(partitions, "partitions")]
         )
         places: dict[tuple[str, int], int] = {}
-        for topic in topics or committed:
-            text(topic, "a topic")
+        for topic in [text(one, "a topic") for one in topics or committed]:
             stands = committed.get(topic, {})
             which = chosen if chosen is not None or topics else stands
             offsets = new_offsets(

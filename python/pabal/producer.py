@@ -12,16 +12,20 @@ from typing import TYPE_CHECKING, Literal, Protocol
 
 from pabal import _core
 from pabal._base import ending
-from pabal._base.arguments import Connected, items, text
+from pabal._base.arguments import Connected, TopicName, items, named, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.frame_values import column_items
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
+from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
+from pabal._base.topic_changes import followers
 from pabal._client.callbacks import CallbackThread
 from pabal._client.client_config import PRODUCER, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
-from pabal._client.partitioners import key_partitioner, serialized_keys
+from pabal._client.following import ProducerFollower
+from pabal._client.partitioners import check_partitioner, key_partitioner, serialized_keys
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
@@ -60,6 +64,7 @@ class ArrowArray(Protocol):
     def __arrow_c_array__(self, requested_schema: object | None = None) -> object: ...
 
 
+@guiding(unwrapped=["send"])
 class Producer(Connected):
     """Sends records in batches, in the background.
 
@@ -136,6 +141,7 @@ class Producer(Connected):
             )
         self._partitioner: Partitioner | None = None
         if callable(partitioner):
+            check_partitioner(partitioner)
             self._partitioner = partitioner
         elif partitioner != "sticky":
             options["key_partitioner"] = key_partitioner(partitioner)
@@ -159,12 +165,13 @@ class Producer(Connected):
         self._callbacks = CallbackThread(self._core)
         self._core.set_hook(self._callbacks.start)
         _open_producers.add(self)
+        self._follower = ProducerFollower(self._core)
         for watch in _watches:
             watch(self._bootstrap, self._core)
 
     def send(
         self,
-        topic: str,
+        topic: TopicName,
         value: object = None,
         *,
         key: object = None,
@@ -207,6 +214,7 @@ class Producer(Connected):
         >>> sent.result(timeout=10)
         pabal.RecordMetadata(topic='orders', partition=0, offset=0, timestamp=1000)
         """
+        topic = named(topic)
         key_data, value_data = self._prepared(topic, key, value)
         if partition is None and self._partitioner is not None:
             partition = self._chosen(topic, key_data, value_data, self._core.partitions(topic))
@@ -221,7 +229,7 @@ class Producer(Connected):
 
     def send_many(
         self,
-        topic: str,
+        topic: TopicName,
         values: Iterable[object],
         *,
         keys: Iterable[object] | None = None,
@@ -259,7 +267,7 @@ class Producer(Connected):
         2
         """
         self._check_transaction()
-        text(topic, "topic")
+        topic = text(topic, "topic")
         all_values = column_items(values, "values", keeps_nan=self._value_serializer is not None)
         all_keys = None
         if keys is not None:
@@ -287,7 +295,7 @@ class Producer(Connected):
         return self._core.send_many(topic, all_values, all_keys, partition, times, headers=headers)
 
     def send_arrow(
-        self, topic: str, data: SpeaksArrow | ArrowArray, *, partition: int | None = None
+        self, topic: TopicName, data: SpeaksArrow | ArrowArray, *, partition: int | None = None
     ) -> BulkDelivery:
         """Send the rows of an Arrow table, a data frame or an array, without copying them first.
 
@@ -320,13 +328,11 @@ class Producer(Connected):
         self._check_transaction()
         if not hasattr(data, "__arrow_c_stream__") and not hasattr(data, "__arrow_c_array__"):
             raise TypeError(f"data must have __arrow_c_stream__, which {type(data).__name__} lacks")
-        text(topic, "topic")
+        topic = text(topic, "topic")
         if self._partitioner is not None and partition is None:
-            warnings.warn(
+            warn(
                 "send_arrow() does not call the producer's partitioner, and hashes keys with "
-                "murmur2; use send_many(), or a partitioner by name",
-                RuntimeWarning,
-                stacklevel=2,
+                "murmur2; use send_many(), or a partitioner by name"
             )
         return self._core.send_arrow(topic, data, partition)
 

@@ -9,6 +9,7 @@ from typing import Literal
 
 from pabal import _requests
 from pabal._base.arguments import INT64, LOG_END, LOG_START, InvalidTextError, whole
+from pabal._base.duration import Duration, seconds
 from pabal._base.positions import Bound, Position, bound, offsets_at, parse_time, position_in
 from pabal._requests import Client
 
@@ -29,7 +30,7 @@ class Shift:
     by: int
 
 
-Place = Position | Shift
+Place = Position | Literal["current"] | Shift
 
 
 def parse_place(text: str) -> Bound | timedelta | Shift | Literal["current"]:
@@ -69,7 +70,7 @@ def new_offsets(
     *,
     partitions: Iterable[int] | None,
     committed: dict[int, int],
-    timeout: float,
+    timeout: Duration,
 ) -> dict[int, int]:
     """Return the offset of each partition that ``place`` stands for, within the log.
 
@@ -91,7 +92,7 @@ def new_offsets(
         raise ValueError(
             f"an offset must be 0 or more, not {place}; to go back, use Shift({place})"
         )
-    admin = admin.within(timeout)
+    admin = admin.within(seconds(timeout, "timeout"))
     count = len(_requests.topics.describe(admin, topic).partitions)
     chosen = sorted(range(count) if partitions is None else set(partitions))
     missing = [partition for partition in chosen if not 0 <= partition < count]

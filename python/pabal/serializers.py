@@ -316,7 +316,7 @@ def json_deserializer(data: bytes) -> object:
     return json.loads(data)
 
 
-_FORMATS: dict[str, tuple[Serializer, Deserializer]] = {
+FORMATS: dict[str, tuple[Serializer, Deserializer]] = {
     "json": (json_serializer, json_deserializer),
     "string": (string_serializer, string_deserializer),
     "bytes": (bytes_serializer, bytes_deserializer),
@@ -351,15 +351,15 @@ def deserializer_of(given: Deserializer | str | None, name: str) -> Deserializer
 
 
 def _format(given: object, name: str) -> tuple[Serializer, Deserializer]:
-    names = ", ".join(f'"{one}"' for one in _FORMATS)
+    names = ", ".join(f'"{one}"' for one in FORMATS)
     if not isinstance(given, str):
         raise TypeError(
             f"{name} must be a callable or None, not {type(given).__name__}; it also takes the "
             f"names {names}"
         )
-    if given not in _FORMATS:
+    if given not in FORMATS:
         raise InvalidTextError(
             f"{name} must be a callable or one of {names}, not {given!r}; Avro, Protobuf and "
             "JSON Schema are in pabal.schemas"
         )
-    return _FORMATS[given]
+    return FORMATS[given]

@@ -27,6 +27,7 @@ from typing import (
 from pabal.descriptions import TopicPartition
 
 if TYPE_CHECKING:
+    from pabal._base.positions import Position
     from pabal.serializers import Deserializer, Format, Serializer
 
 __all__ = [
@@ -439,6 +440,7 @@ class ConsumerSettings(ClientSettings, total=False):
 class ConsumerArguments(ConsumerSettings, total=False):
     """All arguments of `pabal.Consumer` except topics and ``bootstrap_servers``."""
 
+    since: Position | None
     key_deserializer: Deserializer | Format | None
     value_deserializer: Deserializer | Format | None
     on_assigned: RebalanceListener | None
@@ -492,7 +494,7 @@ class QueueArguments(QueueSettings, total=False):
     dead_letters : bool or str
         Whether jobs that are rejected or have used up their tries go to the topic ``dlq.GROUP``, or
         to the topic with this name. Otherwise they are dropped, with an error in the log.
-    auto_offset_reset : {"earliest", "latest"}
+    since, auto_offset_reset : {"earliest", "latest"}
         Where the group starts in a partition. A new group starts at the earliest job.
     isolation_level : {"read_uncommitted", "read_committed"}
         Whether the group also gets the jobs of open and aborted transactions, which is the default.
@@ -506,6 +508,7 @@ class QueueArguments(QueueSettings, total=False):
     retry_delay: timedelta | float | str | None
     max_retry_delay: timedelta | float | str | None
     dead_letters: bool | str | None
+    since: Literal["earliest", "latest"] | None
     auto_offset_reset: Literal["earliest", "latest"] | None
     isolation_level: IsolationLevel | None
     job_timeout: timedelta | float | str | None

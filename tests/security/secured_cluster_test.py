@@ -225,6 +225,8 @@ def test_a_data_directory_stays_secured(tmp_path: Path, brokers: int, isolation:
         Cluster(brokers, **options)
     with Cluster(brokers, security=Security(), **options) as cluster:
         assert order(cluster, None, username="alice", password=PASSWORD, ssl_ca_pem=authority) == 1
+        one_line = authority.replace("\n", "\\n")
+        assert order(cluster, None, username="alice", password=PASSWORD, ssl_ca_pem=one_line) == 2
         with pytest.raises(ValueError, match="no login for user 'alice'"):
             cluster.client_settings("alice")
 

@@ -20,12 +20,16 @@ __all__ = [
     "SETTINGS_BY_NAME",
     "Connected",
     "InvalidTextError",
+    "TopicHandle",
+    "TopicName",
     "address_text",
     "broker_ids",
+    "either",
     "flag",
     "host_and_port",
     "items",
     "mapping_of",
+    "named",
     "offset",
     "secret",
     "text",
@@ -77,8 +81,42 @@ class Connected:
         )
 
 
+class TopicHandle(Connected):
+    """The base of `pabal.Topic`, which can stand wherever the name of a topic does."""
+
+    _name: str
+
+
+TopicName = str | TopicHandle
+
+
+def named(value: V | TopicHandle) -> V | str:
+    """Return the name of a `pabal.Topic`, and any other value as it is.
+
+    Examples
+    --------
+    >>> named(cluster.create_topic("orders")), named("bills")
+    ('orders', 'bills')
+    """
+    return value._name if isinstance(value, TopicHandle) else value
+
+
+def either(**spellings: V | None) -> V | None:
+    """Return the value of an argument that has two names.
+
+    Examples
+    --------
+    >>> either(value_serializer=None, serializer="json")
+    'json'
+    """
+    given = [value for value in spellings.values() if value is not None]
+    if len(given) > 1:
+        raise TypeError(f"{' and '.join(spellings)} are the same argument; give one of them")
+    return given[0] if given else None
+
+
 def text(value: object, name: str) -> str:
-    """Return ``value`` if it is a str that UTF-8 can encode.
+    """Return ``value`` if it is a str that UTF-8 can encode, or the name of a `pabal.Topic`.
 
     Raises
     ------
@@ -92,6 +130,7 @@ def text(value: object, name: str) -> str:
       ...
     TypeError: name must be a str, not int: 3
     """
+    value = named(value)
     if not isinstance(value, str):
         raise TypeError(f"{name} must be a str, not {_described(value)}")
     if not value.isascii():
@@ -158,13 +197,14 @@ def topic_names(topics: tuple[object, ...]) -> list[str]:
     >>> topic_names(("orders", "bills")) == topic_names((["orders", "bills"],))
     True
     """
+    topics = tuple(map(named, topics))
     if any(isinstance(given, Mapping) for given in topics):
         raise TypeError(SETTINGS_BY_NAME)
     is_list = (
         len(topics) == 1 and isinstance(topics[0], Iterable) and not isinstance(topics[0], str)
     )
     names = list(topics[0]) if is_list else list(topics)  # type: ignore[call-overload]
-    for name in names:
+    for name in map(named, names):
         if not isinstance(name, str) or not name:
             raise TypeError(f"a topic must be a str that is not empty, not {_described(name)}")
     return [topic_name(name) for name in names]
@@ -222,7 +262,7 @@ def topic_partition(partition: object) -> tuple[str, int]:
     """
     if isinstance(partition, tuple | list) and len(partition) == 2:
         topic, index = partition
-        if isinstance(topic, str):
+        if isinstance(topic, TopicName):
             name = topic_name(topic)
             return name, whole(index, f"the partition of {_shown(topic)}", 0, INT32)
     raise TypeError(f'a partition must be a pair like ("orders", 0), not {_described(partition)}')

@@ -12,11 +12,12 @@ from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from typing import Literal, TypeVar
 
-from pabal._base.arguments import InvalidTextError, timestamp, whole
+from pabal._base.arguments import INT64, InvalidTextError, timestamp, whole
 from pabal._base.duration import duration_in
 from pabal._base.real_time import since_1970
 
 __all__ = [
+    "ALL_TIMES",
     "Bound",
     "Position",
     "bound",
@@ -25,14 +26,16 @@ __all__ = [
     "offsets_at",
     "parse_time",
     "position_in",
+    "times_between",
     "timestamp_of",
 ]
 
 P = TypeVar("P")
 
-Position = int | str | date | timedelta
+Position = Literal["earliest", "latest"] | int | str | date | timedelta
 Bound = Literal["earliest", "latest"] | int | datetime
 
+ALL_TIMES = range(-INT64 - 1, INT64 + 1)
 _FORMS = (
     '"earliest", "latest", an offset, a time such as "2026-11-21T10:00:00Z", or a duration '
     'before now such as "30s", "5m", "1h" or "7d"'
@@ -85,6 +88,20 @@ def bounds(since: object, until: object) -> tuple[Bound | None, Bound | None]:
     if is_swapped:
         raise ValueError(f"since ({since!r}) is after until ({until!r}): swap them")
     return low, high
+
+
+def times_between(since: object, until: object) -> range:
+    """Return the timestamps that two bounds allow. Records need not be in the order of time.
+
+    Examples
+    --------
+    >>> times_between("earliest", 7) == ALL_TIMES
+    True
+    """
+    return range(
+        timestamp(since) if isinstance(since, datetime) else ALL_TIMES.start,
+        timestamp(until) if isinstance(until, datetime) else ALL_TIMES.stop,
+    )
 
 
 def moment(given: date | timedelta, name: str) -> datetime:

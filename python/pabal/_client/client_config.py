@@ -10,6 +10,7 @@ from typing import Any
 
 from pabal._base.arguments import SETTINGS_BY_NAME, secret, text
 from pabal._base.duration import DURATION_TEXTS, duration_in, parse_duration, seconds
+from pabal._base.guesses import hint
 from pabal.settings import (
     AdminSettings,
     ConsumerSettings,
@@ -25,6 +26,16 @@ PRODUCER: Mapping[str, Setting] = table_of(ProducerSettings)
 CONSUMER: Mapping[str, Setting] = table_of(ConsumerSettings)
 QUEUE: Mapping[str, Setting] = table_of(QueueSettings)
 ADMIN: Mapping[str, Setting] = table_of(AdminSettings)
+
+# What each client takes besides its settings, for hints.
+_ARGUMENTS = {
+    "Producer": ("bootstrap_servers", "key_serializer", "value_serializer", "partitioner"),
+    "Consumer": (
+        *("bootstrap_servers", "key_deserializer", "value_deserializer", "since"),
+        *("on_assigned", "on_revoked", "on_lost"),
+    ),
+    "Admin": ("bootstrap_servers",),
+}
 
 # Settings of the classic group protocol, with their defaults. `pabal.settings` has None instead,
 # because a value chooses that protocol.
@@ -156,7 +167,8 @@ def _servers(servers: object) -> list[tuple[str, str]]:
         listed = []
     if not listed or isinstance(servers, list | tuple) and len(listed) < len(servers):
         raise TypeError(
-            f'bootstrap_servers must be "host:port,host:port" or a list, not {servers!r}'
+            f'bootstrap_servers must be "host:port,host:port" or a list, or a Cluster, '
+            f"not {servers!r}"
         )
     found = []
     for server in text(",".join(listed), "bootstrap_servers").split(","):
@@ -167,6 +179,8 @@ def _servers(servers: object) -> list[tuple[str, str]]:
 
 
 def _full_name(client: str, name: str, settings: Mapping[str, Setting]) -> str:
+    if name == "since" and "auto_offset_reset" in settings:
+        return "auto_offset_reset"
     for full in (name, f"{name}_ms", f"{name}_type"):
         # Security settings have no short forms: ssl_keystore is not meant as ssl_keystore_type.
         if full in settings and (full == name or full not in SECURITY):
@@ -177,11 +191,8 @@ def _full_name(client: str, name: str, settings: Mapping[str, Setting]) -> str:
         raise ValueError(f"{name} is not supported: log in with SCRAM, PLAIN or OAUTHBEARER")
     if "." in name and (full := name.replace(".", "_")) in {*settings, "bootstrap_servers"}:
         raise TypeError(f"{client} has no setting {name!r}; in Python its name is {full}")
-    from difflib import get_close_matches
-
-    near = get_close_matches(name, settings, 1, 0.5)
-    hint = f"; did you mean {near[0]}?" if near else ""
-    raise TypeError(f"{client} has no setting {name!r}{hint}")
+    known = [*settings, *_ARGUMENTS.get(client, ())]
+    raise TypeError(f"{client} has no setting {name!r}{hint(client, name, known)}")
 
 
 def checked_value(name: str, setting: Setting, value: object) -> object:

@@ -49,6 +49,7 @@ _USER = ("sasl_username", "sasl_jaas_config", *_CALLBACKS)
 _PASSWORD = ("sasl_password", "sasl_jaas_config", *_CALLBACKS)
 _TOKEN = (_TOKEN_ENDPOINT, *_CALLBACKS)
 _ALTERNATIVES = (_TRUST, _KEY, _CHAIN, _USER, _PASSWORD, _TOKEN)
+_PEM_TEXTS = ("ssl_truststore_certificates", "ssl_keystore_certificate_chain", "ssl_keystore_key")
 _NOT_FOR_THE_CORE = (*_CALLBACKS, "sasl_oauthbearer_config", "sasl_oauthbearer_method")
 
 
@@ -199,6 +200,8 @@ def _checked(values: Mapping[str, object], spelled: Callable[[str], str]) -> _Se
                 )
         names[own] = spelled(name)
         settings[own] = checked_value(spelled(name), SECURITY[name], value)
+        if own in _PEM_TEXTS:  # Environment variables often have the line breaks written out.
+            settings[own] = settings[own].replace("\\r", "").replace("\\n", "\n")
         if name == "ssl_check_hostname":
             settings[own] = "https" if value else "none"
     return settings

@@ -7,17 +7,18 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable
+from inspect import signature
 from typing import Any, get_args, overload
 
 from pabal import _core
 from pabal._base.arguments import text, whole
 from pabal._base.frame_values import column_items
-from pabal._client.client_config import check_callable
-from pabal.serializers import Serializer, serialized
+from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
 
 __all__ = [
     "MAX_COUNT",
+    "check_partitioner",
     "key_partitioner",
     "murmur2",
     "partition_for",
@@ -57,6 +58,26 @@ def key_partitioner(name: object) -> _core.KeyPartitioner:
     return _core.KeyPartitioner.__members__[_EQUIVALENTS.get(name, name)]
 
 
+def check_partitioner(function: Partitioner) -> None:
+    """Refuse a function that cannot be called as a partitioner, such as one of kafka-python.
+
+    Examples
+    --------
+    >>> check_partitioner(lambda topic, key, value, partitions: 0)
+    """
+    try:
+        parameters = signature(function, follow_wrapped=False)
+    except (TypeError, ValueError):  # Some native functions have no signature.
+        return
+    try:
+        parameters.bind("topic", b"key", b"value", 1)
+    except TypeError:
+        raise TypeError(
+            f"a partitioner takes four arguments, not {parameters}; write "
+            "partitioner=lambda topic, key, value, partitions: len(key) % partitions"
+        ) from None
+
+
 def murmur2(key: str | bytes) -> int:
     """Return Kafka's hash of a key as Java prints it: signed, 32 bits.
 
@@ -83,7 +104,7 @@ def partition_for(
     partitions: int,
     *,
     partitioner: PartitionerName | Partitioner = ...,
-    key_serializer: Serializer | None = ...,
+    key_serializer: Serializer | Format | None = ...,
     topic: str = ...,
 ) -> int | None: ...
 def partition_for(
@@ -91,7 +112,7 @@ def partition_for(
     partitions: int,
     *,
     partitioner: PartitionerName | Partitioner = "java",
-    key_serializer: Serializer | None = None,
+    key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> int | None:
     """Return the partition of a key, or None if the key does not decide it.
@@ -120,7 +141,7 @@ def partitions_for(
     partitions: int,
     *,
     partitioner: PartitionerName | Partitioner = ...,
-    key_serializer: Serializer | None = ...,
+    key_serializer: Serializer | Format | None = ...,
     topic: str = ...,
 ) -> list[int | None]: ...
 def partitions_for(
@@ -128,7 +149,7 @@ def partitions_for(
     partitions: int,
     *,
     partitioner: PartitionerName | Partitioner = "java",
-    key_serializer: Serializer | None = None,
+    key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> list[Any]:
     """Return the partition of each key, or None where the key does not decide it.
@@ -175,9 +196,11 @@ def partitions_for(
     ]
 
 
-def serialized_keys(keys: list[Any], key_serializer: Serializer | None, topic: str) -> list[Any]:
+def serialized_keys(
+    keys: list[Any], key_serializer: Serializer | Format | None, topic: str
+) -> list[Any]:
     """Return the keys as the serializer writes them; without one, as they are."""
-    check_callable("key_serializer", key_serializer)
+    key_serializer = serializer_of(key_serializer, "key_serializer")
     text(topic, "topic")
     if key_serializer is None:
         return keys

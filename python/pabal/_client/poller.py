@@ -10,7 +10,8 @@ from typing import Any, TypeVar
 from pabal import _core, errors
 from pabal._base.arguments import LOG_END, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.real_time import monotonic, time_until
+from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._client.following import ConsumerFollower
 from pabal._client.offset_commits import OffsetCommits, Position, positions_of
 from pabal._client.subscription import Subscription
 from pabal._core import ArrowBatch, Record
@@ -19,6 +20,10 @@ from pabal.settings import RebalanceListener
 
 # How long it may take to commit and to leave the group.
 LONGEST_END = 5.0
+# How often a waiting poll looks for the changes of topics that other threads have made.
+_FOLLOW_SECONDS = 0.1
+# How long a read waits for new partitions, which the group may give to other members instead.
+_ASSIGNMENT_SECONDS = 3.0
 
 Partition = tuple[str, int]
 Batch = TypeVar("Batch", list[Record], ArrowBatch)
@@ -44,6 +49,9 @@ class Poller:
         commits_itself = options["enable_auto_commit"] and self.group is not None
         interval = options["auto_commit_interval_ms"] / 1000 if commits_itself else None
         self.commits = OffsetCommits(core, interval, self.call_seconds)
+        may_reset = options["auto_offset_reset"] != "none"
+        self.follower = ConsumerFollower(core, self.subscription, self.commits, may_reset=may_reset)
+        self.is_reading = False  # A read keeps the partitions and ends that it began with.
         self.is_closed = False
         self.in_listener = False
         # Records that an iteration polled but has not yielded. They count as unread.
@@ -72,10 +80,11 @@ class Poller:
         deadline = monotonic() + limit
         while True:
             self.unplaced.clear()
-            got = self.fetch(poll, time_until(deadline), most)
+            got = self.fetch(poll, min(time_until(deadline), _FOLLOW_SECONDS), most)
             if len(got) > 0:
                 return got
-            if not self.rebalance():
+            self.follow()
+            if not self.rebalance() and (self.is_closed or monotonic() >= deadline):
                 self.subscription.check_reached()
                 return got
 
@@ -94,6 +103,21 @@ class Poller:
         if self.commits.is_due():
             self.commits.commit_new(self.positions())
         self.subscription.match_again()
+
+    def follow(self) -> None:
+        """Apply what this process has done to the consumer's topics."""
+        if self.follower.pending and not self.is_reading:
+            self.hand_back()
+            self.follower.apply()
+
+    def await_new_partitions(self) -> None:
+        """Give the group a moment to assign the partitions that were just added."""
+        if self.subscription.joins_group:
+            for _ in attempts(monotonic() + _ASSIGNMENT_SECONDS, longest=0.01):
+                if not self.follower.awaited:
+                    break
+                self.rebalance()
+        self.follower.awaited.clear()
 
     def check_not_in_listener(self, method: str) -> None:
         """Refuse a call that would wait for the rebalance that it is a part of."""
@@ -119,6 +143,8 @@ class Poller:
         if self.held:
             self.hold(set())
         self.reached = {}
+        self.is_reading = False
+        self.follow()
 
     def hand_back(self) -> None:
         """Seek back to the records that an iteration has not yielded."""
@@ -134,6 +160,7 @@ class Poller:
 
     def seek(self, partition: Partition, at: int, reset_to: int = LOG_END) -> None:
         """Continue at an offset."""
+        self.follow()
         if self.ahead:
             self.ahead = deque(
                 one for one in tuple(self.ahead) if (one.topic, one.partition) != partition
@@ -222,6 +249,8 @@ class Poller:
         try:
             if kind == "revoked":
                 self._commit_last(given, LONGEST_END)
+            elif kind == "assigned":
+                self.follower.start_new(given, self.call_seconds)
             self._notify(kind, given)
         finally:
             self.commits.forget(given)

@@ -43,11 +43,14 @@ class RangeReader:
         if not self._timeout:
             raise ValueError("timeout must be more than 0")
         poller.check_not_in_listener("read")
+        poller.end_iteration()
         if ranges is not None:
             self._assign(_checked(ranges))
         elif not (poller.subscription.joins_group or self._core.assignment()):
             raise ValueError("the consumer has no partitions: give it topics, or read() ranges")
-        poller.end_iteration()
+        poller.subscription.recount(self._request_seconds)
+        poller.await_new_partitions()
+        poller.is_reading = True
         self._reached = poller.reached
         self._adopt()
 
@@ -72,6 +75,7 @@ class RangeReader:
         self._poller.hold({one for one, at in self._reached.items() if at >= self._stops[one]})
         unread = self._reached.keys() - self._core.paused()
         if not (unread or self.is_joining):
+            self._poller.is_reading = False
             return False
         if self._idle_seconds >= self._timeout:
             raise TimeoutError(self._core.outages.explain(self._obstacle(unread)))
@@ -100,6 +104,7 @@ class RangeReader:
             ends |= self._poller.high_watermarks(beyond, self._request_seconds)
         with self._poller.reassigning():
             self._core.assign(list(ranges))
+            self._poller.subscription.give_way()
         self._core.pause(list(ranges), False)
         for one, wanted in ranges.items():
             self._stops[one] = min(wanted.stop, ends[one])

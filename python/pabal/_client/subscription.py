@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal import _core
+from pabal._base.arguments import LOG_START
 from pabal._base.real_time import monotonic
 
 __all__ = ["Subscription"]
@@ -52,6 +53,44 @@ class Subscription:
         """Unsubscribe, and leave the group."""
         self._core.unsubscribe()
         self._names, self._pattern = [], None
+
+    def give_way(self) -> None:
+        """Stop following topics outside a group, because the user has assigned partitions."""
+        if not self._has_group:
+            self._names, self._pattern = [], None
+
+    def includes(self, topic: str) -> bool:
+        """Whether the topic is among the names, or matches the pattern."""
+        pattern = self._pattern  # Read once: any thread may call this.
+        if pattern is None:
+            return topic in self._names
+        try:
+            return re.fullmatch(pattern, topic) is not None
+        except re.error:  # Only the brokers understand all of RE2.
+            return False
+
+    def resize(self, topic: str, count: int) -> None:
+        """Follow an included topic that is new or has grown. With KIP-848 the brokers do that."""
+        if not self._has_group:
+            before = self._core.assignment()
+            wanted = [(topic, index) for index in range(count)]
+            self._core.assign([one for one in before if one[0] != topic] + wanted)
+            for one in set(wanted).difference(before):
+                self._core.seek(one, 0, LOG_START)
+        elif self._is_classic:
+            self._names = sorted({*self._names, topic})
+            self._core.subscribe(self._names, "")  # Rejoins, so that the leader counts again.
+
+    def recount(self, limit: float) -> None:
+        """Outside a group, ask the brokers which partitions the named topics have now."""
+        if not self._has_group and self._pattern is None:
+            for name in self._names:
+                self.resize(name, self._core.partitions(name, limit))
+
+    def drop(self, topic: str) -> None:
+        """Stop reading a deleted topic, if only the pattern has asked for it."""
+        if self._pattern is not None and not self._has_group:
+            self.resize(topic, 0)
 
     def match_again(self) -> None:
         """Follow new topics when it is time to; members of classic groups do that themselves."""

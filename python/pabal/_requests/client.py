@@ -44,6 +44,7 @@ class Client:
         request_timeout: float = 30.0,
     ) -> None:
         self.connections = _core.Admin(servers, client_id, request_timeout, credentials)
+        self.servers = servers
         self.timeout = timeout
         self.versions: dict[tuple[int, str], int] = {}
         self.silent: dict[int, KafkaError] | None = None

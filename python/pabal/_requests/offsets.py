@@ -8,6 +8,7 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from pabal._base.arguments import LOG_END, LOG_START, MAX_TIMESTAMP
+from pabal._base.topic_changes import Audience, Truncated
 from pabal._requests import topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
@@ -100,4 +101,10 @@ def delete_records(
     def request(led: dict[str, list[int]]) -> Message:
         return {"topics": [{"name": t, "partitions": [part(t, i) for i in led[t]]} for t in led]}
 
-    return ask_leaders(client, _DELETE, before, request).map(itemgetter("lowWatermark"))
+    results: Results[TopicPartition, int]
+    results = ask_leaders(client, _DELETE, before, request).map(itemgetter("lowWatermark"))
+    for name in {topic for topic, _ in results.found}:
+        if audience := Audience.of(client.servers, name):
+            starts = {index: at for (topic, index), at in results.found.items() if topic == name}
+            audience.tell(Truncated(name, starts))
+    return results

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable, Iterator
 from datetime import datetime, timezone
 from typing import Any, Generic, TypeVar
 
 from pabal import errors
+from pabal._base.notices import warn
 from pabal.errors import KafkaError
 
 __all__ = ["REFUSALS", "Message", "Results", "error_in", "failed_parts", "time_of"]
@@ -53,7 +53,7 @@ class Results(Generic[K, V]):
         if not self.found:
             return self.all()
         for error in self.errors.values():
-            warnings.warn(f"cannot list the {what} of {error}", RuntimeWarning, stacklevel=4)
+            warn(f"cannot list the {what} of {error}")
         return self.found
 
     def map(self, convert: Callable[[V], W]) -> Results[K, W]:

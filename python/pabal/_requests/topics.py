@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.record_codec import MAX_STRING_BYTES
+from pabal._base.topic_changes import Audience, Deleted, Grown
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in
 from pabal._requests.sending import Api, attempts, send
@@ -152,7 +153,10 @@ def create(
     if not validate_only:
         # The right to create a topic does not include the right to describe it.
         with suppress(errors.TopicAuthorizationFailedError):
-            return _with_leaders(client, name, 1).id
+            created = _with_leaders(client, name, 1)
+            if audience := Audience.of(client.servers, name):
+                audience.tell(Grown(name, created.id, range(len(created.partitions))))
+            return created.id
     return str(response["topics"][0].get("topicId", NO_ID))
 
 
@@ -163,13 +167,22 @@ def add_partitions(
     client = client.within()
     assignments = [{"brokerIds": one} for one in replicas] or None
     topic = {"name": name, "count": total, "assignments": assignments}
+    audience = Audience.of(client.servers, name)
+    before = describe_each(client, [name]).found.get(name) if audience else None
     send(client, _ADD_PARTITIONS, {"topics": [topic]}, name)
     _with_leaders(client, name, total)
+    if audience and before:
+        audience.tell(Grown(name, before.id, range(len(before.partitions), total)))
 
 
 def delete(client: Client, name: str) -> None:
     """Delete a topic and its records."""
+    client = client.within()
+    audience = Audience.of(client.servers, name)
+    before = describe_each(client, [name]).found.get(name) if audience else None
     send(client, _DELETE, {"topics": [{"name": name}], "topicNames": [name]}, name)
+    if audience and before:
+        audience.tell(Deleted(name, before.id))
 
 
 def _with_leaders(client: Client, name: str, count: int) -> TopicDescription:

@@ -10,6 +10,7 @@ from typing import Literal, Protocol
 from pabal import _core
 from pabal._base.arguments import Connected, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.real_time import monotonic, since_1970, time_until
 from pabal.cluster.listeners import LOOPBACK_HOSTS, Listeners
 from pabal.cluster.process import ServerProcess
@@ -35,6 +36,7 @@ class BrokerRun(Protocol):
     def kill(self) -> None: ...
 
 
+@guiding()
 class Broker(Connected):
     """One broker of a cluster, running or not.
 

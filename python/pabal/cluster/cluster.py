@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _requests
 from pabal._base import reruns
-from pabal._base.arguments import Connected, flag, items, text, topic_count
+from pabal._base.arguments import Connected, TopicName, flag, items, text, topic_count
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.properties import property_texts
 from pabal._base.real_time import monotonic
 from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
 
     from pabal.acls import Acl
     from pabal.admin import Admin
+    from pabal.cluster.asyncio_clients import AsyncioClients
     from pabal.connect.worker import Worker
     from pabal.console import Console
     from pabal.consumer import Consumer
@@ -52,12 +54,14 @@ if TYPE_CHECKING:
     from pabal.queues import Queue
     from pabal.registry import Registry
     from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
+    from pabal.streams import Streams
 
 __all__ = ["Cluster", "parts_of"]
 
 T = TypeVar("T")
 
 
+@guiding()
 class Cluster:
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
@@ -234,7 +238,7 @@ class Cluster:
 
     def consumer(
         self,
-        *topics: str,
+        *topics: TopicName,
         user: str | None = None,
         listener: str | None = None,
         **config: Unpack[ConsumerArguments],
@@ -254,7 +258,7 @@ class Cluster:
 
     def queue(
         self,
-        *topics: str,
+        *topics: TopicName,
         group: str,
         user: str | None = None,
         listener: str | None = None,
@@ -292,6 +296,40 @@ class Cluster:
         from pabal.admin import Admin
 
         return Admin(**self._parts.logins.arguments(user, config, listener))
+
+    @property
+    def aio(self) -> AsyncioClients:
+        """The same four clients for asyncio, as in ``cluster.aio.producer()``.
+
+        Examples
+        --------
+        >>> import asyncio
+        >>> async def main():
+        ...     async with cluster.aio.producer() as producer:
+        ...         return (await producer.send_and_wait("orders", b"tea")).offset
+        >>> asyncio.run(main())
+        0
+        """
+        from pabal.cluster.asyncio_clients import AsyncioClients
+
+        return AsyncioClients(self._parts.logins)
+
+    def streams(self, id: str, *, user: str | None = None, **options: Any) -> Streams:
+        """A `pabal.Streams` program with these options, which runs on this cluster.
+
+        Examples
+        --------
+        >>> _ = producer.send("amounts", b"30").result()
+        >>> shop = cluster.streams("shop")
+        >>> amounts = shop.stream("amounts", int).peek(print)
+        >>> shop.run(until="end")
+        30
+        """
+        from pabal.streams import Streams
+
+        if user is None:
+            return Streams(id, bootstrap_servers=self, **options)
+        return Streams(id, **self._parts.logins.arguments(user, options))
 
     def worker(self, *, user: str | None = None, **options: Any) -> Worker:
         """A `pabal.connect.Worker` with these options. It is closed with the cluster.

@@ -31,6 +31,7 @@ from pabal.cluster.quorum import MetadataQuorum
 from pabal.cluster.racks import rack_names
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
+from pabal.cluster.waiting import wait_for_topic
 from pabal.faults.fault import Fault
 from pabal.faults.table import FaultTable, nameless_file
 from pabal.faults.target import OWN_CLIENT_ID, known_broker
@@ -71,6 +72,11 @@ class Parts:
         config: Mapping[str, object] | None,
         security: Security | None,
     ) -> None:
+        if isinstance(brokers, str) and ":" in brokers:
+            raise TypeError(
+                "brokers must be a number, because a Cluster starts its own; for one that runs "
+                f'elsewhere, write pabal.Topic("orders", {brokers!r}) or pabal.Admin({brokers!r})'
+            )
         if not isinstance(brokers, int) or isinstance(brokers, bool):
             raise TypeError(f"brokers must be a number, got {type(brokers).__name__}")
         if brokers < 1:
@@ -216,6 +222,14 @@ class Parts:
     def connect_to(self, broker_id: int) -> Client:
         """A new such connection, whose first request goes to this broker."""
         return self._connect(self.broker(broker_id)._internal_address)
+
+    def is_among(self, servers: str) -> bool:
+        """Whether a client with these bootstrap servers connects to this cluster."""
+        return not self.is_closed and any(broker._is_among(servers) for broker in self.brokers)
+
+    def await_topic(self, name: str, topic_id: str, partitions: int) -> None:
+        """Wait until the running brokers know these partitions of a topic; 0 for its deletion."""
+        wait_for_topic(self.brokers, name, topic_id, self.connect_to, partitions)
 
     def _connect(self, servers: str) -> Client:
         credentials = self.keyring.own_credentials if self.keyring else None

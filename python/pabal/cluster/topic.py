@@ -8,8 +8,9 @@ from contextlib import closing
 from typing import TYPE_CHECKING, Any, overload
 
 from pabal import _requests
-from pabal._base.arguments import INT32, LOG_END, LOG_START, Connected, text, topic_name, whole
+from pabal._base.arguments import INT32, LOG_END, LOG_START, TopicHandle, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address
 from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
@@ -44,7 +45,8 @@ if TYPE_CHECKING:
 __all__ = ["PartitionState", "Topic"]
 
 
-class Topic(Connected):
+@guiding()
+class Topic(TopicHandle):
     """An existing topic of pabal or Apache Kafka, which can be used like a table.
 
     A `pabal.Cluster` returns its topics; the constructor is for a cluster that runs elsewhere.

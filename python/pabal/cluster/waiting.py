@@ -125,16 +125,18 @@ def wait_for_topic(
     topic: str,
     topic_id: str,
     connect_to: Callable[[int], Client],
+    partitions: int = 1,
 ) -> None:
-    """Return when all running brokers have the topic in their metadata.
+    """Return when all running brokers know this many partitions of the topic; 0 for its deletion.
 
     A broker that is cut off from the others may not get it. This waits three seconds at most.
     """
 
     def has_topic(broker: Broker, deadline: float) -> bool:
         with closing(connect_to(broker.id)) as admin:
-            described = _requests.topics.describe(admin.within(time_until(deadline)), topic)
-            return described.id == topic_id
+            known = _requests.topics.describe_each(admin.within(time_until(deadline)), [topic])
+        count = sum(len(one.partitions) for one in known.found.values() if one.id == topic_id)
+        return count >= partitions if partitions else count == 0
 
     if sum(broker.is_running and not broker.is_paused for broker in brokers) > 1:
         wait_for_brokers(brokers, has_topic, "its topics", math.inf, is_cut=True)

@@ -23,7 +23,7 @@ from pabal.display import (
 from pabal.explore.distribution import Spread, spread_of
 from pabal.explore.fonts import make_readable
 from pabal.explore.key_counts import key_text, tally
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
@@ -166,7 +166,7 @@ def compare(
         "kafka-python",
         "librdkafka",
     ),
-    key_serializer: Serializer | None = None,
+    key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> Comparison:
     """Return the keys that get different partitions from different clients.

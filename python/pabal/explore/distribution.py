@@ -12,7 +12,7 @@ from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, WARNING_COLOR, html_table, legend_below, plot_axes, rich_table
 from pabal.explore.key_counts import Tally, key_text, tally
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
@@ -137,7 +137,7 @@ def spread(
     partitions: int,
     *,
     partitioner: PartitionerName | Partitioner = "java",
-    key_serializer: Serializer | None = None,
+    key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> Spread:
     """Count the records of each partition, for one key per record.

@@ -13,7 +13,7 @@ from pabal._client.partitioners import MAX_COUNT
 from pabal.display import html_table, legend_below, percent, plot_axes, rich_table
 from pabal.explore.distribution import Spread, spread_of
 from pabal.explore.key_counts import tally
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ def add_partitions(
     after: int,
     *,
     partitioner: PartitionerName | Partitioner = "java",
-    key_serializer: Serializer | None = None,
+    key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> Growth:
     """Return the keys that move when a topic grows from ``before`` to ``after`` partitions.

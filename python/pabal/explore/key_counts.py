@@ -12,7 +12,7 @@ from pabal import _core
 from pabal._base.arguments import whole
 from pabal._base.frame_values import column_items, python_value
 from pabal._client.partitioners import partitions_for, serialized_keys
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 __all__ = ["Tally", "key_list", "key_text", "tally"]
@@ -46,7 +46,7 @@ class Tally:
         return partitions_for(self.serialized, count, partitioner=partitioner, topic=self.topic)
 
 
-def tally(keys: Iterable[object], key_serializer: Serializer | None, topic: str) -> Tally:
+def tally(keys: Iterable[object], key_serializer: Serializer | Format | None, topic: str) -> Tally:
     """Count the records of each key.
 
     Examples
@@ -72,7 +72,7 @@ def tally(keys: Iterable[object], key_serializer: Serializer | None, topic: str)
     return _merged(counts, data, topic)
 
 
-def key_list(keys: Iterable[object], key_serializer: Serializer | None) -> list[Any]:
+def key_list(keys: Iterable[object], key_serializer: Serializer | Format | None) -> list[Any]:
     """Return one key for each record."""
     if isinstance(keys, Counter):
         return list(_checked(keys).elements())

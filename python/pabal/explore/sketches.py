@@ -12,7 +12,7 @@ from pabal._client.partitioners import partitions_for
 from pabal.explore.key_counts import key_list, key_text
 from pabal.explore.lanes import NEWEST_OFFSETS, Lane, fullest
 from pabal.explore.picture import Picture
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 __all__ = ["partitioner_name", "sketch"]
@@ -27,7 +27,7 @@ def sketch(
     partitioner: PartitionerName | Partitioner = "java",
     consumers: int = 0,
     read: int = 0,
-    key_serializer: Serializer | None = None,
+    key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> Picture:
     """Draw where records with these keys would lie, and which consumer would read them.

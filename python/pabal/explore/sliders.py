@@ -11,7 +11,7 @@ from pabal.explore.key_counts import key_list
 from pabal.explore.lanes import MOST_LANES
 from pabal.explore.picture import Picture
 from pabal.explore.sketches import partitioner_name, sketch
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 __all__ = ["Playground"]
@@ -46,7 +46,7 @@ class Playground:
         partitioner: PartitionerName | Partitioner = "java",
         consumers: int = 2,
         read: int = 0,
-        key_serializer: Serializer | None = None,
+        key_serializer: Serializer | Format | None = None,
         topic: str = "topic",
     ) -> None:
         widgets = library("ipywidgets", '"pabal[notebook]"')

@@ -151,14 +151,15 @@ class Application(Connected):
             self._start_again("was crashed", names)
             return True
 
-    def check(self, *, is_needed: bool = False, grace: float = 0.0) -> None:
+    def check(self, *, is_needed: bool = False, grace: Duration = 0.0) -> None:
         """Raise `ApplicationError` once, if the application failed ``grace`` seconds ago or more.
 
         With ``is_needed``, an end with status 0 that the test has not waited for is a failure, too.
         """
         __tracebackhide__ = True
         status = self._status()
-        if status is None or self._is_end_known or monotonic() < self._ended + grace:
+        delay = seconds(grace, "grace")
+        if status is None or self._is_end_known or monotonic() < self._ended + delay:
             return
         if status or is_needed:
             self._is_end_known = True

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import errors
+from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
 from pabal.display import html_table, printable, text_table
@@ -216,11 +216,9 @@ def select_requests(
     file = target.fault_table.file  # The log outlives the brokers.
     requests, is_complete = read_requests(file, file.log_start())
     if not is_complete:
-        warnings.warn(
+        warn(
             f"only the last {len(requests)} requests are kept; "
-            "call clear_requests() before the part that interests you",
-            RuntimeWarning,
-            stacklevel=3,
+            "call clear_requests() before the part that interests you"
         )
     return Requests(
         one

@@ -16,7 +16,7 @@ from typing import Any
 
 from pabal import _core
 from pabal._base import ending
-from pabal._base.arguments import INT32, text, topic_names, whole
+from pabal._base.arguments import INT32, either, text, topic_names, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located, open_queues
 from pabal._base.real_time import backoff, monotonic, time_until
@@ -68,6 +68,7 @@ class QueueClient:
         max_retry_delay: Duration | None = None,
         dead_letters: bool | str | None = None,
         job_timeout: Duration | None = 300.0,
+        since: str | None = None,
         auto_offset_reset: str | None = None,
         isolation_level: str | None = None,
         key_deserializer: Deserializer | Format | None = None,
@@ -84,7 +85,7 @@ class QueueClient:
             raise ValueError("group must not be empty")
         self._wishes = group_settings.wishes_of(
             *(group, tries, retry_delay, max_retry_delay, dead_letters),
-            *(auto_offset_reset, isolation_level),
+            *(either(since=since, auto_offset_reset=auto_offset_reset), isolation_level),
         )
         if dead_letters and self._wishes[group_settings.DEAD_LETTER_TOPIC].value in self.topics:
             raise ValueError("dead_letters must not be one of the queue's own topics")

@@ -7,8 +7,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING
 
 from pabal._base import ending
-from pabal._base.arguments import Connected
+from pabal._base.arguments import Connected, TopicName
 from pabal._base.duration import Duration
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal.queues.client import BRIEF_END, LONGEST_END, QueueClient
 from pabal.queues.job import Job
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 UNDECIDED = "the loop went on without a decision: use `with job:`, or call job.accept()"
 
 
+@guiding()
 class Queue(Connected):
     """A worker in a share group (KIP-932), on pabal or on Apache Kafka 4.2 and later.
 
@@ -64,7 +66,7 @@ class Queue(Connected):
     def __init__(
         self,
         bootstrap_servers: Address,
-        *topics: str,
+        *topics: TopicName,
         group: str,
         **config: Unpack[QueueArguments],
     ) -> None:

@@ -7,11 +7,11 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
-from pabal._base.arguments import mapping_of, text, topic_name
+from pabal._base.arguments import either, mapping_of, text, topic_name
 from pabal._base.duration import Duration
 from pabal.rows.column_types import Type, hidden
 from pabal.rows.row_types import row_type, typed
-from pabal.serializers import Serializer
+from pabal.serializers import Format, Serializer, serializer_of
 from pabal.streams.destinations import listed_topics
 from pabal.streams.expressions.expr import Expr, IntoExpr, call, column, column_or_literal, literal
 from pabal.streams.expressions.outputs import named_expressions
@@ -159,8 +159,9 @@ class Flow(Generic[T]):
         topic: str | Expr,
         *,
         topics: Iterable[str] | None = None,
-        serializer: Serializer | None = None,
-        key_serializer: Serializer | None = None,
+        value_serializer: Serializer | Format | None = None,
+        serializer: Serializer | Format | None = None,
+        key_serializer: Serializer | Format | None = None,
     ) -> None:
         """Write the rows to a topic, with their keys, timestamps and headers.
 
@@ -175,9 +176,9 @@ class Flow(Generic[T]):
         topics : list of str, optional
             Those that an expression may choose; another fails its row. By default they are its
             constants, or else the topics that exist when the program starts.
-        serializer : callable, optional
+        value_serializer, serializer : str or callable, optional
             Turns a row into bytes instead, e.g. a `pabal.schemas.AvroSerializer`.
-        key_serializer : callable, optional
+        key_serializer : str or callable, optional
             Turns a key into bytes, e.g. ``long_serializer``. It gets the value of the key's column,
             a dict if there are several or its schema is a record, or the bytes of an unknown key.
 
@@ -189,6 +190,11 @@ class Flow(Generic[T]):
         >>> text.apply(words=["a"])["copy"]
         [b'\\x00a']
         """
+        serializer = either(value_serializer=value_serializer, serializer=serializer)
+        if isinstance(serializer, str):
+            serializer = serializer_of(serializer, "value_serializer")
+        if isinstance(key_serializer, str):
+            key_serializer = serializer_of(key_serializer, "key_serializer")
         node = self._node
         if isinstance(topic, Expr):
             label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
@@ -197,7 +203,7 @@ class Flow(Generic[T]):
                 # A serializer is told its topic, which names the subject of its schema.
                 return self._to_each(topic, names, serializer, key_serializer)
         elif topics is None:
-            label, name, names = f"to({topic})", topic_name(topic), []
+            label, name, names = f"to({topic_name(topic)})", topic_name(topic), []
         else:
             raise TypeError("topics= is for a topic that an expression chooses")
         if serializer is not None:

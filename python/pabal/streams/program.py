@@ -8,12 +8,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _core
-from pabal._base.arguments import flag, topic_name
+from pabal._base.arguments import either, flag, topic_name
 from pabal._base.duration import Duration
+from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal.rows import topic_types
 from pabal.rows.row_types import RowType, row_type
-from pabal.serializers import Deserializer
+from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
 from pabal.streams.destinations import with_existing_topics
 from pabal.streams.expressions.expr import Expr, column_or_literal
@@ -56,6 +57,7 @@ command_line: ContextVar[Callable[[Streams], tuple[Servers, Mapping[str, Any]]] 
 )
 
 
+@guiding()
 class Streams:
     """A program that reads topics, transforms their records and writes topics.
 
@@ -72,7 +74,7 @@ class Streams:
         stops the program by returning False.
     on_drop : {"skip", "stop"} or callable, optional
         The same for rows that are late, outdated or lost. One `Failure` may stand for several.
-    servers : str or Cluster, optional
+    bootstrap_servers, servers : str or Cluster, optional
         The default of `start`, `run` and `Flow.head`, and where sources without a type get theirs.
     **settings
         See `StreamsSettings`. Those of `start` and `run` take precedence.
@@ -94,6 +96,7 @@ class Streams:
         dead_letters: str | None = None,
         on_error: OnError | None = None,
         on_drop: OnError | None = None,
+        bootstrap_servers: Servers | None = None,
         servers: Servers | None = None,
         **settings: Unpack[StreamsSettings],
     ) -> None:
@@ -105,7 +108,7 @@ class Streams:
         self.dead_letters = None if dead_letters is None else topic_name(dead_letters)
         self.on_error: OnError | None = on_error
         self.on_drop: OnError | None = on_drop
-        self.servers = servers
+        self.servers = either(bootstrap_servers=bootstrap_servers, servers=servers)
         self.settings: StreamsSettings = settings
         self._steps = Steps()
         self._source_types: dict[str, RowType] = {}
@@ -118,10 +121,11 @@ class Streams:
         *,
         time: Expr | str | None = None,
         idle: Duration | None = None,
-        deserializer: Deserializer | None = None,
+        value_deserializer: Deserializer | Format | None = None,
+        deserializer: Deserializer | Format | None = None,
         repartition: bool = False,
         key: Key | None = None,
-        key_deserializer: Deserializer | None = None,
+        key_deserializer: Deserializer | Format | None = None,
         registry: str | RegistryClient | None = None,
     ) -> Stream[T]:
         """Read a topic as a stream, in which each record is a row.
@@ -144,7 +148,7 @@ class Streams:
             When a partition has been silent for this long, its time follows the clock, so that
             windows close without a further record. Rows that are delayed for longer are late. By
             default windows wait for each partition that has ever had a record.
-        deserializer : callable, optional
+        value_deserializer, deserializer : str or callable, optional
             Turns the bytes of a value into a ``kind``, e.g. a `pabal.schemas.AvroDeserializer`.
         repartition : bool
             Set it if the keys were not partitioned by Kafka's default hash, as by librdkafka.
@@ -152,7 +156,7 @@ class Streams:
             What the records' keys hold: these columns, columns with their types as in
             ``{"id": int}``, or one value of a type. By default a join looks at the keys when the
             program starts; ``bytes`` keeps it from that.
-        key_deserializer : callable, optional
+        key_deserializer : str or callable, optional
             Turns the bytes of a key into a value, tuple or dict, e.g. ``long_deserializer``.
         registry : str or RegistryClient, optional
             The schema registry, for keys and values in Avro.
@@ -167,7 +171,8 @@ class Streams:
         >>> Streams("shop").stream("orders", Order)
         <pabal.streams.Stream orders (item: str, amount: int)>
         """
-        reading = Reading(topic_name(topic), kind, key, deserializer, key_deserializer, registry)
+        deserializer = either(value_deserializer=value_deserializer, deserializer=deserializer)
+        reading = Reading.of(topic, kind, key, deserializer, key_deserializer, registry)
         return Stream(self._source(reading, time, idle, repartition))
 
     def table(
@@ -181,10 +186,11 @@ class Streams:
         name: str | None = None,
         time: Expr | str | None = None,
         idle: Duration | None = None,
-        deserializer: Deserializer | None = None,
+        value_deserializer: Deserializer | Format | None = None,
+        deserializer: Deserializer | Format | None = None,
         repartition: bool = False,
         key: Key | None = None,
-        key_deserializer: Deserializer | None = None,
+        key_deserializer: Deserializer | Format | None = None,
         registry: str | RegistryClient | None = None,
     ) -> Table[T]:
         """Read a topic as a table of the newest value of each key. No value deletes the key.
@@ -200,7 +206,7 @@ class Streams:
             A key is deleted when it has had no update for this long, in event time.
         name : str, optional
             For queries; by default that of the topic.
-        topic, kind, time, idle, deserializer, repartition, key, key_deserializer, registry
+        topic, kind, time, idle, value_deserializer, repartition, key, key_deserializer, registry
             As in `stream`.
 
         Examples
@@ -209,9 +215,10 @@ class Streams:
         <pabal.streams.Table prices (value: float)>
         """
         table = {"is_table": True, "is_global": flag(everywhere, "everywhere")}
-        reading = Reading(topic_name(topic), kind, key, deserializer, key_deserializer, registry)
+        deserializer = either(value_deserializer=value_deserializer, deserializer=deserializer)
+        reading = Reading.of(topic, kind, key, deserializer, key_deserializer, registry)
         source = self._source(reading, time, idle, repartition, **table)
-        return Table(stored(source, topic if name is None else name, history, ttl))
+        return Table(stored(source, reading.topic if name is None else name, history, ttl))
 
     def start(
         self,

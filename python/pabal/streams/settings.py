@@ -58,7 +58,7 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
         default, and internal topics 3 replicas, or one on each broker of a smaller cluster.
     auto_offset_reset : "earliest"
         Where to start reading a stream without a committed offset: ``"earliest"``, ``"latest"``, or
-        ``"none"`` to fail.
+        ``"none"`` to fail. Its short name is ``since``.
     compression_type : "none"
         The codec of the records that are written: ``"gzip"``, ``"snappy"``, ``"lz4"`` or
         ``"zstd"``.
@@ -87,6 +87,7 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     auto_offset_reset: Annotated[
         OffsetReset, Setting("choice", "earliest", choices=get_args(OffsetReset))
     ]
+    since: OffsetReset
     compression_type: Annotated[
         Compression, Setting("choice", "none", choices=get_args(Compression))
     ]
@@ -145,6 +146,8 @@ def merged_settings(*layers: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _short_name(name: str) -> str:
+    if name == "auto_offset_reset":
+        return "since"
     return name.removesuffix("_ms").removesuffix("_type")
 
 

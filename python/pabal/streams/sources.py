@@ -6,11 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from pabal._base.arguments import topic_name
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
 from pabal.schemas.schema_ids import registry_of
-from pabal.serializers import Deserializer
+from pabal.serializers import Deserializer, deserializer_of
 from pabal.streams.functions.translation import Translation
 
 if TYPE_CHECKING:
@@ -33,6 +34,24 @@ class Reading:
     deserializer: Deserializer | None
     key_deserializer: Deserializer | None
     registry: str | RegistryClient | None
+
+    @classmethod
+    def of(
+        cls,
+        topic: str,
+        kind: object,
+        key: Key | None,
+        of_values: Deserializer | str | None,
+        of_keys: Deserializer | str | None,
+        registry: str | RegistryClient | None,
+    ) -> Reading:
+        """Return the reading that the arguments of a source name."""
+        if isinstance(of_values, str):  # The engine infers the type of JSON by itself.
+            is_inferred = of_values == "json" and kind is None
+            of_values = None if is_inferred else deserializer_of(of_values, "value_deserializer")
+        if isinstance(of_keys, str):
+            of_keys = deserializer_of(of_keys, "key_deserializer")
+        return cls(topic_name(topic), kind, key, of_values, of_keys, registry)
 
     def resolved(
         self, describe: Callable[[], TopicTypes], *, is_table: bool

@@ -1,0 +1,151 @@
+"""What users of kafka-python, confluent-kafka and data frames write, and pabal's way to say it.
+
+These are hints for error messages, not aliases. A test checks each line against the signatures.
+"""
+
+from __future__ import annotations
+
+__all__ = ["LINES", "SYNONYMS"]
+
+# A name of pabal, and other words for it. They apply wherever that name exists.
+SYNONYMS = {
+    "Admin": "AdminClient KafkaAdminClient",
+    "Cluster": "Kafka KafkaCluster Server",
+    "Consumer": "KafkaConsumer DeserializingConsumer",
+    "Producer": "KafkaProducer SerializingProducer",
+    "Streams": "KafkaStreams StreamsBuilder App Application",
+    "bootstrap_servers": "servers brokers broker_list address url cluster get_bootstrap_server",
+    "brokers": "nodes size num_brokers n_brokers",
+    "close": "stop shutdown",
+    "config": "configs topic_configs settings properties",
+    "data_dir": "path directory folder log_dir",
+    "delete": "drop remove",
+    "exist_ok": "if_not_exists",
+    "group": "group_id consumer_group",
+    "key": "by partition_by key_column",
+    "limit": "n n_rows nrows count max_records",
+    "max_records": "num_messages max_messages limit",
+    "partitions": "num_partitions n_partitions partition_count",
+    "replication_factor": "replicas replication rf",
+    "servers": "bootstrap_servers cluster",
+    "since": "start start_offset offset from_offset from_ after auto_offset_reset",
+    "to": "offset position since",
+    "until": "end end_offset stop before to",
+    "value_deserializer": "deserializer decoder format value_format",
+    "value_serializer": "serializer encoder format value_format",
+    "where": "filter query predicate",
+}
+
+_SEND = 'producer.send("orders", b"tea", key="table-7")'
+_CALLBACK = 'producer.send("orders", b"tea").add_done_callback(print)'
+
+# By class or method: the right line, and the attributes or keywords that are guesses at it.
+LINES = {
+    "pabal": {
+        'cluster.create_topic("orders", partitions=3)': "NewTopic create_topic",
+        'pabal.Topic("orders", "host:9092").to_polars()': "read_topic read_kafka scan_kafka topic",
+        "pabal.aio.Consumer": "AIOKafkaConsumer AsyncConsumer",
+        "pabal.aio.Producer": "AIOKafkaProducer AsyncProducer",
+        "pabal.errors.KafkaError": "KafkaError KafkaException",
+    },
+    "Cluster": {
+        'cluster.topic("orders").write([{"id": 1}])': "send produce publish write",
+        'cluster.topic("orders").read()': "consume read records messages",
+        'cluster.topic("orders").add_partitions(6)': "add_partitions create_partitions",
+        "cluster.topics()": "list_topics",
+        "cluster.groups()": "list_groups consumer_groups list_consumer_groups",
+        'cluster.group("kitchen").lag': "lag",
+        "cluster.aio.producer()": "async_producer aio_producer aproducer",
+        'cluster.aio.consumer("orders")': "async_consumer aio_consumer aconsumer",
+        "cluster.broker(0).kill()": "kill kill_broker",
+        "cluster.broker(0).stop()": "stop_broker",
+        "cluster.broker(0).restart()": "restart restart_broker start_broker",
+        "cluster.partition([0], [1, 2])": "cut isolate split",
+    },
+    "Cluster.__init__": {
+        'pabal.Topic("orders", "host:9092")': "bootstrap_servers servers address",
+        'pabal.Cluster(config={"num.partitions": 3})': "partitions num_partitions",
+    },
+    "Cluster.create_topic": {
+        'cluster.create_topic("orders", config={"retention.ms": "7d"})': "retention retention_ms",
+        'cluster.create_topic("orders", config={"cleanup.policy": "compact"})': (
+            "compact compacted cleanup_policy"
+        ),
+    },
+    "Topic": {
+        'topic.write([{"id": 1}], key="id")': (
+            "send send_many produce publish append insert put load from_polars from_pandas"
+        ),
+        "topic.read()": "consume poll records messages rows to_list to_dicts iter_rows",
+        'topic.read("amount > 100")': "filter where query find",
+        "topic.read(latest=True)": "latest compact to_dict",
+        "topic.to_polars()": (
+            "df pl to_df to_frame to_dataframe collect lazy select group_by sort columns schema"
+        ),
+        'topic.to_polars().write_parquet("orders.parquet")': "to_parquet write_parquet export",
+        'topic.to_polars().write_csv("orders.csv")': "to_csv write_csv",
+        "topic.count()": "size height shape num_records",
+        "topic.tail(5)": "last show peek",
+        "topic.clear()": "empty truncate purge delete_records",
+        'topic.config["retention.ms"] = "7d"': "alter alter_config set_config configure retention",
+        "topic.add_partitions(6)": "resize repartition set_partitions create_partitions",
+        "topic.offsets()": "end_offsets beginning_offsets watermarks",
+        "topic.partition(0).isr": "isr",
+        "cluster.consumer(topic)": "consumer subscribe follow",
+    },
+    "ReadOptions": {"topic.read(partition=0, since=3)": "offset start"},
+    "Group": {
+        'group.reset(to="earliest")': "reset_offsets rewind seek seek_to_beginning",
+        "group.partitions()": "offsets committed lags assignment assignments describe",
+    },
+    "Producer": {
+        _SEND: "produce publish write",
+        f"{_SEND}.result()": "send_and_wait",
+        'producer.send_many("orders", [b"tea", b"coffee"])': "send_batch produce_batch",
+        'cluster.producer(value_serializer="json")': "send_json",
+        "producer.flush()": "poll",
+        "with producer.transaction(): ...": "init_transactions",
+        "producer.send_offsets(consumer)": "send_offsets_to_transaction",
+        "admin.list_topics()": "list_topics",
+        "async with cluster.aio.producer() as producer: ...": "__aenter__ start",
+    },
+    "Producer.send": {_CALLBACK: "callback on_delivery"},
+    "Consumer": {
+        'consumer.poll("1s", max_records=100)': "consume getmany getone fetch",
+        "for record in consumer.read(): ...": "consumer_timeout_ms enable_partition_eof read_all",
+        'cluster.consumer("orders", since="earliest")': "from_beginning topic",
+        'cluster.topic("orders").read(until="1h")': "until",
+        'cluster.topic("orders").to_polars()': "to_polars to_pandas to_arrow",
+        'consumer.assign([("orders", 0)])': "partition partitions",
+        'consumer.subscribe("orders", "payments")': "topics",
+        'consumer.subscribe(pattern="orders.*")': "pattern",
+        "consumer.commit(wait=False)": "commit_async",
+        "consumer.end_offsets()": "get_watermark_offsets highwater",
+        "admin.list_topics()": "list_topics",
+        'admin.describe_topic("orders").partitions': "partitions_for_topic",
+        'async with cluster.aio.consumer("orders") as consumer: ...': "__aenter__ start",
+    },
+    "Consumer.poll": {'consumer.poll(timeout="500ms")': "timeout_ms"},
+    "Consumer.read": {'cluster.topic("orders").read(since="2h", until="1h")': "since until"},
+    "Consumer.commit": {
+        "consumer.commit(wait=False)": "asynchronous",
+        "consumer.commit({(record.topic, record.partition): record.offset + 1})": "message",
+    },
+    "Consumer.subscribe": {
+        'consumer.subscribe("orders", "payments")': "topics",
+        'cluster.consumer("orders", group="kitchen", on_assigned=print, on_revoked=print)': (
+            "listener on_assign on_revoke on_assigned on_revoked on_lost"
+        ),
+    },
+    "Streams": {
+        "program.run(cluster)": "bootstrap_servers",
+        'program.stream("orders")': "topic source dataframe",
+    },
+    "Admin": {
+        'pabal.Topic("orders", "host:9092")': "topic",
+        'admin.create_topic("orders", partitions=3)': "create_topics",
+        'admin.create_partitions("orders", 6)': "add_partitions",
+        "admin.list_groups()": "list_consumer_groups",
+        "async with cluster.aio.admin() as admin: ...": "__aenter__",
+    },
+}

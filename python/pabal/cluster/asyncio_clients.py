@@ -1,0 +1,67 @@
+"""`Cluster.aio`: makes the clients for asyncio."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pabal import aio
+from pabal._base.arguments import TopicName
+from pabal._base.guesses import guiding
+from pabal.cluster.logins import Logins
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
+
+__all__ = ["AsyncioClients"]
+
+
+@guiding()
+class AsyncioClients:
+    """Makes the clients of `pabal.aio`, with the arguments of the same methods of a cluster."""
+
+    def __init__(self, logins: Logins) -> None:
+        self._logins = logins
+
+    def producer(
+        self,
+        *,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[ProducerArguments],
+    ) -> aio.Producer:
+        """Return a `pabal.aio.Producer` that is connected to the cluster."""
+        return aio.Producer(**self._logins.arguments(user, config, listener))
+
+    def consumer(
+        self,
+        *topics: TopicName,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[ConsumerArguments],
+    ) -> aio.Consumer:
+        """Return a `pabal.aio.Consumer` that is connected to the cluster."""
+        return aio.Consumer(*topics, **self._logins.arguments(user, config, listener))
+
+    def queue(
+        self,
+        *topics: TopicName,
+        group: str,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[QueueArguments],
+    ) -> aio.Queue:
+        """Return a `pabal.aio.Queue` that is connected to the cluster."""
+        arguments = self._logins.arguments(user, config, listener)
+        return aio.Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
+
+    def admin(
+        self,
+        *,
+        user: str | None = None,
+        listener: str | None = None,
+        **config: Unpack[AdminSettings],
+    ) -> aio.Admin:
+        """Return a `pabal.aio.Admin` that is connected to the cluster."""
+        return aio.Admin(**self._logins.arguments(user, config, listener))
