@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from difflib import get_close_matches
 from typing import TYPE_CHECKING, NamedTuple
 from uuid import UUID
 
 from pabal import _core
+from pabal._base.guesses import nearest
 from pabal._base.plurals import counted
+from pabal._base.positions import ALL_TIMES
 from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
 from pabal.search.number_keys import forms_of, number_in
@@ -42,7 +43,9 @@ class Sieve:
         key: str | bytes | int | UUID | None = None,
         registry: str | RegistryClient | None = None,
         topic: str = "",
+        times: range = ALL_TIMES,
     ) -> None:
+        self._times = times
         self.read_count = 0
         self.read_bytes = 0
         self._filter: _core.FilteringSieve | None = None
@@ -75,6 +78,8 @@ class Sieve:
             self.read_count += count
             self.read_bytes += size
             records = taken if self._decoder is None else [*filter(self.matches, taken)]
+            if self._times != ALL_TIMES:
+                records = [one for one in records if one.timestamp in self._times]
             found.append(Sifted(partition, first_timestamp, last_timestamp, records))
         return found
 
@@ -119,8 +124,8 @@ class Sieve:
         for is_header, name, others in unseen:
             sought = name.decode(errors="replace")
             known = {one.decode(errors="replace").lower(): one for one in others}
-            near = get_close_matches(sought.lower(), known, 1)
-            hint = f"; did you mean {known[near[0]].decode(errors='replace')!r}?" if near else "."
+            near = nearest(sought.lower(), known)
+            hint = f"; did you mean {known[near].decode(errors='replace')!r}?" if near else "."
             kind = "header" if is_header else "field"
             notes.append(f"No record that was read has the {kind} {sought!r}{hint}")
         return undecoded_count, incomparable_count, list(dict.fromkeys(notes))

@@ -8,13 +8,15 @@ from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime, timedelta
 from functools import partial
+from inspect import signature
 from typing import TYPE_CHECKING, Any, Literal
 from uuid import UUID
 
 from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import hint
 from pabal._base.local_clusters import Address
-from pabal._base.positions import Position, bounds, moment, offsets_at
+from pabal._base.positions import Position, bounds, moment, offsets_at, times_between
 from pabal._base.real_time import monotonic
 from pabal.records import Record
 from pabal.search.filtering import Sieve
@@ -22,12 +24,12 @@ from pabal.search.following import follow
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader
 from pabal.search.report import Ending, Found, Report
+from pabal.settings import AdminSettings
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
     from pabal.registry_client import RegistryClient
-    from pabal.settings import AdminSettings
     from pabal.streams import Expr
 
 __all__ = ["Search", "newest", "search"]
@@ -121,6 +123,10 @@ class Search:
     ) -> None:
         if order not in ("newest", "oldest", "live"):
             raise ValueError(f"order must be 'newest', 'oldest' or 'live', not {order!r}")
+        for name in settings.keys() - AdminSettings.__annotations__.keys():
+            known = signature(Search).parameters.keys() | AdminSettings.__annotations__.keys()
+            if way := hint("Search", name, known):  # The others get the error of `pabal.Admin`.
+                raise TypeError(f"a search has no setting {name!r}{way}")
         self.report = Report()
         self._topic = topic_name(topic)
         self._order = order
@@ -136,7 +142,8 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
         )
-        self._sieve = Sieve(where, key, registry, self._topic)
+        times = times_between(self._since, self._until)
+        self._sieve = Sieve(where, key, registry, self._topic, times)
         patience = seconds(timeout, "timeout")
         self._reader = Reader(
             bootstrap_servers, self._topic, self._sieve, isolation_level, patience, settings
@@ -212,9 +219,9 @@ class Search:
         look_up = partial(self._reader.offsets, starts)
         if self._since is not None:
             starts = offsets_at(self._since, starts, ends, look_up)
-        if self._until is not None:
+        # Older records may follow newer ones, so only the sieve can apply an upper time.
+        if self._until is not None and not isinstance(self._until, datetime):
             ends = offsets_at(self._until, starts, ends, look_up)
-            starts = {one: starts[one] for one in ends}
         backwards = self._order == "newest"
         if isinstance(self._start, datetime):
             found = self._reader.offsets(starts, timestamp(self._start) + backwards)

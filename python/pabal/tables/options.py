@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
+from pabal._base.guesses import hint
+
 if TYPE_CHECKING:
     from pabal._base.duration import Duration
     from pabal._base.positions import Position
@@ -12,11 +14,6 @@ if TYPE_CHECKING:
     from pabal.serializers import Deserializer, Format
 
 __all__ = ["FileOptions", "FrameOptions", "ReadOptions", "WaitOptions", "check_options"]
-
-_HINTS = {
-    **dict.fromkeys(("offset", "start"), "since= takes the first offset, a time or a duration"),
-    **dict.fromkeys(("end", "stop"), "until= takes an offset, a time or a duration"),
-}
 
 
 class ReadOptions(TypedDict, total=False):
@@ -145,5 +142,6 @@ def check_options(given: Iterable[str], kind: type) -> None:
     """Raise a `TypeError` for a name that this kind of options lacks."""
     for name in given:
         if name not in kind.__annotations__:
-            hint = _HINTS.get(name) or f"the options are {', '.join(kind.__annotations__)}"
-            raise TypeError(f"unknown option {name!r} for reading a topic: {hint}")
+            known = kind.__annotations__
+            way = hint("ReadOptions", name, known) or f"; the options are {', '.join(known)}"
+            raise TypeError(f"unknown option {name!r} for reading a topic{way}")

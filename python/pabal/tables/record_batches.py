@@ -8,11 +8,12 @@ from itertools import islice
 from operator import attrgetter
 from typing import Any
 
+from pabal._base.positions import ALL_TIMES
 from pabal.records import Record
 from pabal.tables.arrow_types import pa, pc
 from pabal.tables.chunks import CHUNK_ROWS
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.scan import ALL_TIMES, Scan
+from pabal.tables.scan import Scan
 
 _BYTES = pa.large_binary()
 _SCHEMA = pa.schema(

@@ -9,12 +9,11 @@ from datetime import datetime
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
-from uuid import UUID
 
-from pabal._base.arguments import INT32, INT64, LOG_START, flag, items, timestamp, whole
+from pabal._base.arguments import INT32, LOG_START, flag, items, whole
 from pabal._base.duration import seconds
 from pabal._base.notices import warn
-from pabal._base.positions import Bound, bounds, offsets_at
+from pabal._base.positions import Bound, bounds, offsets_at, times_between
 from pabal._base.real_time import attempts, monotonic
 from pabal.consumer import Consumer
 from pabal.display import progress_line
@@ -31,7 +30,6 @@ from pabal.tables.row import Row
 if TYPE_CHECKING:
     from pabal.streams import Expr
 
-ALL_TIMES = range(-INT64 - 1, INT64 + 1)
 _BATCH_RECORDS = 16_384
 
 
@@ -70,10 +68,7 @@ class Scan:
         since, until = bounds(options.get("since"), options.get("until"))
         self._since: Bound = "earliest" if since is None else since
         self._until: Bound = "latest" if until is None else until
-        self.times = range(
-            timestamp(self._since) if isinstance(self._since, datetime) else ALL_TIMES.start,
-            timestamp(self._until) if isinstance(self._until, datetime) else ALL_TIMES.stop,
-        )
+        self.times = times_between(since, until)
         choices = (where, self._key, limit)
         self.needs_records = self._is_latest or any(one is not None for one in choices)
 
@@ -120,7 +115,7 @@ class Scan:
             return
         sieve = self._sieve()
         newest: dict[bytes, Record] = {}
-        for record in self._merged(_TimeSieve(self.times, None, self._key, self.options), False):
+        for record in self._merged(Sieve(None, self._key, times=self.times), False):
             if record.key is None:
                 reason = "is null, so latest=True cannot tell which record it replaces"
                 decoder.misfits.add(self.topic, record.partition, record.offset, "key", reason)
@@ -133,7 +128,7 @@ class Scan:
         yield from reversed(matches) if backwards else matches
 
     def _sieve(self) -> Sieve:
-        return _TimeSieve(self.times, self._where, self._key, self.options)
+        return Sieve(self._where, self._key, self.options.get("registry"), times=self.times)
 
     def _merged(self, sieve: Sieve, backwards: bool) -> Generator[Record, None, None]:
         with self._reading(sieve) as (reader, advance):
@@ -204,26 +199,6 @@ class Scan:
     def _warn(self, notes: list[str]) -> None:
         for note in notes:
             warn(f"reading {self.topic}: {note}")
-
-
-class _TimeSieve(Sieve):
-    """Also requires that the timestamp is in a range."""
-
-    def __init__(
-        self,
-        times: range,
-        where: str | Expr | None,
-        key: bytes | int | UUID | None,
-        options: ReadOptions,
-    ) -> None:
-        super().__init__(where, key, options.get("registry"))
-        self._times = times
-
-    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
-        runs = super().poll(consumer, timeout, stops)
-        for run in runs if self._times != ALL_TIMES else ():
-            run.records[:] = [one for one in run.records if one.timestamp in self._times]
-        return runs
 
 
 class _BatchSieve(Sieve):
