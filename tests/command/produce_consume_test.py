@@ -363,3 +363,55 @@ def test_progress_is_shown_on_a_terminal(
     read = at_a_terminal("consume", pabal_topic.name, out=written)
     assert "\r\x1b[K3000 records read" in read
     assert written.read_bytes() == many
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "kafka-console-producer --bootstrap-server {servers} --topic {name} --producer-property",
+        "produce {name} -X",
+    ],
+)
+def test_the_class_of_a_partitioner(run: Run, pabal_cluster: pabal.Cluster, command: str) -> None:
+    topic = pabal_cluster.create_topic("dealt", partitions=3, replace=True)
+    line = command.format(servers=pabal_cluster.bootstrap_servers, name=topic.name)
+    java_class = "org.apache.kafka.clients.producer.RoundRobinPartitioner"
+    run(f"{line} partitioner.class={java_class}", b"tea\n" * 30)
+    assert topic.offsets() == ((0, 10),) * 3
+
+
+def test_settings_without_an_effect_are_reported(
+    pabal_cluster: pabal.Cluster, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert settings_of(PRODUCER, None, ["partitioner.class=com.shop.ByRegion"]) == {}
+    assert "com.shop.ByRegion is ignored" in capsys.readouterr().err
+    twice = "topic create twice -c cleanup.policy=compact -c cleanup.policy=delete -b"
+    assert main([*twice.split(), pabal_cluster.bootstrap_servers]) == 0
+    assert "cleanup.policy is given twice" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "command", ["kafka-console-consumer --from-beginning --topic", "consume -f"]
+)
+def test_a_consumer_commits_and_leaves_on_sigterm(
+    pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic, command: str
+) -> None:
+    name, servers = pabal_topic.name, pabal_cluster.bootstrap_servers
+    pabal_topic.write(["tea"])
+    words = f"-m pabal {command} {name} --group {name} --bootstrap-server {servers}".split()
+    with subprocess.Popen([sys.executable, *words], stdout=subprocess.PIPE) as tool:
+        assert tool.stdout.readline() == b"tea\n"
+        tool.terminate()
+    group = pabal_cluster.group(name)
+    assert (group.members, group.lag) == ((), 0)
+
+
+def test_a_group_stops_at_a_record_that_cannot_be_printed(
+    run: Run, pabal_topic: pabal.Topic
+) -> None:
+    name = pabal_topic.name
+    assert "line 1" in run(f"produce {name} --value-serializer long", b"tea", status=1)
+    run(f"produce {name}", b"1\ntea\n2\n")
+    line = f"consume {name} -g {name}"
+    assert "at offset 1" in run(f"{line} --value-deserializer json --json", status=1)
+    assert run(line) == "tea\n2\n"

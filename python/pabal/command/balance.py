@@ -6,7 +6,6 @@ import re
 import signal
 import warnings
 from argparse import Namespace
-from contextlib import ExitStack
 from typing import Any
 
 from pabal._base.plurals import counted
@@ -14,6 +13,7 @@ from pabal.balancing import Plan, cancel_moves, plan_balance
 from pabal.balancing.plan import DEFAULT_THROTTLE
 from pabal.command.connection import administrator, user_errors
 from pabal.command.parser import CommandParser, byte_rate, node_id, replication_factor
+from pabal.command.signals import interrupted_by
 from pabal.command.terminal import print_json
 from pabal.errors import PabalError
 
@@ -85,12 +85,7 @@ def _balance(options: Namespace) -> int:
 
 def _run(plan: Plan, throttle: int | None) -> None:
     """Run a plan so that SIGTERM and a closed terminal clean up as Ctrl-C does."""
-    with ExitStack() as undo:
-        for number in (signal.SIGTERM, signal.SIGHUP):
-            if signal.getsignal(number) != signal.SIG_IGN:  # As under nohup.
-                undo.callback(
-                    signal.signal, number, signal.signal(number, signal.default_int_handler)
-                )
+    with interrupted_by(signal.SIGTERM, signal.SIGHUP):
         plan.run(throttle=throttle)
 
 

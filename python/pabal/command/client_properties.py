@@ -8,13 +8,18 @@ from typing import Any
 
 from pabal._base.guesses import nearest
 from pabal._base.properties import read_properties
-from pabal._client.client_config import SECURITY
+from pabal._client.client_config import CONSUMER, PRODUCER, SECURITY
 from pabal.settings import Setting
 
 __all__ = ["client_settings", "properties_of", "settings_of"]
 
 # How similar a name must be to that of a setting to be called misspelt, from 0 to 1.
 _MISSPELT = 0.9
+_PARTITIONERS = {
+    "DefaultPartitioner": {"partitioner": "sticky"},
+    "RoundRobinPartitioner": {"partitioner": "round_robin"},
+    "UniformStickyPartitioner": {"partitioner_ignore_keys": "true"},
+}
 
 
 def properties_of(file: str | None, words: Sequence[str] = ()) -> dict[str, str]:
@@ -32,10 +37,12 @@ def settings_of(
     several programs. So do these; a name that looks misspelt is reported.
     """
     settings = client_settings(properties_of(file, words).items(), known)
-    names = {*known, "bootstrap_servers"}
+    names = {*known, "bootstrap_servers", *(["partitioner"] if known is PRODUCER else [])}
     for unknown in settings.keys() - names:
         del settings[unknown]
-        if near := nearest(unknown, names, _MISSPELT):
+        if known in (PRODUCER, CONSUMER) and unknown == "interceptor_classes":
+            print("WARNING: interceptor.classes is ignored: it needs Java", file=sys.stderr)
+        elif near := nearest(unknown, names, _MISSPELT):
             print(
                 f"WARNING: unknown setting {unknown.replace('_', '.')} is ignored; did you mean "
                 f"{near.replace('_', '.')}?",
@@ -64,8 +71,22 @@ def client_settings(
     {'linger_ms': 5, 'client_id': '7', 'enable_idempotence': False}
     """
     texts = {name.replace(".", "_"): text for name, text in properties}
+    if known is PRODUCER and (java_class := texts.pop("partitioner_class", "").strip()):
+        texts |= _partitioner(java_class)
     others = {name: _value(text, known.get(name)) for name, text in texts.items()}
     return others | {name: _security_value(name, texts[name]) for name in texts.keys() & SECURITY}
+
+
+def _partitioner(java_class: str) -> dict[str, str]:
+    """The settings that do what one of Kafka's partitioners does."""
+    name = java_class.rpartition(".")[2]
+    if name not in _PARTITIONERS:
+        print(
+            f"WARNING: partitioner.class={java_class} is ignored, and keys are hashed with "
+            f"murmur2: only {', '.join(_PARTITIONERS)} are built in",
+            file=sys.stderr,
+        )
+    return _PARTITIONERS.get(name, {})
 
 
 def _security_value(name: str, text: str) -> object:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import signal
 from argparse import Namespace
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
 from pabal import _requests
-from pabal._base.arguments import INT32
+from pabal._base.arguments import INT32, INT64
 from pabal._client.client_config import CONSUMER, PRODUCER, SECURITY
 from pabal.command.client_properties import client_settings
 from pabal.command.connection import (
@@ -19,7 +20,8 @@ from pabal.command.connection import (
     servers_of,
     user_errors,
 )
-from pabal.command.parser import CommandParser, name_value_pairs, partition
+from pabal.command.parser import CommandParser, partition, settings_in
+from pabal.command.signals import interrupted_by
 from pabal.consumer import Consumer
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.producer import Producer
@@ -55,12 +57,18 @@ def add_producer_options(parser: CommandParser) -> None:
 
 def add_consumer_options(parser: CommandParser) -> None:
     """Add the options that select the records to read, and the settings of the consumer."""
-    parser.add_argument(
+    start = parser.add_mutually_exclusive_group()
+    start.add_argument(
+        "--since",
+        metavar="POSITION",
+        help="earliest (the default), latest, an offset, -N for the last N records, a time like "
+        "2026-11-21T10:00:00Z, or a duration before now like 1h",
+    )
+    start.add_argument(
         "--from",
         dest="start",
         metavar="POSITION",
-        help="earliest (the default), latest, an offset, -N for the last N records, a time like "
-        "2026-11-21T10:00:00Z, or a duration before now like PT1H",
+        help="the same, but a time only chooses the first offset",
     )
     parser.add_argument(
         "-g", "--group", metavar="GROUP", help="read in a consumer group, from where it stopped"
@@ -90,7 +98,7 @@ def add_client_config(parser: CommandParser) -> None:
 
 def given_settings(options: Namespace, known: Mapping[str, Setting]) -> dict[str, Any]:
     """The settings of ``-X`` and of the connection."""
-    given = client_settings(name_value_pairs(options.client_config), known)
+    given = client_settings(settings_in(options.client_config).items(), known)
     own = {name: one for name, one in given.items() if name not in (*SECURITY, "bootstrap_servers")}
     return {name: one for name, one in connection_settings(options).items() if name in known} | own
 
@@ -119,7 +127,7 @@ def _timeout_ms(options: Namespace) -> float:
 
 
 @contextmanager
-def open_producer(options: Namespace, client_id: str) -> Iterator[Producer]:
+def open_producer(options: Namespace, client_id: str, **more: Any) -> Iterator[Producer]:
     """A producer for a topic that exists, or that the brokers create on request."""
     settings = given_settings(options, PRODUCER)
     if options.acks is not None:
@@ -130,7 +138,7 @@ def open_producer(options: Namespace, client_id: str) -> Iterator[Producer]:
     settings.setdefault("max_request_size", 100 << 20)  # The topic's own limit decides.
     settings.setdefault("max_block_ms", _timeout_ms(options))
     with user_errors():
-        producer = Producer(servers_of(options), **settings)
+        producer = Producer(servers_of(options), **settings | more)
     with closed_in_time(producer, options.timeout):
         _require_topic(options)
         yield producer
@@ -155,13 +163,13 @@ class EndOfTopics:
         self._consumer = consumer
         self._ends: dict[Any, int] = {}
 
-    def is_reached(self) -> bool:
-        """Whether its positions are at or behind the ends of its partitions."""
+    def is_reached(self, stop: int = INT64) -> bool:
+        """Whether it has reached the ends of its partitions, or the offset ``stop``."""
         partitions = self._consumer.assignment()
         if set(partitions) != set(self._ends):
             self._ends = self._consumer.end_offsets(*partitions) if partitions else {}
         return bool(partitions) and all(
-            self._consumer.position(partition, self._timeout) >= end
+            self._consumer.position(partition, self._timeout) >= min(end, stop)
             for partition, end in self._ends.items()
         )
 
@@ -171,14 +179,15 @@ def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
     """A consumer at the position that the options name."""
     settings = given_settings(options, CONSUMER)
     settings.setdefault("client_id", "pabal-consume")
+    start = options.since or options.start or "earliest"
     if options.group is not None:
-        if options.partition or options.start not in (None, "earliest", "latest"):
+        if options.partition or start not in ("earliest", "latest"):
             raise PabalError(
                 "--group continues at the committed offsets: it cannot be combined with "
-                "--partition, or with --from other than earliest and latest"
+                "--partition, or with --since or --from other than earliest and latest"
             )
         settings["group_id"] = options.group
-    settings.setdefault("auto_offset_reset", "latest" if options.start == "latest" else "earliest")
+    settings.setdefault("auto_offset_reset", "latest" if start == "latest" else "earliest")
     settings.setdefault("allow_auto_create_topics", False)
     settings = consumer_timeouts(_timeout_ms(options)) | settings
     with connected(options) as admin:
@@ -187,21 +196,21 @@ def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
                 _requests.topics.describe(admin, name)
     with user_errors():
         consumer = Consumer(bootstrap_servers=servers_of(options), **settings)
-    with closed_in_time(consumer, options.timeout):
+    with interrupted_by(signal.SIGTERM), closed_in_time(consumer, options.timeout):
         if options.group is not None:
             consumer.subscribe(*options.topics)
         else:
-            offsets = _start_offsets(options)
+            offsets = _start_offsets(options, start)
             consumer.assign(offsets)
             for topic_partition, offset in offsets.items():
                 consumer.seek(topic_partition, offset)
         yield consumer, EndOfTopics(consumer, options.timeout)
 
 
-def _start_offsets(options: Namespace) -> dict[tuple[str, int], int]:
+def _start_offsets(options: Namespace, start: str) -> dict[tuple[str, int], int]:
     starts: dict[tuple[str, int], int] = {}
     try:
-        position = parse_place(options.start or "earliest")
+        position = parse_place(start)
         with connected(options) as admin:
             for topic in options.topics:
                 offsets = new_offsets(

@@ -24,7 +24,7 @@ from pabal.command.equipment import (
     variables_for,
 )
 from pabal.command.log_dirs import add_log_dirs_command
-from pabal.command.parser import CommandParser, broker_count, name_value_pairs, node_id, port
+from pabal.command.parser import CommandParser, broker_count, node_id, port, settings_in
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 
@@ -104,7 +104,7 @@ def _add_name(parser: CommandParser) -> None:
 
 
 def _up(options: Namespace) -> int:
-    config = broker_properties(dict(name_value_pairs(options.config)))
+    config = broker_properties(settings_in(options.config))
     with locked():
         is_new = options.name not in clusters()
         if is_new:

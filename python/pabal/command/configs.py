@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
 from pabal import _requests
-from pabal._base.properties import ConfigOperation
+from pabal._base.properties import ConfigOperation, property_text
 from pabal._requests import Client
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import CommandParser, did_you_mean, name_value_pairs
@@ -61,7 +61,8 @@ def _get(options: Namespace) -> int:
 
 
 def _set(options: Namespace) -> int:
-    return _alter(options, list(name_value_pairs(options.changes)))
+    pairs = name_value_pairs(options.changes)
+    return _alter(options, [(name, property_text(name, value)) for name, value in pairs])
 
 
 def _unset(options: Namespace) -> int:

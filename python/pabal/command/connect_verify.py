@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal._base.real_time import monotonic
-from pabal.command.parser import CommandParser, whole
+from pabal.command.parser import CommandParser, many_seconds, whole
 from pabal.command.terminal import print_error, print_json, printable
 from pabal.connect.control import Connectors
 from pabal.errors import PabalError
@@ -34,10 +34,10 @@ def add_verify_options(command: CommandParser) -> None:
     )
     add(
         "--wait",
-        type=whole(1, 10**9),
+        type=many_seconds,
         default=600,
-        metavar="SECONDS",
-        help="how long a connector may take to catch up; default: 600",
+        metavar="DURATION",
+        help="how long a connector may take to catch up; default: 10m",
     )
     run = command.get_default("run")
 

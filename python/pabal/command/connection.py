@@ -15,7 +15,7 @@ from pabal import _requests
 from pabal._base.arguments import INT32, address_text
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
-from pabal.command.parser import did_you_mean, name_value_pairs
+from pabal.command.parser import did_you_mean, settings_in
 from pabal.errors import (
     GroupIdNotFoundError,
     NotControllerError,
@@ -94,7 +94,7 @@ def _configured(options: Namespace) -> dict[str, Any]:
         from pabal.command.client_properties import client_settings, settings_of
 
         with user_errors():
-            given = client_settings(name_value_pairs(words), ADMIN)
+            given = client_settings(settings_in(words).items(), ADMIN)
             given = {name: given[name] for name in given.keys() & {*ADMIN, "bootstrap_servers"}}
             lines = [f"{name}={text}" for name, text in command_properties(options).items()]
             options.configured = with_defaults(given, settings_of(ADMIN, None, lines))

@@ -7,17 +7,25 @@ import re
 import sys
 from argparse import Namespace
 from collections.abc import Callable
+from functools import partial
+from types import SimpleNamespace
+from typing import Any
 
+from pabal._base.arguments import INT64
 from pabal._base.plurals import counted
+from pabal._base.positions import bounds, times_between
 from pabal._base.real_time import monotonic
+from pabal._client.poller import first_offsets
 from pabal.command.clients import add_consumer_options, open_consumer
 from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
 from pabal.command.records import json_of_record
 from pabal.command.terminal import Progress
-from pabal.consumer import poller_of
+from pabal.command.text_serializers import add_serializer_options, printed_part
+from pabal.consumer import Consumer, poller_of
 from pabal.errors import PabalError
 from pabal.records import Record
+from pabal.reset import Shift, parse_place
 from pabal.search.filtering import Sieve
 
 __all__ = ["add_options"]
@@ -55,25 +63,44 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "--registry", metavar="URL", help="a schema registry, for --where on Avro and Protobuf"
     )
+    add_serializer_options(parser, "deserializer")
     add_consumer_options(parser)
+    parser.add_argument(
+        "--until",
+        metavar="POSITION",
+        help="print only records before an offset, a time, or a duration before now",
+    )
 
 
 def _consume(options: Namespace) -> int:
     if options.registry is not None and options.where is None:
         raise PabalError("--registry is used only by --where: records are printed as they are")
     with user_errors():
-        sieve = Sieve(options.where, registry=options.registry)
+        topic = options.topics[0] if len(options.topics) == 1 else ""
+        sieve = Sieve(options.where, registry=options.registry, topic=topic)
+        times, stop = _limits(options)
     try:
-        _print_records(options, sieve)
+        _print_records(options, sieve, times, stop)
     finally:  # Also after Ctrl-C, which ends --follow.
         for note in sieve.findings()[2]:
             print(f"pabal: warning: {note}", file=sys.stderr)
     return 0
 
 
-def _print_records(options: Namespace, sieve: Sieve) -> None:
+def _limits(options: Namespace) -> tuple[range, int]:
+    """The timestamps that ``--since`` and ``--until`` allow, and the offset to stop at."""
+    if options.until is not None and (options.follow or options.group is not None):
+        raise PabalError("--until cannot be combined with --follow or --group")
+    is_relative = options.since is not None and isinstance(parse_place(options.since), Shift)
+    since, until = bounds(None if is_relative else options.since, options.until)
+    stop = until if isinstance(until, int) else 0 if until == "earliest" else INT64
+    return times_between(since, until), stop
+
+
+def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> None:
     line_of = _formatter(options)
-    out = sys.stdout.buffer
+    if options.key_deserializer or options.value_deserializer:
+        line_of = partial(_deserialized_line, line_of, options)
     count = 0
     progress = Progress(lambda: f"{counted(sieve.read_count, 'record')} read", beside=[sys.stdout])
     with open_consumer(options) as (consumer, end):
@@ -83,19 +110,21 @@ def _print_records(options: Namespace, sieve: Sieve) -> None:
             read_before = sieve.read_count
             if options.where is not None and options.group is None:
                 runs = sieve.poll(consumer, _WAIT, {})
-                records = [record for run in runs for record in run.records][:wanted]
+                records = [record for run in runs for record in run.records]
             else:  # A group must not read beyond the last record that is printed.
                 records = consumer.poll(timeout=_WAIT, max_records=min(_MOST, wanted or _MOST))
                 sieve.read_count += len(records)
                 if options.where is not None:
                     records = list(filter(sieve.matches, records))
-            out.writelines(line_of(record) + b"\n" for record in records)
-            out.flush()
+            if options.since is not None or options.until is not None:
+                records = [one for one in records if one.timestamp in times and one.offset < stop]
+            records = records[:wanted]
+            _print(records, line_of, consumer)
             count += len(records)
             progress.update()
             if options.follow:
                 continue
-            if end.is_reached():
+            if end.is_reached(stop):
                 break
             if sieve.read_count > read_before:
                 last_records = monotonic()
@@ -106,6 +135,26 @@ def _print_records(options: Namespace, sieve: Sieve) -> None:
                 )
                 raise TimeoutError(poller_of(consumer).core.outages.explain(late))
         progress.clear()
+
+
+def _print(records: list[Record], line_of: Callable[[Record], bytes], consumer: Consumer) -> None:
+    out, printed = sys.stdout.buffer, 0
+    try:
+        for record in records:
+            out.write(line_of(record) + b"\n")
+            printed += 1
+    finally:  # A group must not commit the others, after an error or a signal.
+        poller_of(consumer).rewind(first_offsets(records[printed:]))
+    out.flush()
+
+
+def _deserialized_line(
+    line_of: Callable[[Any], bytes], options: Namespace, record: Record
+) -> bytes:
+    shown = SimpleNamespace(**{name: getattr(record, name) for name in _FIELDS})
+    shown.key = printed_part(record, "key", options.key_deserializer)
+    shown.value = printed_part(record, "value", options.value_deserializer)
+    return line_of(shown)
 
 
 def _formatter(options: Namespace) -> Callable[[Record], bytes]:

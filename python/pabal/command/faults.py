@@ -78,7 +78,7 @@ def _error(text: str) -> str | int:
 _OPTIONS: dict[str, dict[str, Any]] = {
     "request": {"metavar": "REQUEST", "help": "such as Produce, Fetch or OffsetCommit"},
     "error": {"metavar": "ERROR", "type": _error, "help": "such as NotEnoughReplicas, or its code"},
-    "duration": {"metavar": "SECONDS", "type": seconds},
+    "duration": {"metavar": "DURATION", "type": seconds},
     "group": {"metavar": "GROUP", "help": "a group; NAME* selects all that begin with NAME"},
     "topic": {"metavar": "TOPIC", "help": "a topic; NAME* selects all that begin with NAME"},
     "transactional_id": {"metavar": "ID", "help": "a producer's transactional.id, or NAME*"},

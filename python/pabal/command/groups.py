@@ -49,7 +49,7 @@ def add_options(parser: CommandParser) -> None:
         required=True,
         metavar="POSITION",
         help="earliest, latest, an offset, +N or -N to move by N records, a time like "
-        "2026-11-21T10:00:00Z, or a duration before now like PT1H",
+        "2026-11-21T10:00:00Z, or a duration before now like 1h",
     )
     reset.add_argument("--dry-run", action="store_true", help="only print the new offsets")
     reset.add_argument(

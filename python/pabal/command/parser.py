@@ -10,12 +10,14 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pabal._base.duration import duration_in
 from pabal._base.guesses import did_you_mean
+from pabal._base.notices import warn
 
 __all__ = [
     "CommandParser",
     "byte_rate",
     "did_you_mean",
     "name_value_pairs",
+    "settings_in",
     "topic_partitions",
     "whole",
 ]
@@ -155,6 +157,23 @@ def name_value_pairs(words: Iterable[str]) -> Iterator[tuple[str, str]]:
         yield name, value
 
 
+def settings_in(words: Iterable[str]) -> dict[str, str]:
+    """The same by name. Of two different values the last one counts, with a warning.
+
+    Examples
+    --------
+    >>> settings_in(["retention.ms=7d"])
+    {'retention.ms': '7d'}
+    """
+    settings: dict[str, str] = {}
+    for name, value in name_value_pairs(words):
+        if settings.get(name, value) != value:
+            # The values may be passwords.
+            warn(f"{name} is given twice, and the last value counts; write a list as {name}=A,B")
+        settings[name] = value
+    return settings
+
+
 def topic_partitions(word: str) -> tuple[str, list[int] | None]:
     """The topic and the partitions that ``TOPIC:0,2`` names; None for all partitions.
 
@@ -251,6 +270,7 @@ def _measure(unit: str, least: float, most: float, per_second: int = 0) -> Calla
     return number
 
 
+many_seconds = _measure("seconds", 1, 1e9, per_second=1)
 milliseconds = _measure("milliseconds", 1, _LONGEST * 1000, per_second=1000)
 rate = _measure("records per second", 0.001, 1e12)
 seconds = _measure("seconds", 0.001, _LONGEST, per_second=1)

@@ -19,6 +19,7 @@ from pabal.command.line_sender import LineSender
 from pabal.command.parser import CommandParser, partition
 from pabal.command.records import record_of
 from pabal.command.terminal import Progress, print_json
+from pabal.command.text_serializers import add_serializer_options, serializers_of
 from pabal.errors import PabalError
 from pabal.producer import Producer
 from pabal.rows import changes
@@ -65,6 +66,7 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "--partition", type=partition, metavar="NUMBER", help="send all records to this partition"
     )
+    add_serializer_options(parser, "serializer")
     add_producer_options(parser)
 
 
@@ -85,7 +87,8 @@ def _produce(options: Namespace) -> int:
             shutil.copyfileobj(file, copy)
             copy.seek(0)
             file = cast(BufferedReader, copy)
-        producer = stack.enter_context(open_producer(options, "pabal-produce"))
+        serializers = serializers_of(options)
+        producer = stack.enter_context(open_producer(options, "pabal-produce", **serializers))
         count = _send_lines(_records(file, form, options), producer, options)
     if options.json:
         return print_json({"topic": options.topic, "records": count})

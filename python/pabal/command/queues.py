@@ -58,12 +58,12 @@ def add_options(parser: CommandParser) -> None:
         ("--retry-delay", "how long a failed job waits for its next try"),
         ("--max-retry-delay", "double the delay with each try, up to this"),
     ):
-        work.add_argument(name, type=seconds, metavar="SECONDS", help=text)
+        work.add_argument(name, type=seconds, metavar="DURATION", help=text)
     work.add_argument(
         "--job-timeout",
         type=seconds,
         default=300.0,
-        metavar="SECONDS",
+        metavar="DURATION",
         help="kill a command after this time; default: 300",
     )
     work.add_argument(

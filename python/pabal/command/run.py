@@ -17,7 +17,7 @@ from pabal.command.equipment import (
     variables_for,
 )
 from pabal.command.foreground import NotStarted, run_in_foreground
-from pabal.command.parser import CommandParser, broker_count, name_value_pairs, port
+from pabal.command.parser import CommandParser, broker_count, port, settings_in
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]
@@ -55,7 +55,7 @@ def _run(options: Namespace) -> int:
         cluster = Cluster(
             options.brokers,
             port=options.port,
-            config=dict(name_value_pairs(options.config)),
+            config=settings_in(options.config),
             security=security_for(passwords, tls=options.tls),
         )
     with cluster:

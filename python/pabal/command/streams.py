@@ -18,7 +18,7 @@ from pabal._client.client_security import with_defaults
 from pabal.command.client_properties import client_settings, properties_of, settings_of
 from pabal.command.connection import servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
-from pabal.command.parser import CommandParser, name_value_pairs, whole
+from pabal.command.parser import CommandParser, settings_in, whole
 from pabal.command.program_loading import load_program, program_id
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
@@ -104,7 +104,7 @@ def _add(
 def _connection(options: Namespace, program: Streams | None) -> tuple[Any, dict[str, Any]]:
     """The servers and settings: those of the program, overridden by the command line."""
     with user_errors():
-        given = client_settings(name_value_pairs(options.client_config), STREAMS)
+        given = client_settings(settings_in(options.client_config).items(), STREAMS)
         given = with_defaults(given | http_options(options), _settings_in(options.command_config))
     configured = given.pop("bootstrap_servers", None)
     servers = options.bootstrap_server or configured or (program and program.servers)

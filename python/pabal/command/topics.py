@@ -8,15 +8,11 @@ from typing import Any
 from pabal import _requests
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.plurals import counted
+from pabal._base.properties import property_texts
 from pabal._requests import Client
 from pabal.command.configs import with_nearest_setting
 from pabal.command.connection import connected, nearest_topic
-from pabal.command.parser import (
-    CommandParser,
-    name_value_pairs,
-    partition_count,
-    replication_factor,
-)
+from pabal.command.parser import CommandParser, partition_count, replication_factor, settings_in
 from pabal.command.terminal import (
     coloured,
     print_descriptions,
@@ -83,7 +79,7 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _create(options: Namespace) -> int:
-    configs = dict(name_value_pairs(options.config))
+    configs = property_texts(settings_in(options.config), "--config")
     with connected(options) as admin:
         try:
             _requests.topics.create(

@@ -5,9 +5,10 @@ from __future__ import annotations
 import argparse
 import os
 import re
+import signal
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, nullcontext
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
@@ -22,6 +23,7 @@ from pabal.command.connection import (
     open_client,
 )
 from pabal.command.parser import CommandParser, milliseconds
+from pabal.command.signals import interrupted_by
 from pabal.command.terminal import discard_output, printable
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
@@ -104,7 +106,10 @@ def main(tool: str, arguments: Sequence[str]) -> int:
         return 1
     module = tool.removeprefix("kafka-").replace("-", "_")
     try:
-        status = int(import_module(f"pabal.command.kafka.{module}").main(arguments))
+        # Clients commit, flush and leave their groups, as in the shutdown hooks of Kafka's tools.
+        is_client = module.startswith(("console_", "consumer_perf"))
+        with interrupted_by(signal.SIGTERM) if is_client else nullcontext():
+            status = int(import_module(f"pabal.command.kafka.{module}").main(arguments))
         sys.stdout.flush()
         return status
     except SystemExit as end:
