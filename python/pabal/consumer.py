@@ -7,7 +7,7 @@ import re
 import weakref
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from datetime import timedelta
+from datetime import date, timedelta
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
@@ -26,6 +26,7 @@ from pabal._base.arguments import (
     topic_names,
     topic_partition,
     topic_partitions,
+    whole,
 )
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
@@ -382,9 +383,10 @@ class Consumer(Connected):
         ...     consumer.poll(timeout=10)[0].value
         b'coffee'
         """
-        wanted, place = topic_partition(partition), bound(offset, "an offset")
-        if isinstance(place, int):
-            self._poller.seek(wanted, place)
+        wanted = topic_partition(partition)
+        place = bound(offset, "offset") if isinstance(offset, str | date | timedelta) else None
+        if place is None or isinstance(place, int):
+            self._poller.seek(wanted, whole(offset, "an offset"))
         else:
             self._place([wanted], place)
 

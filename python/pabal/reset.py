@@ -106,7 +106,7 @@ def new_offsets(
         wanted = {one: committed.get(one, ends[one]) + by for one in chosen}
         return {one: min(max(wanted[one], starts[one]), ends[one]) for one in chosen}
     offsets = offsets_at(
-        bound(place, "to"),
+        bound(place, "an offset" if isinstance(place, int) else "to"),
         starts,
         ends,
         lambda time: _requests.offsets.of_topic(admin, topic, time, chosen),

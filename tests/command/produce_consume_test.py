@@ -397,13 +397,14 @@ def test_a_consumer_commits_and_leaves_on_sigterm(
     pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic, command: str
 ) -> None:
     name, servers = pabal_topic.name, pabal_cluster.bootstrap_servers
-    pabal_topic.write(["tea"])
+    pabal_topic.write(["tea"] * 3, partition=0)
     words = f"-m pabal {command} {name} --group {name} --bootstrap-server {servers}".split()
     with subprocess.Popen([sys.executable, *words], stdout=subprocess.PIPE) as tool:
-        assert tool.stdout.readline() == b"tea\n"
+        assert tool.stdout.read(12) == b"tea\n" * 3
         tool.terminate()
     group = pabal_cluster.group(name)
-    assert (group.members, group.lag) == ((), 0)
+    assert group.members == ()
+    assert group.lag <= 1  # The signal may interrupt the last write, which then does not count.
 
 
 def test_a_group_stops_at_a_record_that_cannot_be_printed(

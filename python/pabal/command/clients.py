@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 from pabal import _requests
 from pabal._base.arguments import INT32, INT64
 from pabal._client.client_config import CONSUMER, PRODUCER, SECURITY
+from pabal._client.poller import LONGEST_END
 from pabal.command.client_properties import client_settings
 from pabal.command.connection import (
     connected,
@@ -204,7 +205,11 @@ def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
             consumer.assign(offsets)
             for topic_partition, offset in offsets.items():
                 consumer.seek(topic_partition, offset)
-        yield consumer, EndOfTopics(consumer, options.timeout)
+        try:
+            yield consumer, EndOfTopics(consumer, options.timeout)
+        except KeyboardInterrupt:  # The usual end of --follow, so a group gets time to commit.
+            consumer.close(min(options.timeout, LONGEST_END))
+            raise
 
 
 def _start_offsets(options: Namespace, start: str) -> dict[tuple[str, int], int]:
