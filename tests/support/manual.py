@@ -62,7 +62,9 @@ def run_page(page: str, folder: Path, **variables: str) -> str:
         "PABAL_BOOTSTRAP_SERVER": "",
         **variables,
     }
-    options = ["-m", "pytest", "-q"] if tests else ["-W", "error"]
+    # kafka-python calls deprecated functions of importlib.resources when it is imported.
+    ignored = [f"-Wignore:{name} is deprecated" for name in ("read_text", "open_text")]
+    options = ["-m", "pytest", "-q"] if tests else ["-W", "error", *ignored]
     printed = _output([sys.executable, *options, "page.py"], folder, variables)
     assert not tests or "skipped" not in printed.splitlines()[-1], printed
     return printed
