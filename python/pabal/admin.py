@@ -1148,7 +1148,7 @@ class Admin:
             By default the principal of this client.
         renewers : iterable of str
             Further principals that may renew the token.
-        max_lifetime : timedelta or float, optional
+        max_lifetime : str, timedelta or float, optional
             At most, and by default, the brokers' ``delegation.token.max.lifetime.ms``.
 
         Raises

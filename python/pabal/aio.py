@@ -7,7 +7,7 @@
 ...         sent = await producer.send("orders", b"tea")
 ...         print((await sent).offset)
 ...     async with aio.Consumer(
-...         "orders", bootstrap_servers=servers, auto_offset_reset="earliest"
+...         "orders", bootstrap_servers=servers, since="earliest"
 ...     ) as consumer:
 ...         async for record in consumer:
 ...             return record.value
@@ -394,7 +394,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
     --------
     >>> async def main(servers):
     ...     async with Consumer(
-    ...         "orders", bootstrap_servers=servers, auto_offset_reset="earliest"
+    ...         "orders", bootstrap_servers=servers, since="earliest"
     ...     ) as consumer:
     ...         return [record.value for record in await consumer.poll(timeout=10)]
     >>> producer.send("orders", b"tea").result().offset

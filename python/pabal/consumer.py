@@ -97,7 +97,7 @@ class Consumer(Connected):
     ...         "orders",
     ...         bootstrap_servers=cluster.bootstrap_servers,
     ...         group="kitchen",
-    ...         auto_offset_reset="earliest",
+    ...         since="earliest",
     ...     ) as consumer:
     ...         [record.value for record in consumer.poll(timeout=10)]
     [b'one coffee']
@@ -255,7 +255,7 @@ class Consumer(Connected):
 
         Parameters
         ----------
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long to wait for the first record, in seconds.
         max_records : int, optional
             The most records to return; by default ``max_poll_records``.
@@ -274,7 +274,7 @@ class Consumer(Connected):
         --------
         >>> producer.send("orders", b"tea").result().offset
         0
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     [record.value for record in consumer.poll(timeout=10)]
         [b'tea']
         """
@@ -289,7 +289,7 @@ class Consumer(Connected):
 
         Parameters
         ----------
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long to wait for the first record, in seconds.
         max_records : int
             The most records to return.
@@ -298,7 +298,7 @@ class Consumer(Connected):
         --------
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
         2
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     batch = consumer.poll_arrow(timeout=10)
         ...     len(batch), batch.column_names
         (2, ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'])
@@ -318,7 +318,7 @@ class Consumer(Connected):
         ranges : mapping of partition to range, optional
             Read those of these offsets that exist now, and wait for open transactions among them.
             The partitions replace the consumer's, as with `assign`.
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long to wait without progress, in seconds. The time in your loop does not count.
 
         Raises
@@ -358,7 +358,7 @@ class Consumer(Connected):
         --------
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
         2
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     for record in consumer:
         ...         break
         ...     consumer.position(("orders", 0))
@@ -526,7 +526,7 @@ class Consumer(Connected):
         --------
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
         2
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     _ = consumer.poll(timeout=10, max_records=1)
         ...     consumer.lag(("orders", 0))
         1
@@ -579,7 +579,7 @@ class Consumer(Connected):
         wait : bool
             Whether to wait for the group's coordinator. If not, the next `commit` or `close` raises
             an error of this one.
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long it may take, in seconds.
 
         Raises

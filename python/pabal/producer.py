@@ -321,7 +321,7 @@ class Producer(Connected):
         --------
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
         2
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     producer.send_arrow("copy", consumer.poll_arrow(timeout=10)).result()
         2
         """
@@ -345,7 +345,7 @@ class Producer(Connected):
 
         Parameters
         ----------
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             The time limit of both the beginning and the end, in seconds.
 
         Raises
@@ -369,7 +369,7 @@ class Producer(Connected):
         ...     except RuntimeError:
         ...         pass
         >>> with cluster.consumer(
-        ...     "orders", auto_offset_reset="earliest", isolation_level="read_committed"
+        ...     "orders", since="earliest", isolation_level="read_committed"
         ... ) as consumer:
         ...     [record.value for record in consumer.poll(timeout=10)]
         [b'tea']
@@ -409,7 +409,7 @@ class Producer(Connected):
             A member of a group, with ``enable_auto_commit=False``.
         offsets : mapping, optional
             As for `Consumer.commit`; by default the consumer's current positions.
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long it may take, in seconds.
 
         Raises
@@ -423,7 +423,7 @@ class Producer(Connected):
         >>> producer.send("orders", b"tea").result().offset
         0
         >>> consumer = cluster.consumer(
-        ...     "orders", group="kitchen", enable_auto_commit=False, auto_offset_reset="earliest"
+        ...     "orders", group="kitchen", enable_auto_commit=False, since="earliest"
         ... )
         >>> with consumer, cluster.producer(transactional_id="kitchen-1") as kitchen:
         ...     records = consumer.poll(timeout=10)
@@ -517,7 +517,7 @@ class Producer(Connected):
 
         Parameters
         ----------
-        timeout : timedelta or float, optional
+        timeout : str, timedelta or float, optional
             How long to wait, in seconds; by default until all records are delivered or failed.
 
         Raises
@@ -552,7 +552,7 @@ class Producer(Connected):
 
         Parameters
         ----------
-        timeout : timedelta or float, optional
+        timeout : str, timedelta or float, optional
             How long to wait for deliveries, in seconds; 0 does not wait.
 
         Raises

@@ -93,7 +93,7 @@ class Cluster:
         ``log.dirs`` are possible with a single broker only.
     security : Security, optional
         Turns on TLS, users and ACLs. Clients then connect with `client_settings`.
-    timeout : timedelta or float
+    timeout : str, timedelta or float
         How long the start may take, in seconds.
 
     Raises
@@ -248,7 +248,7 @@ class Cluster:
         Examples
         --------
         >>> _ = producer.send("orders", b"tea").result()
-        >>> with cluster.consumer("orders", auto_offset_reset="earliest") as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     consumer.poll(timeout=10)[0].value
         b'tea'
         """
@@ -403,7 +403,7 @@ class Cluster:
             difference is a `RuntimeWarning`.
         replace : bool
             Delete a topic that exists, with all its records.
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long it may take, in seconds.
 
         Raises
@@ -698,7 +698,7 @@ class Cluster:
         broker_id : int, optional
             A broker of this cluster that is not a voter. If it runs without a controller, it is
             restarted with one. By default, another broker is started under the next free id.
-        timeout : timedelta or float
+        timeout : str, timedelta or float
             How long it may take, in seconds.
 
         Returns
@@ -1146,7 +1146,7 @@ class Cluster:
         --------
         >>> _ = producer.send_many("orders", [b"tea", b"coffee"]).result()
         >>> with cluster.shorten_fetches(1, times=1), cluster.delay_response("Fetch", 60, skip=1):
-        ...     with cluster.consumer("orders", auto_offset_reset="earliest") as cook:
+        ...     with cluster.consumer("orders", since="earliest") as cook:
         ...         [record.value for record in cook.poll(timeout=10)], list(cook.poll(timeout=0.1))
         ([b'tea'], [])
         """
@@ -1318,7 +1318,7 @@ class Cluster:
         Examples
         --------
         >>> _ = producer.send("orders", b"tea").result()
-        >>> with cluster.consumer("orders", group="kitchen", auto_offset_reset="earliest") as cook:
+        >>> with cluster.consumer("orders", group="kitchen", since="earliest") as cook:
         ...     _ = cook.poll(timeout=10)
         ...     cluster.rebalance("kitchen")
         """
@@ -1342,7 +1342,7 @@ class Cluster:
         Examples
         --------
         >>> _ = producer.send("orders", b"tea").result()
-        >>> with cluster.consumer("orders", group="kitchen", auto_offset_reset="earliest") as cook:
+        >>> with cluster.consumer("orders", group="kitchen", since="earliest") as cook:
         ...     _ = cook.poll(timeout=10)
         ...     cluster.expel("kitchen")
         1

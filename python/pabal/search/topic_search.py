@@ -74,7 +74,7 @@ class Search:
         The schema registry, to filter by the fields of Avro, Protobuf and JSON Schema.
     max_bytes : int or None
         The search stops when its records have this size.
-    timeout : timedelta or float
+    timeout : str, timedelta or float
         How long to wait for a partition before it is reported as a problem, in seconds.
     **settings
         The settings of `pabal.Admin`, such as those for TLS and SASL.
