@@ -114,7 +114,8 @@ def has_given_up(steps: Sequence[Step], requests: Sequence[Request]) -> bool:
 
 
 def _action(fault: Step) -> str:
-    return str(fault.option("do").method) if fault.option("do") else ""
+    """The method that a fault calls in the end."""
+    return _action(fault.option("do")) if fault.option("do") else fault.method
 
 
 @dataclass
@@ -151,9 +152,9 @@ class _Application:
 
     def _crashes_after_commits(self) -> Iterator[Step]:
         """For a group that may commit by the clock, while its work is held up."""
-        by_hand = [one.activity.name for one in self.sending("TxnOffsetCommit")]
+        transactional = [one.activity.name for one in self.sending("TxnOffsetCommit")]
         for group in self._groups:
-            if group not in by_hand:
+            if group not in transactional:
                 yield step("after", "OffsetCommit", group=group, do=self._crash)
 
     def _is_classic(self, group: str) -> bool:
@@ -180,6 +181,9 @@ class _Application:
         yield Mishap("slow", count, [before(do=step("crash_leader", topic, partition))], 0)
         yield Mishap("telling", count, overtaken, 0)
         yield Mishap("telling", count, [fail(error="TopicAuthorizationFailed", times=1)])
+        for crash in self._crashes_after_commits():
+            refusal = fail(error="NotEnoughReplicas", end_after=_OUTAGE_SECONDS)
+            yield Mishap("slow", 1, [refusal, before(do=crash)])
         # An impatient program loses its last records, because it ends before they are sent.
         yield Mishap("slow", count, [before(do=outage)], count - 1)
         yield Mishap("telling", count, [aim.step("after", do=self._crash)])
@@ -187,9 +191,6 @@ class _Application:
             yield Mishap("telling", count, [before(do=step("expel", group))])
             yield Mishap("other", count, [before(do=step("rebalance", group))])
         if not aim.requests[0].transactional_id:
-            for crash in self._crashes_after_commits():
-                refusal = fail(error="NotEnoughReplicas", end_after=_OUTAGE_SECONDS)
-                yield Mishap("slow", 1, [refusal, crash])
             yield Mishap(
                 "slow", count, [fail(error="NotLeaderOrFollower", end_after=_ELECTION_SECONDS)]
             )
@@ -234,17 +235,17 @@ class _Application:
 
     def _at_fetches(self, aim: Traffic) -> Iterator[Mishap]:
         pause, before = _pause(aim, _LATE_SECONDS), partial(aim.step, "before")
-        skip, only_reads = pause[-1].option("skip"), not self.sending("Produce")
+        only_reads = not self.sending("Produce")
         for crash in self._crashes_after_commits():
-            yield Mishap("slow", 1, [*_pause(aim, _OUTAGE_SECONDS), crash])
+            yield Mishap("slow", 1, [*_pause(aim, _OUTAGE_SECONDS), before(skip=1, do=crash)])
         if not self._groups:
             yield Mishap("slow", 1, pause)
         for group in self._groups:
             expel, rebalance = step("expel", group), step("rebalance", group)
-            yield Mishap("slow", 1, [*pause, before(skip=skip, do=expel), *self._refusal(group)])
+            yield Mishap("slow", 1, [*pause, before(skip=1, do=expel), *self._refusal(group)])
             yield Mishap("telling", len(aim.requests), [before(do=expel)])
             if only_reads:
-                yield Mishap("slow", 1, [*pause, before(skip=skip, do=rebalance)])
+                yield Mishap("slow", 1, [*pause, before(skip=1, do=rebalance)])
             yield Mishap("telling", len(aim.requests), [before(do=rebalance)])
         # A consumer fetches ahead, so it has worked on the first response by the third request.
         crashing = [*_pause(aim, _SLOW_LINE_SECONDS), before(skip=2, do=self._crash)]
