@@ -139,7 +139,7 @@ class Application(Connected):
         groups : list of str, optional
             Its groups. Their members are expelled, so that the new process need not wait for a
             session time-out. By default these are all groups that were used since its start,
-            except those that read only its output.
+            except those that read only what was written in response to another topic.
         """
         names = None if groups is None else list(items(groups, "groups"))
         with self._lock:

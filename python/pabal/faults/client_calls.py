@@ -25,7 +25,9 @@ _READS = {"poll", "consume", "read", "getone", "getmany", "__iter__", "__next__"
 # These also reveal a caller that leaves the other calls to a task or an executor.
 _BEGINNINGS = {"start", "__aenter__", "subscribe", "assign"}
 _METHODS = _COMMITS | _WRITES | _READS | _BEGINNINGS
-_TEST_MODULE = re.compile(r"(^|_)(conftest|test\w*|helpers?|support|fixtures|harness|utils?)($|_)")
+_TEST_MODULE = re.compile(
+    r"(^|_)(conftest|test\w*|helpers?|support|fixtures|harness|utils?|common)($|_)"
+)
 _TEST_FUNCTION = re.compile(
     r"_?((feed|seed|fill|given|check|assert|expect)(_\w+)?|(read|drain|collect|write)"
     r"(_(all|back|topic|values|records|messages|input|output))?)"

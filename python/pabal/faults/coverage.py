@@ -48,7 +48,7 @@ class Coverage:
         missed: dict[str, list[str]] = {}
         for one in self._traffic:
             hits = [hit for hit in self._hits(one) if one not in self._aims or not is_gentle(hit)]
-            if not one.is_selectable:
+            if not one.is_selectable and one.role in ("application", "unclear"):
                 by_reason.setdefault("give random names different prefixes", []).append(one)
             elif one.role != "application" and one.activity.kind != "the client":
                 by_reason.setdefault(_REASONS[one.role], []).append(one)

@@ -60,8 +60,11 @@ def mishaps_of(
 
     With ``fatal``, there are also those after which the application has to start again.
     """
+    has_known_names = all(one.is_selectable for one in traffic if one.role == "application")
     traffic = [one for one in traffic if one.is_selectable and one.role != "spared"]
-    application = _Application([one for one in traffic if one.role == "application"])
+    application = _Application(
+        [one for one in traffic if one.role == "application"], has_known_names
+    )
     if not application.traffic:
         return []
     # The many requests by which a reader joins would add up to a pause that the test may notice.
@@ -71,7 +74,8 @@ def mishaps_of(
     for one in traffic:
         mishaps += [mishap._replace(aim=one) for mishap in application.mishaps_at(one)]
     # A transactional producer of librdkafka 2.16 that has lost all connections to brokers never
-    # commits offsets again.
+    # commits offsets again. Its consumer may look for the coordinator without end if the connection
+    # closes during a commit, so the response to a commit is never lost either.
     keeps_connections = bool(application.sending("TxnOffsetCommit"))
     is_possible = {
         "crash": can_crash,
@@ -79,11 +83,11 @@ def mishaps_of(
         "move_leader": brokers > 1,
         "move_coordinator": brokers > 1,
         "fence": fatal,
-        "disconnect": not keeps_connections,
+        "disconnect": not application.sending("OffsetCommit", "TxnOffsetCommit"),
     }
 
     def is_allowed(one: Step) -> bool:
-        if one.method == "lose_response" and one.arguments[0] in ("Produce", "TxnOffsetCommit"):
+        if one.method == "lose_response" and one.arguments[0] == "Produce":
             return not keeps_connections
         if one.option("error") == "TopicAuthorizationFailed":
             return fatal
@@ -123,6 +127,7 @@ class _Application:
     """The traffic of the application, from which its mishaps follow."""
 
     traffic: Sequence[Traffic]
+    has_known_names: bool  # Otherwise some of its traffic is missing.
 
     def sending(self, *requests: str) -> list[Traffic]:
         return [one for one in self.traffic if one.request in requests]
@@ -134,7 +139,7 @@ class _Application:
 
     @property
     def _crash(self) -> Step:
-        return step("crash", groups=tuple(self._groups))
+        return step("crash", groups=tuple(self._groups) if self.has_known_names else None)
 
     def mishaps_at(self, aim: Traffic) -> Iterator[Mishap]:
         if aim.role == "unclear" and aim.request == "Fetch":
@@ -204,7 +209,7 @@ class _Application:
     def _at_commits(self, aim: Traffic) -> Iterator[Mishap]:
         count, group = len(aim.requests), aim.activity.name
         fail, before = partial(aim.step, "fail", times=1), partial(aim.step, "before")
-        lose, expel = aim.step("lose_response"), step("expel", group)
+        expel = step("expel", group)
         in_transaction = aim.request == "TxnOffsetCommit"
         is_anonymous = in_transaction and aim.requests[0].version < _FIRST_VERSION_WITH_MEMBER
         has_member = group in self._groups and not is_anonymous
@@ -225,9 +230,9 @@ class _Application:
             yield Mishap("other", count, [before(do=step("rebalance", group))])
         # The last commit may be that of close(), where aiokafka hangs without its coordinator.
         if earlier := count - 1:
-            yield Mishap(
-                "slow", earlier, [lose, before(skip=1, do=expel)] if has_member else [lose]
-            )
+            if has_member and not self._is_classic(group):
+                counted = fail(error="CoordinatorLoadInProgress", carried_out=True)
+                yield Mishap("telling", earlier, [counted, before(skip=1, do=expel)])
             yield Mishap("other", earlier, [fail(error="CoordinatorLoadInProgress")])
             yield Mishap("other", earlier, [before(do=step("move_coordinator", group))])
             if not self.sending("Produce"):  # Otherwise the time is better spent on the writes.
