@@ -8,6 +8,8 @@ import re
 import shlex
 import signal
 import socket
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -16,6 +18,7 @@ import pytest
 from pabal.command.background import BackgroundCluster, clusters
 from pabal.command.cli import main
 from pabal.registry_client import RegistryClient
+from support.manual import read_page
 
 Run = Callable[..., str]
 
@@ -147,3 +150,10 @@ def test_one_broker_is_killed_and_started(run: Run) -> None:
     assert running("cluster start 2") == [True, False, True]
     run(f"topic create bills --replication-factor 1 -b {address}")
     assert running("cluster start 1") == [True, True, True]
+
+
+def test_the_script_of_the_manual(run: Run) -> None:
+    (script,) = re.findall(r"(?s)```sh\n(pabal cluster up.*?)```", read_page("guides/moving-tests"))
+    command = f'pabal() {{ {shlex.quote(sys.executable)} -m pabal "$@"; }}\n'
+    subprocess.run(["sh", "-ec", command + script], check=True)
+    assert run("cluster status") == ""
