@@ -155,5 +155,6 @@ def test_one_broker_is_killed_and_started(run: Run) -> None:
 def test_the_script_of_the_manual(run: Run) -> None:
     (script,) = re.findall(r"(?s)```sh\n(pabal cluster up.*?)```", read_page("guides/moving-tests"))
     command = f'pabal() {{ {shlex.quote(sys.executable)} -m pabal "$@"; }}\n'
+    command += "export PABAL_BOOTSTRAP_SERVER=:\n"  # Never the default address.
     subprocess.run(["sh", "-ec", command + script], check=True)
     assert run("cluster status") == ""

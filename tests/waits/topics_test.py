@@ -153,7 +153,7 @@ def test_the_registry_of_the_test_decodes(pabal_topic: Topic, pabal_registry: Re
     schema = {"type": "record", "name": "Order", "fields": [{"name": "cups", "type": "int"}]}
     serializer = AvroSerializer(schema, registry=pabal_registry.url, subject="orders-value")
     pabal_topic.write([{"cups": 1}, {"cups": 2}], value_serializer=serializer)
-    rows = pabal_topic.wait_for(where="cups > 1", timeout=0, registry=pabal_registry.url)
+    rows = pabal_topic.wait_for(where="cups > 1", timeout=0)
     assert rows.values == [{"cups": 2}]
 
 
