@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "base/log.h"
@@ -95,7 +96,7 @@ int refuse(const std::string& why) {
 
 }  // namespace
 
-int main(int argument_count, char** arguments) {
+int main(int argument_count, char** arguments) try {
     CLI::App app("A broker of pabal, with Kafka's property names.", "pabal-server");
     std::string config_path;
     std::vector<std::string> overrides;
@@ -223,4 +224,7 @@ int main(int argument_count, char** arguments) {
     pthread_sigmask(SIG_UNBLOCK, &endings, nullptr);
     broker->stop().get();
     return failed ? exit_failure : 0;
+} catch (const std::system_error& refused) {
+    std::fprintf(stderr, "pabal-server: %s\n", refused.what());
+    return exit_failure;
 }

@@ -1,5 +1,9 @@
 #include "bindings/module.h"
 
+#include <cerrno>
+#include <string>
+#include <system_error>
+
 namespace {
 
 // Returns false and sets an ImportError in a sub-interpreter. The extension's types and its state
@@ -12,15 +16,29 @@ bool require_main_interpreter() {
     return false;
 }
 
+// Raises OSError for a descriptor or thread that the system has refused.
+void translate_refusal(std::exception_ptr thrown) {
+    try {
+        if (thrown) std::rethrow_exception(std::move(thrown));
+    } catch (const std::system_error& error) {
+        const int number = error.code().value();
+        std::string message = error.what();
+        message += "; close the clients and clusters that are no longer needed";
+        if (number == EMFILE) message += ", or raise the limit with ulimit -n";
+        PyErr_SetObject(PyExc_OSError, pybind11::make_tuple(number, message).ptr());
+    }
+}
+
 }  // namespace
 
 // In a sub-interpreter of Python 3.11 or older, pybind11's entry point deadlocks before it reaches
 // the module's body. It gets another name, so that the entry point below can check first.
 #define PyInit__core pabal_init_core
-PYBIND11_MODULE(_core, module, pybind11::mod_gil_not_used()) {
+PYBIND11_MODULE(_core, module) {
     // From Python 3.13 on, the entry point always runs in the main interpreter.
     if (!require_main_interpreter()) throw pybind11::error_already_set();
     module.doc() = "The native part of pabal. Private: use the classes of the package.";
+    pybind11::register_local_exception_translator(translate_refusal);
     pabal::bindings::bind_security(module);
     pabal::bindings::bind_faults(module);
     pabal::bindings::bind_broker(module);

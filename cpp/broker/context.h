@@ -84,6 +84,8 @@ struct Context {
     // Returns the cluster's metadata: all committed records that this broker has applied. Never
     // null.
     std::shared_ptr<const metadata::ClusterImage> image() const;
+    // Returns whether clients are spared the retries and waits that Kafka causes.
+    bool takes_shortcuts() const;
     // Logs a warning that clients can cause at will, unless there are too many of them.
     void warn_of_client(std::string_view event, Logger::Fields fields);
 };

@@ -1,10 +1,10 @@
 #include "embedded/admin.h"
 
 #include <deque>
-#include <thread>
 
 #include "metadata/topic_pattern.h"
 #include "os/node_ports.h"
+#include "os/threads.h"
 
 namespace pabal::embedded {
 
@@ -58,7 +58,7 @@ void Admin::ended(Parts* parts) {
             parts->begin_first();
         } else if (parts->abandoned) {
             // A separate thread, because the destructor joins this one.
-            std::thread([parts] { delete parts; }).detach();
+            os::destroy_in_background(std::unique_ptr<Parts>(parts));
         }
     });
 }

@@ -2,11 +2,11 @@
 
 #include <chrono>
 #include <mutex>
-#include <thread>
 
 #include "application/instance.h"
 #include "kv/rocks_store.h"
 #include "os/node_ports.h"
+#include "os/threads.h"
 
 namespace pabal::embedded {
 namespace {
@@ -110,7 +110,7 @@ bool Application::stop(Duration timeout) {
     if (!is_in_time) threads->instance->abandon();
     // A thread whose function hangs cannot be joined, nor can a thread join itself.
     if (!threads->has_ended_within(stop_grace) || os::Shard::on_any()) {
-        std::thread([late = std::move(threads)]() mutable { late.reset(); }).detach();
+        os::destroy_in_background(std::move(threads));
     }
     return is_in_time;
 }

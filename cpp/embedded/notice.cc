@@ -3,23 +3,23 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdint>
+#include <system_error>
 #ifdef __linux__
 #include <sys/eventfd.h>
 #endif
 
-#include "base/assert.h"
-
 namespace pabal::embedded {
 
 Notice::Notice() {
+    const char* failure = "cannot open a descriptor for the client";
 #ifdef __linux__
     read_ = write_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    ASSERT(read_ >= 0, "a file descriptor is available for the client's notices");
+    if (read_ < 0) throw std::system_error(errno, std::generic_category(), failure);
 #else
     int ends[2] = {-1, -1};
-    const int made = ::pipe(ends);
-    ASSERT(made == 0, "file descriptors are available for the client's notices");
+    if (::pipe(ends) != 0) throw std::system_error(errno, std::generic_category(), failure);
     for (const int end : ends) {
         ::fcntl(end, F_SETFL, O_NONBLOCK);
         ::fcntl(end, F_SETFD, FD_CLOEXEC);

@@ -9,6 +9,7 @@ namespace pabal::embedded {
 
 class PABAL_EXPORTED Notice {
 public:
+    // Throws std::system_error if the system refuses a descriptor.
     Notice();
     ~Notice();
     Notice(const Notice&) = delete;

@@ -10,11 +10,14 @@
 #include <atomic>
 #include <cerrno>
 #include <optional>
+#include <system_error>
 #include <utility>
 
 #include "base/assert.h"
+#include "kv/background_threads.h"
 #include "kv/ingestion.h"
 #include "kv/shared_memory.h"
+#include "os/system_error.h"
 
 namespace pabal::kv {
 namespace {
@@ -224,7 +227,8 @@ IoStatus check_format(RocksStore& store, const std::string& directory) {
 }
 
 IoResult<std::unique_ptr<io::Store>> open_with(const rocksdb::Options& options,
-                                               const std::string& directory) {
+                                               const std::string& directory) try {
+    PABAL_TRY(start_background_threads());
     rocksdb::DB* opened = nullptr;
     const auto status = rocksdb::DB::Open(options, directory, &opened);
     std::unique_ptr<rocksdb::DB> database(opened);
@@ -232,6 +236,9 @@ IoResult<std::unique_ptr<io::Store>> open_with(const rocksdb::Options& options,
     auto store = std::make_unique<RocksStore>(directory, std::move(database));
     PABAL_TRY(check_format(*store, directory));
     return std::unique_ptr<io::Store>(std::move(store));
+} catch (const std::system_error& error) {  // RocksDB starts a thread for its timers.
+    return os::system_error(error.code().value(),
+                            "cannot start a thread for the store " + directory);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 
+#include "kv/background_threads.h"
 #include "kv/file_system.h"
 
 namespace pabal::kv {
@@ -34,10 +35,6 @@ std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes) {
 }
 
 rocksdb::Options make_options() {
-    auto* env = rocksdb::Env::Default();
-    env->SetBackgroundThreads(1, rocksdb::Env::HIGH);  // Flushes.
-    env->SetBackgroundThreads(1, rocksdb::Env::LOW);   // Compactions.
-
     rocksdb::Options options;
     options.create_if_missing = true;
     options.info_log = std::make_shared<Silence>();
@@ -71,8 +68,8 @@ rocksdb::Options make_options() {
 
 const rocksdb::Options* with_file_system(const rocksdb::Options& common, bool temporary) {
     auto* options = new rocksdb::Options(common);
-    // It uses the threads of the default environment.
-    options->env = rocksdb::NewCompositeEnv(file_system_with_fewer_syncs(temporary)).release();
+    auto base = rocksdb::NewCompositeEnv(file_system_with_fewer_syncs(temporary));
+    options->env = with_background_threads(std::move(base)).release();
     return options;
 }
 

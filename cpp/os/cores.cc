@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <climits>
 #include <fstream>
+#include <string>
 #include <thread>
 
 namespace pabal::os {
@@ -32,16 +34,39 @@ cpu_set_t cores_of_process() {
     return cores;
 }
 
+// Returns the cores that the control group in `directory` allows, rounded up.
+long quota_in(const std::string& directory) {
+    long quota = 0;  // Without one, version 2 has "max" and version 1 has -1.
+    long period = 0;
+    if (!(std::ifstream(directory + "/cpu.max") >> quota >> period) &&
+        std::ifstream(directory + "/cpu.cfs_quota_us") >> quota)
+        std::ifstream(directory + "/cpu.cfs_period_us") >> period;
+    return quota > 0 && period > 0 ? (quota + period - 1) / period : LONG_MAX;
+}
+
+// Returns the lowest quota of the process's control group and those above it.
+long lowest_quota() {
+    const std::string version_2 = "/sys/fs/cgroup";
+    const std::string version_1 = version_2 + "/cpu";
+    // A container sees its own group as the root.
+    long lowest = std::min(quota_in(version_2), quota_in(version_1));
+    std::ifstream groups("/proc/self/cgroup");  // Has lines such as "2:cpu,cpuacct:/a/b".
+    std::string controllers;
+    std::string path;
+    while (getline(groups.ignore(INT_MAX, ':'), controllers, ':') && getline(groups, path)) {
+        const bool is_version_1 = ("," + controllers + ",").find(",cpu,") != std::string::npos;
+        if (!is_version_1 && !controllers.empty()) continue;
+        for (; path.size() > 1 && path.starts_with('/'); path.erase(path.rfind('/')))
+            lowest = std::min(lowest, quota_in((is_version_1 ? version_1 : version_2) + path));
+    }
+    return lowest;
+}
+
 }  // namespace
 
 std::size_t core_count() {
     const cpu_set_t cores = cores_of_process();
-    long count = CPU_COUNT(&cores);
-    long quota = 0;
-    long period = 0;
-    // Without a quota, the first word is "max".
-    if (std::ifstream("/sys/fs/cgroup/cpu.max") >> quota >> period && period > 0)
-        count = std::min(count, (quota + period - 1) / period);
+    const long count = std::min<long>(CPU_COUNT(&cores), lowest_quota());
     return static_cast<std::size_t>(std::max(count, 1L));
 }
 

@@ -1,6 +1,9 @@
 #include "os/descriptor_limit.h"
 
+#include <fcntl.h>
 #include <sys/resource.h>
+#include <sys/select.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <climits>
@@ -39,6 +42,15 @@ bool is_too_high_for_connection(int descriptor) {
 bool is_too_high_for_cache(int descriptor) {
     const int limit = descriptor_limit();
     return descriptor >= limit - reserve_of(limit) / 2;
+}
+
+int spare_low_number(int descriptor) {
+    if (descriptor < FD_SETSIZE / 4 || descriptor >= FD_SETSIZE) return descriptor;
+    const int moved = fcntl(descriptor, F_DUPFD_CLOEXEC, FD_SETSIZE);
+    if (moved < 0) return descriptor;
+    const bool fits = !is_too_high_for_connection(moved);
+    ::close(fits ? descriptor : moved);
+    return fits ? moved : descriptor;
 }
 
 }  // namespace pabal::os

@@ -14,4 +14,8 @@ int descriptor_limit();
 bool is_too_high_for_connection(int descriptor);
 bool is_too_high_for_cache(int descriptor);
 
+// Moves a descriptor above the numbers that select() can watch, once a quarter of them are taken:
+// the program around pabal may need them. Returns its number, which stays if there is no room.
+int spare_low_number(int descriptor);
+
 }  // namespace pabal::os

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "os/private_descriptors.h"
 #include "os/system_error.h"
 
 namespace pabal::os {
@@ -42,9 +43,9 @@ class FileLock final : public io::DirectoryLock {
 public:
     explicit FileLock(int descriptor) : descriptor_(descriptor) {}
     ~FileLock() override {
-        // Unlocks explicitly, because a forked child may share the open file.
+        // Unlocks explicitly, because a child that was just forked still shares the open file.
         set_lock(descriptor_, false);
-        ::close(descriptor_);
+        close_private(descriptor_);
     }
 
 private:
@@ -54,12 +55,13 @@ private:
 }  // namespace
 
 IoResult<std::unique_ptr<io::DirectoryLock>> lock_directory(const std::string& path) {
-    const int descriptor = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    const int descriptor =
+        open_private([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644); });
     if (descriptor < 0) return system_error(errno, "cannot open the lock file " + path);
     if (set_lock(descriptor, true) != 0) {
         const int error = errno;
         const long holder = holder_of(descriptor);
-        ::close(descriptor);
+        close_private(descriptor);
         if (error != EAGAIN && error != EACCES && error != EWOULDBLOCK) {
             return system_error(error, "cannot lock " + path);
         }

@@ -1,5 +1,6 @@
 #include "os/machine.h"
 
+#include <pthread.h>
 #include <unistd.h>
 
 #include <mutex>
@@ -30,11 +31,14 @@ void Machine::close_unused(int descriptor) {
 std::shared_ptr<Machine> Machine::shared() {
     static std::mutex mutex;
     static std::weak_ptr<Machine> current;
-    static pid_t owner = 0;
-    const std::lock_guard lock(mutex);
     // A forked child has a copy of its parent's memory, but none of its threads.
-    if (owner != getpid()) current.reset();
-    owner = getpid();
+    const auto start_anew = [] {
+        current.reset();
+        mutex.unlock();
+    };
+    [[maybe_unused]] static const int registered =
+        pthread_atfork([] { mutex.lock(); }, [] { mutex.unlock(); }, start_anew);
+    const std::lock_guard lock(mutex);
     auto machine = current.lock();
     if (!machine) {
         machine = std::make_shared<Machine>(OpenFiles::default_limit());

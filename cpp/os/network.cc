@@ -17,6 +17,7 @@
 #include "os/descriptor_limit.h"
 #include "os/machine.h"
 #include "os/power.h"
+#include "os/private_descriptors.h"
 #include "os/shard.h"
 #include "os/socket.h"
 #include "os/socket_address.h"
@@ -58,7 +59,7 @@ void set_option(int socket, int level, int option) {
     setsockopt(socket, level, option, &on, sizeof on);
 }
 
-// Returns a non-blocking socket that child processes do not inherit, or -1 with errno.
+// Returns a non-blocking socket that exec closes, or -1 with errno.
 int new_socket(int family) {
 #ifdef SOCK_NONBLOCK
     return ::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -298,7 +299,8 @@ Task<IoResult<std::unique_ptr<io::Stream>>> accept_one(std::shared_ptr<Network::
             co_return IoError{ECANCELED, "the listener " + text(local) + " was closed"};
         }
         SocketAddress peer;
-        const int accepted = accept_socket(listener->descriptor(), &peer);
+        const int accepted =
+            open_private([&] { return accept_socket(listener->descriptor(), &peer); });
         if (accepted >= 0 && !is_too_high_for_connection(accepted)) {
             prepare_connection(accepted);
             auto socket = std::make_shared<Socket>(*shard, power, accepted);
@@ -306,7 +308,7 @@ Task<IoResult<std::unique_ptr<io::Stream>>> accept_one(std::shared_ptr<Network::
         }
         const bool refused = accepted >= 0;
         const int error = refused ? EMFILE : errno;
-        if (refused) ::close(accepted);
+        if (refused) close_private(accepted);
         if (error == EAGAIN || error == EWOULDBLOCK) {
             auto wait = listener->wait(Direction::read, Instant::never());
             co_await wait;
@@ -354,13 +356,14 @@ private:
 Task<int> connect_one(Shard* shard, std::shared_ptr<Network::Registry> registry,
                       std::shared_ptr<const Power> power, std::shared_ptr<Socket>* created,
                       const SocketAddress* address, Instant deadline) {
-    const int descriptor = new_socket(address->family());
+    const int descriptor = open_private([address] { return new_socket(address->family()); });
     if (descriptor < 0) co_return errno;
     prepare_connection(descriptor);
     const int result = ::connect(descriptor, address->get(), address->length);
     const int error = result == 0 ? 0 : errno;
     auto socket = std::make_shared<Socket>(*shard, power, descriptor);
     *created = socket;
+    if (!socket->is_open()) co_return ENOMEM;
     if (error != 0 && error != EINPROGRESS) co_return error;
     if (error == EINPROGRESS) {
         registry->sockets.emplace(socket.get(), socket);
@@ -491,7 +494,7 @@ IoResult<std::unique_ptr<io::Listener>> Network::listen(Address address) {
     }
     int error = 0;
     for (const SocketAddress& candidate : *candidates) {
-        const int descriptor = new_socket(candidate.family());
+        const int descriptor = open_private([&] { return new_socket(candidate.family()); });
         if (descriptor < 0) {
             error = errno;
             continue;
@@ -509,7 +512,7 @@ IoResult<std::unique_ptr<io::Listener>> Network::listen(Address address) {
                 std::make_unique<Listener>(registry_, socket, power_, machine_));
         }
         error = errno;
-        ::close(descriptor);
+        close_private(descriptor);
         if (error == EADDRINUSE) break;
     }
     IoError failure = system_error(error, what);

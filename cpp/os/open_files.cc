@@ -109,7 +109,7 @@ int OpenFiles::open_descriptor(const std::string& path, int flags) {
         const int descriptor = ::open(path.c_str(), flags | O_CLOEXEC, 0644);
         if (descriptor >= 0) {
             if (is_too_high_for_cache(descriptor)) make_room();
-            return descriptor;
+            return spare_low_number(descriptor);
         }
         const int error = errno;
         if (error == EINTR || ((error == EMFILE || error == ENFILE) && make_room())) continue;

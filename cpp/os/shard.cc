@@ -1,16 +1,16 @@
 #include "os/shard.h"
 
-#include <pthread.h>
-#include <signal.h>
-
 #include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
+#include <cerrno>
 #include <chrono>
 #include <condition_variable>
+#include <system_error>
 
 #include "base/assert.h"
+#include "os/threads.h"
 
 namespace pabal::os {
 namespace {
@@ -23,14 +23,8 @@ constexpr Duration posted_time = Duration::microseconds(200);
 
 constexpr std::size_t scratch_bytes = 256 << 10;
 
-// The main thread handles signals. SIGPIPE, which sendfile can raise, stays blocked.
-void block_signals() {
-    sigset_t all;
-    sigfillset(&all);
-    for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP}) {
-        sigdelset(&all, fault);
-    }
-    pthread_sigmask(SIG_BLOCK, &all, nullptr);
+[[noreturn]] void throw_refusal(int error, const std::string& what) {
+    throw std::system_error(error, std::generic_category(), what);
 }
 
 }  // namespace
@@ -43,14 +37,18 @@ struct Shard::Loop {
 };
 
 Shard::Shard(std::string name, std::shared_ptr<PolicyTime> policy_time)
-    : name_(name.substr(0, 15)),
-      policy_time_(std::move(policy_time)),
-      loop_(std::make_unique<Loop>()) {
-    sigset_t before;
-    pthread_sigmask(SIG_SETMASK, nullptr, &before);
-    block_signals();  // The new thread inherits the blocked signals.
-    thread_ = std::thread([this] { main(); });
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    : name_(name.substr(0, 15)), policy_time_(std::move(policy_time)) {
+    try {
+        errno = 0;
+        loop_ = std::make_unique<Loop>();
+    } catch (const std::system_error& error) {
+        throw_refusal(error.code().value(), "cannot create the event loop of " + name_);
+    }
+    // Asio ignores it when epoll refuses to watch its own descriptors, and would never wake up.
+    if (errno == ENOSPC) throw_refusal(ENOSPC, "epoll cannot watch the events of " + name_);
+    auto thread = start_thread(name_, [this] { main(); });
+    if (!thread.ok()) throw_refusal(thread.error().errno_value, "cannot start the thread " + name_);
+    thread_ = std::move(thread).value();
     policy_time_->join(this);
 }
 
@@ -177,11 +175,6 @@ Shard::Survey Shard::survey() {
 
 void Shard::main() {
     current_shard = this;
-#ifdef __linux__
-    pthread_setname_np(pthread_self(), name_.c_str());
-#else
-    pthread_setname_np(name_.c_str());
-#endif
     while (!stopping_.load(std::memory_order_acquire)) {
         const Instant link = steady_now();
         if (timers_.earliest() <= link) handled_ += timers_.fire_due(link);

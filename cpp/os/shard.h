@@ -25,7 +25,8 @@ namespace pabal::os {
 
 class Shard final : public io::Clock {
 public:
-    // Starts the thread. `name` is truncated to 15 bytes, the kernel's limit.
+    // Starts the thread. `name` is truncated to 15 bytes, the kernel's limit. Throws
+    // std::system_error if the system refuses the thread or its event loop.
     Shard(std::string name, std::shared_ptr<PolicyTime> policy_time);
     // Ends the thread and drops queued tasks.
     ~Shard() override;

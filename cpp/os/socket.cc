@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "os/disk.h"
 #include "os/power.h"
+#include "os/private_descriptors.h"
 #include "os/shard.h"
 #include "os/system_error.h"
 #include "os/tls_session.h"
@@ -156,6 +157,15 @@ SendStep copy_next(SendCursor& cursor, MutableByteView* room) {
     return SendStep::done;
 }
 
+// A listener frees its port at once, although a child that was just forked still has a copy of it.
+void close_socket(int socket) {
+    int is_listener = 0;
+    socklen_t length = sizeof is_listener;
+    getsockopt(socket, SOL_SOCKET, SO_ACCEPTCONN, &is_listener, &length);
+    if (is_listener != 0) ::shutdown(socket, SHUT_RDWR);
+    close_private(socket);
+}
+
 }  // namespace
 
 void SendCursor::next_piece() {
@@ -170,7 +180,7 @@ Socket::Socket(Shard& shard, std::shared_ptr<const Power> power, int descriptor)
     std::error_code error;
     descriptor_.assign(descriptor, error);
     if (error) {  // The kernel cannot watch more descriptors.
-        ::close(descriptor);
+        close_private(descriptor);
         open_ = false;
     }
 }
@@ -182,8 +192,7 @@ Socket::~Socket() {
 void Socket::close() {
     if (!open_) return;
     open_ = false;
-    std::error_code ignored;
-    if (!lent_) descriptor_.close(ignored);
+    if (!lent_) close_socket(descriptor_.release());
     end_wait_later(Direction::read);
     end_wait_later(Direction::write);
 }
@@ -197,8 +206,7 @@ void Socket::reset() {
 
 void Socket::take_back() {
     lent_ = false;
-    std::error_code ignored;
-    if (!open_) descriptor_.close(ignored);
+    if (!open_ && descriptor_.is_open()) close_socket(descriptor_.release());
 }
 
 int Socket::release() {

@@ -1,12 +1,10 @@
 #include "os/thread_pool.h"
 
-#include <pthread.h>
-#include <signal.h>
-
 #include <coroutine>
 
 #include "os/cores.h"
 #include "os/shard.h"
+#include "os/threads.h"
 
 namespace pabal::os {
 namespace {
@@ -46,19 +44,27 @@ ThreadPool::~ThreadPool() {
     for (auto& thread : threads_) thread.join();
 }
 
-void ThreadPool::submit(std::function<void()> work) {
+IoStatus ThreadPool::start() {
     const std::lock_guard lock(mutex_);
-    queue_.push_back(std::move(work));
-    if (idle_count_ >= queue_.size() || threads_.size() == thread_count_) {
-        ready_.notify_one();
+    return threads_.empty() ? add_thread() : IoStatus();
+}
+
+IoStatus ThreadPool::add_thread() {
+    PABAL_TRY_ASSIGN(auto thread, start_thread(name_, [this] { main(); }));
+    threads_.push_back(std::move(thread));
+    return {};
+}
+
+void ThreadPool::submit(std::function<void()> work) {
+    std::unique_lock lock(mutex_);
+    const bool needs_thread = idle_count_ <= queue_.size() && threads_.size() < thread_count_;
+    if (needs_thread && !add_thread().ok() && threads_.empty()) {
+        lock.unlock();
+        work();
         return;
     }
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before);
-    threads_.emplace_back([this] { main(); });
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    queue_.push_back(std::move(work));
+    ready_.notify_one();
 }
 
 io::Task<void> ThreadPool::run(Shard* shard, std::function<void()> work) {
@@ -68,11 +74,6 @@ io::Task<void> ThreadPool::run(Shard* shard, std::function<void()> work) {
 
 void ThreadPool::main() {
     unpin_thread();
-#ifdef __linux__
-    pthread_setname_np(pthread_self(), name_);
-#else
-    pthread_setname_np(name_);
-#endif
     std::unique_lock lock(mutex_);
     for (;;) {
         ++idle_count_;

@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/result.h"
 #include "io/task.h"
 
 namespace pabal::os {
@@ -26,11 +27,15 @@ public:
     ThreadPool(const ThreadPool&) = delete;
     ThreadPool& operator=(const ThreadPool&) = delete;
 
+    // Starts the first thread, unless there is one.
+    IoStatus start();
+    // If the pool has no thread and the system refuses one, the caller does the work.
     void submit(std::function<void()> work);
     // Runs `work` while a coroutine of `shard` waits for it. The coroutine continues on its shard.
     io::Task<void> run(Shard* shard, std::function<void()> work);
 
 private:
+    IoStatus add_thread();  // Needs the mutex.
     void main();
 
     const char* name_;

@@ -7,7 +7,7 @@
 // 8     authorized operations (KIP-430), those of the cluster up to 10 (KIP-700)
 // 10    topic ids in responses (KIP-516) · 12 and in requests · 13 a top-level error (KIP-1102)
 //
-// Differences from Kafka:
+// Differences from Kafka, unless pabal.shortcuts.enable is false:
 // - Kafka returns UNKNOWN_TOPIC_OR_PARTITION while it creates a missing topic, and the client has
 //   to retry. Here the response waits up to a second for the new topic.
 // - A client that has just lost a leader asks for the new one at once. If the response still named
@@ -180,6 +180,8 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
     const bool creates = !names.empty() && message.allow_auto_topic_creation &&
                          context->config.boolean("auto.create.topics.enable");
     std::vector<Topic> unauthorized = take_unauthorized(access, creates, &names);
+    const bool takes_shortcuts = context->takes_shortcuts();
+    std::set<std::string> withheld;  // New topics, which only the next response lists.
     std::map<std::string, Error> refused;
     if (creates) {
         std::vector<std::string> missing;
@@ -189,6 +191,7 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
                 missing.push_back(name);
         }
         image.reset();
+        if (!takes_shortcuts) withheld.insert(missing.begin(), missing.end());
         if (!missing.empty()) {
             Instant deadline = context->clock.now() + Duration::seconds(1);
             refused =
@@ -197,7 +200,8 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
     }
 
     const bool named = !names.empty() || !ids.empty();
-    if (named && context->fetchers && context->link && context->image()->brokers().size() > 1)
+    if (takes_shortcuts && named && context->fetchers && context->link &&
+        context->image()->brokers().size() > 1)
         co_await await_new_leaders(context, &names, &ids);
     auto image = context->image();
     ClusterView view(*image, request->peer->listener_name);
@@ -227,7 +231,7 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
     }
     for (const std::string& name : names) {
         auto topic = image->topic(name);
-        if (topic) {
+        if (topic && !withheld.contains(name)) {
             response.topics.push_back(describe(*topic, view, version));
             continue;
         }
@@ -243,7 +247,7 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         request->failed(error);
     }
     // Requests for all topics, such as those of admin tools, get the accurate list of brokers.
-    if (!all_topics && context->lost_brokers)
+    if (takes_shortcuts && !all_topics && context->lost_brokers)
         context->lost_brokers->add_to(&response, *image, *request->peer);
     if (version >= 8 && message.include_topic_authorized_operations) {
         for (Topic& topic : response.topics) {

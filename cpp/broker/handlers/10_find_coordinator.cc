@@ -6,7 +6,7 @@
 //
 // The coordinator of a group is the leader of the group's partition of __consumer_offsets. The
 // others lead partitions of __transaction_state and __share_group_state. The first request creates
-// the topic and waits up to a second for it.
+// the topic and waits up to a second for it. Without shortcuts it fails all the same, as in Kafka.
 #include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
@@ -88,6 +88,7 @@ io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
     const KeyType type = static_cast<KeyType>(message.key_type);
     bool has_tried_to_create = false;
     Status created;
+    auto image = context->image();
     const bool one = request->version < 4;
     if (one) message.coordinator_keys = {std::move(message.key)};
     wire::FindCoordinatorResponse response;
@@ -99,9 +100,10 @@ io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
         if (!allowed.ok()) {
             refuse(&coordinator, allowed.error().code, allowed.error().message);
         } else if (topic.ok()) {
-            if (!context->image()->topic(*topic) && !std::exchange(has_tried_to_create, true))
+            if (!image->topic(*topic) && !std::exchange(has_tried_to_create, true)) {
                 created = co_await context->topic_creation->create_internal(*topic);
-            const auto image = context->image();
+                if (context->takes_shortcuts()) image = context->image();
+            }
             find(&coordinator, *topic, *image, ClusterView(*image, request->peer->listener_name));
             if (!created.ok()) coordinator.error_message = created.error().message;
         } else {

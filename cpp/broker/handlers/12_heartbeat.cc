@@ -19,9 +19,10 @@ io::Task<wire::HeartbeatResponse> handle_heartbeat(Context* context, RequestCont
         response.error_code = ErrorCode::invalid_group_id;
         co_return response;
     }
-    io::Gate** delayed = request->peer->supports_long_heartbeats() ? &request->delayed : nullptr;
+    const bool may_wait = context->takes_shortcuts() && request->peer->supports_long_heartbeats();
+    io::Gate** delayed = may_wait ? &request->delayed : nullptr;
     response = co_await context->groups.heartbeat(std::move(message), delayed);
-    if (request->peer->is_librdkafka()) {
+    if (may_wait && request->peer->is_librdkafka()) {
         response.error_code = request->peer->first_heartbeat.amend(
             response.error_code, context->clock.now() - request->received, request->released);
     }

@@ -64,7 +64,8 @@ io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
         message.member_id = group::make_member_id(request->client_id, &context->random);
     group::Caller caller = request->caller();
     group::LastHeartbeat last{message.group_id, message.member_id, request->received, Duration()};
-    io::Gate** delayed = request->peer->supports_long_heartbeats() ? &request->delayed : nullptr;
+    const bool may_wait = context->takes_shortcuts() && request->peer->supports_long_heartbeats();
+    io::Gate** delayed = may_wait ? &request->delayed : nullptr;
     response =
         co_await context->groups.consumer_heartbeat(std::move(message), std::move(caller), delayed);
     last.response_time = context->clock.now() - last.received;

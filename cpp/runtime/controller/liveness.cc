@@ -35,7 +35,7 @@ void Controller::connection_lost(BrokerId broker, BrokerEpoch epoch) {
 void Controller::probe_soon(BrokerId broker) {
     const BrokerImage* known = state_->head.broker(broker);
     if (!known || state_->stopping || state_->probing.contains(broker)) return;
-    io::detach(probe(broker, known->epoch));
+    if (config_.boolean("pabal.shortcuts.enable")) io::detach(probe(broker, known->epoch));
 }
 
 io::Task<void> Controller::probe(BrokerId broker, BrokerEpoch epoch) {

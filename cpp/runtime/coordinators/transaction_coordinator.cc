@@ -258,6 +258,7 @@ io::Task<wire::InitProducerIdResponse> TransactionCoordinator::init_producer_id(
             response.error_code = error;
         }
         if (response.error_code != ErrorCode::concurrent_transactions) co_return response;
+        if (!config_->boolean("pabal.shortcuts.enable")) co_return response;
         id = *request.transactional_id;
         const bool over = co_await ended_by(*active, std::move(id), patience);
         if (!over) co_return response;
@@ -288,6 +289,9 @@ io::Task<TransactionCoordinator::PartitionErrors> TransactionCoordinator::add_pa
         ErrorCode error = co_await written(*active, std::move(effects));
         if (error != ErrorCode::none) co_return for_all(partitions, error);
         if (!any_is(errors, ErrorCode::concurrent_transactions)) co_return errors;
+        // From transaction version 2 on, Kafka's brokers wait as well (KIP-890).
+        if (client_transaction_version < 2 && !config_->boolean("pabal.shortcuts.enable"))
+            co_return errors;
         id = producer.transactional_id;
         const bool over = co_await ended_by(*active, std::move(id), patience);
         if (!over) co_return errors;
