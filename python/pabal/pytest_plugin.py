@@ -27,6 +27,9 @@ without these two fixtures, the markers apply to the factories.
 The ini option ``pabal_env`` names environment variables that get the address of ``pabal_cluster``
 before any module of the application is imported.
 
+``@pytest.mark.pabal(like_kafka=True)``, the ini option ``pabal_like_kafka`` and
+``--pabal-like-kafka`` give the clusters Kafka's answers and defaults.
+
 Before each test, ``pabal_cluster`` gets its brokers, network, clock and settings back as the
 fixtures of wider scope left them, and the open transactions of tests' producers are aborted. With
 ``fresh=True`` or ``--pabal-fresh``, the topics, records and groups of earlier tests are removed as
@@ -117,6 +120,7 @@ class ClusterFactory(Protocol):
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
         security: Security | None = None,
+        like_kafka: bool | None = None,
     ) -> Cluster:
         """Start a cluster that is closed after the test, with the parameters of `Cluster`.
 
@@ -154,6 +158,7 @@ class AsyncClusterFactory(Protocol):
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
         security: Security | None = None,
+        like_kafka: bool | None = None,
     ) -> Cluster:
         """Start a cluster as `ClusterFactory` does, without blocking the event loop."""
         ...
@@ -207,6 +212,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("pabal_fresh", fresh, type="bool", default=False)
     group = parser.getgroup("pabal")
     group.addoption("--pabal-fresh", action="store_true", help=fresh)
+    like_kafka = "give pabal's clusters Kafka's defaults, and its answers instead of shortcuts"
+    parser.addini("pabal_like_kafka", like_kafka, type="bool", default=False)
+    group.addoption("--pabal-like-kafka", action="store_true", help=like_kafka)
     rounds = "rounds of the tests that are marked pabal_faults; 0 runs them once, without faults"
     group.addoption("--pabal-rounds", type=int, metavar="COUNT", help=rounds)
     group.addoption("--pabal-seed", type=int, metavar="NUMBER", help="seed of their faults")
@@ -462,6 +470,7 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
         security: Security | None = None,
+        like_kafka: bool | None = None,
     ) -> Cluster:
         from pabal.cluster import Cluster
 
@@ -471,7 +480,12 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         if port is None:
             port = defaults.pop("port", None)
         arguments = _overridden(
-            defaults, brokers=brokers, racks=racks, config=config, isolation=isolation
+            defaults,
+            brokers=brokers,
+            racks=racks,
+            config=config,
+            isolation=isolation,
+            like_kafka=like_kafka,
         )
         arguments.update(port=port, data_dir=data_dir, security=security)
         cluster = Cluster(**arguments)
@@ -542,6 +556,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
         isolation: Isolation | None = None,
         data_dir: str | os.PathLike[str] | None = None,
         security: Security | None = None,
+        like_kafka: bool | None = None,
     ) -> Cluster:
         import asyncio
 
@@ -554,6 +569,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
             isolation=isolation,
             data_dir=data_dir,
             security=security,
+            like_kafka=like_kafka,
         )
 
     return start

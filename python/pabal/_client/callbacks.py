@@ -6,6 +6,7 @@ import os
 import selectors
 import threading
 import weakref
+from contextlib import ExitStack
 
 from pabal import _core
 
@@ -31,27 +32,29 @@ class CallbackThread:
         core = self._core()
         if core is None:
             return
-        # A duplicate, because the producer may close its descriptor at any time.
-        descriptor = os.dup(core.descriptor)
-        self._thread = threading.Thread(
-            target=CallbackThread._run,
-            args=(self._core, descriptor),
-            name="pabal-callbacks",
-            daemon=True,
-        )
-        self._thread.start()
-
-    @staticmethod
-    def _run(watched: weakref.ref[_core.Producer], descriptor: int) -> None:
+        opened = ExitStack()
         try:
-            with selectors.DefaultSelector() as selector:
-                selector.register(descriptor, selectors.EVENT_READ)
-                while True:
-                    selector.select()
-                    core = watched()
-                    if core is None or core.stopped:
-                        return
-                    core.drain()
-                    del core
-        finally:
-            os.close(descriptor)
+            # A duplicate, because the producer may close its descriptor at any time.
+            descriptor = os.dup(core.descriptor)
+            opened.callback(os.close, descriptor)
+            selector = opened.enter_context(selectors.DefaultSelector())
+            selector.register(descriptor, selectors.EVENT_READ)
+            thread = threading.Thread(
+                target=self._run, args=(selector, opened), name="pabal-callbacks", daemon=True
+            )
+            thread.start()
+        except (OSError, RuntimeError):
+            opened.close()
+            core.set_hook(self.start)  # The next callback tries again.
+            raise
+        self._thread = thread
+
+    def _run(self, selector: selectors.BaseSelector, opened: ExitStack) -> None:
+        with opened:
+            while True:
+                selector.select()
+                core = self._core()
+                if core is None or core.stopped:
+                    return
+                core.drain()
+                del core

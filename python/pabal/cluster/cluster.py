@@ -93,6 +93,10 @@ class Cluster:
         ``log.dirs`` are possible with a single broker only.
     security : Security, optional
         Turns on TLS, users and ACLs. Clients then connect with `client_settings`.
+    like_kafka : bool
+        Gives up pabal's shortcuts and defaults for Kafka's, so that a test cannot rely on them. A
+        missing topic is first reported as unknown, a new group waits three seconds, a killed leader
+        is replaced after nine, and topics have one replica. ``config`` still applies.
     timeout : str, timedelta or float
         How long the start may take, in seconds.
 
@@ -125,11 +129,14 @@ class Cluster:
         data_dir: str | os.PathLike[str] | None = None,
         config: Mapping[str, object] | None = None,
         security: Security | None = None,
+        like_kafka: bool = False,
         timeout: Duration = 30.0,
     ) -> None:
         deadline = _deadline(timeout)
         with reruns.replacing(self, port=port, folder=data_dir, has_data=True):
-            self._parts = Parts(self, brokers, port, racks, isolation, data_dir, config, security)
+            self._parts = Parts(
+                self, brokers, port, racks, isolation, data_dir, config, security, like_kafka
+            )
             self._parts.open(deadline, access.add_first_users)
 
     @property

@@ -7,21 +7,40 @@ __all__ = ["default_properties"]
 REPLICATION_FACTORS = ("default.replication.factor", "offsets.topic.replication.factor")
 
 
-def default_properties(brokers: int, *, embedded: bool = True) -> dict[str, str]:
-    """The defaults for a cluster of this many brokers, where they differ from Kafka's.
+def default_properties(
+    brokers: int, *, embedded: bool = True, like_kafka: bool = False
+) -> dict[str, str]:
+    """The defaults for a cluster of this many brokers, where they differ from a server's.
 
-    Only an ``embedded`` cluster, a `pabal.Cluster`, removes killed group members early.
+    Only an ``embedded`` cluster, a `pabal.Cluster`, removes killed group members early. A cluster
+    that is ``like_kafka`` has Kafka's defaults instead of any of pabal's.
 
     Examples
     --------
     >>> default_properties(2)["default.replication.factor"]
     '2'
+    >>> default_properties(2, like_kafka=True)["group.initial.rebalance.delay.ms"]
+    '3000'
     """
-    properties = {"pabal.group.reconnect.timeout.ms": "500"} if embedded else {}
+    properties: dict[str, str] = {}
     if embedded or brokers >= 2:
         properties["pabal.shards"] = "1"  # The brokers share the cores of one machine.
+    if like_kafka:
+        return properties | _kafkas_defaults()
+    if embedded:
+        properties["pabal.group.reconnect.timeout.ms"] = "500"
     if brokers >= 2:
         properties |= dict.fromkeys(REPLICATION_FACTORS, str(min(brokers, 3)))
     if brokers >= 3:
         properties["min.insync.replicas"] = "2"
     return properties
+
+
+def _kafkas_defaults() -> dict[str, str]:
+    from pabal._base.properties import property_texts
+    from pabal.config import BROKER
+
+    differing = {
+        name: row.kafka_default for name, row in BROKER.items() if row.default != row.kafka_default
+    }
+    return property_texts({**differing, "pabal.shortcuts.enable": False}, "config")

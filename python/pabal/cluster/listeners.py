@@ -8,6 +8,7 @@ import weakref
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from pabal._base.forks import keep_from_children
 from pabal.errors import PabalError
 
 __all__ = ["LOOPBACK_HOSTS", "Endpoint", "Listeners", "Port"]
@@ -43,6 +44,7 @@ class Port:
                 "close that cluster, or choose another port"
             )
         self._socket = socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET)
+        keep_from_children(self._socket)
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             self._socket.bind((self.host.strip("[]"), endpoint.port))

@@ -71,6 +71,7 @@ class Parts:
         data_dir: str | os.PathLike[str] | None,
         config: Mapping[str, object] | None,
         security: Security | None,
+        like_kafka: bool,
     ) -> None:
         if isinstance(brokers, str) and ":" in brokers:
             raise TypeError(
@@ -83,6 +84,8 @@ class Parts:
             raise ValueError(f"a cluster needs at least one broker, got {brokers}")
         if isolation not in ("thread", "process"):
             raise ValueError(f'isolation must be "thread" or "process", got {isolation!r}')
+        if not isinstance(like_kafka, bool):
+            raise TypeError(f"like_kafka must be True or False, got {like_kafka!r}")
         properties = broker_properties(
             {} if config is None else mapping_of(config, "config by Kafka's names")
         )
@@ -129,7 +132,7 @@ class Parts:
         self.timeline: Timeline | None = None  # The latest one.
         self.is_closed = False
         left = len(self.roster.indexes(brokers))
-        self.properties = {**default_properties(min(brokers, left)), **properties}
+        self.properties = default_properties(min(brokers, left), like_kafka=like_kafka) | properties
         has_dynamic_voters = self._directory.has_dynamic_voters()
         self.quorum = MetadataQuorum(self.admin, has_dynamic_voters=has_dynamic_voters)
         if has_dynamic_voters:

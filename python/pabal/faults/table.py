@@ -7,7 +7,7 @@ import tempfile
 import threading
 from collections import deque
 from collections.abc import Callable, Container, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import IO, Any, Protocol
 
 from pabal import _core
@@ -33,7 +33,8 @@ class FaultBroker(Protocol):
 def nameless_file() -> IO[bytes]:
     """An empty file that only this process and its children can open; in memory, if possible."""
     if hasattr(os, "memfd_create"):
-        return os.fdopen(os.memfd_create("pabal-faults"), "r+b")
+        with suppress(OSError):  # Some sandboxes refuse the call.
+            return os.fdopen(os.memfd_create("pabal-faults"), "r+b")
     return tempfile.TemporaryFile()
 
 

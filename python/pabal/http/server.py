@@ -11,6 +11,7 @@ import contextlib
 import ipaddress
 import json
 import logging
+import os
 import re
 import socket
 import ssl
@@ -23,6 +24,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qs, unquote
 
 from pabal._base.arguments import items, text, whole
+from pabal._base.forks import keep_from_children
 from pabal._base.real_time import backoff
 from pabal.errors import PabalError
 from pabal.http.logins import Logins
@@ -188,14 +190,22 @@ class HttpServer:
         if not is_public and not is_loopback(self._listener.getsockname()[0]):
             self._warn_if_exposed(settings.get("http_client_auth") == "required")
         self._is_closed = False
+        self._pid = os.getpid()
         self._lock = threading.Lock()  # Guards _connections.
         self._connections: dict[threading.Thread, socket.socket] = {}
         self._acceptor = threading.Thread(target=self._accept, name="pabal-http", daemon=True)
-        self._acceptor.start()
+        try:
+            self._acceptor.start()
+        except RuntimeError:
+            self._listener.close()
+            raise
+
+    def _is_serving(self) -> bool:
+        return not self._is_closed and self._pid == os.getpid()
 
     def close(self) -> None:
         """Stop listening, answer the requests that are being served, and close all connections."""
-        if self._is_closed:
+        if not self._is_serving():
             return
         self._is_closed = True
         self._listener.shutdown(socket.SHUT_RDWR)  # Interrupts accept().
@@ -231,23 +241,32 @@ class HttpServer:
 
     def _accept(self) -> None:
         failures = 0
-        while not self._is_closed:
+        while self._is_serving():
             try:
-                connection, _ = self._listener.accept()
-            except OSError as error:
-                if not self._is_closed:
+                self._admit(keep_from_children(self._listener.accept()[0]))
+            except (OSError, RuntimeError) as error:
+                if self._is_serving():
                     _log.warning("%s cannot accept a connection: %s", self.url, error)
                     failures += 1
                     time.sleep(backoff(failures, 0.1, 1.0))
                 continue
             failures = 0
-            with self._lock:
-                if len(self._connections) >= _MAX_CONNECTIONS:
-                    connection.close()
-                    continue
-                thread = threading.Thread(target=self._serve, args=[connection], daemon=True)
-                self._connections[thread] = connection
+        if self._pid != os.getpid():
+            # Under gevent this thread runs in a forked child too, where its end raises KeyError.
+            threading.Event().wait()
+
+    def _admit(self, connection: socket.socket) -> None:
+        with self._lock:
+            if len(self._connections) >= _MAX_CONNECTIONS:
+                connection.close()
+                return
+            thread = threading.Thread(target=self._serve, args=[connection], daemon=True)
+            try:
                 thread.start()
+            except RuntimeError:
+                connection.close()
+                raise
+            self._connections[thread] = connection
 
     def _serve(self, connection: socket.socket) -> None:
         try:
@@ -267,7 +286,7 @@ class HttpServer:
             secured = context.wrap_socket(
                 connection, server_side=True, do_handshake_on_connect=False
             )
-            self._connections[threading.current_thread()] = secured
+            self._connections[threading.current_thread()] = keep_from_children(secured)
         try:
             secured.do_handshake()
         except ssl.SSLError as error:
@@ -458,7 +477,7 @@ def _listen(host: str, port: int) -> socket.socket:
         raise ValueError("host must not be empty; 0.0.0.0 listens on all interfaces")
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
-        return socket.create_server((host, port), family=family)
+        return keep_from_children(socket.create_server((host, port), family=family))
     except OSError as error:
         reason = str(error.strerror).partition(" (while")[0]
         raise OSError(error.errno, f"cannot listen on {host}:{port}: {reason}") from None

@@ -1,0 +1,40 @@
+"""Sockets that the child of a fork lets go of; the twin of ``cpp/os/private_descriptors.h``.
+
+The child's copies would keep ports and connections alive after the parent has closed them.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import weakref
+from typing import TypeVar
+
+__all__ = ["keep_from_children"]
+
+S = TypeVar("S", bound=socket.socket)
+
+_kept: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+
+
+def keep_from_children(own: S) -> S:
+    """Return the socket. In the child of a fork it will be neither bound nor connected.
+
+    Examples
+    --------
+    >>> keep_from_children(socket.socket()).close()
+    """
+    _kept.add(own)
+    return own
+
+
+def _let_go() -> None:
+    # Replaced instead of closed, because files and event loops may still refer to the numbers.
+    if descriptors := {one.fileno() for one in _kept} - {-1}:
+        with socket.socket() as unused:
+            for descriptor in descriptors:
+                os.dup2(unused.fileno(), descriptor, inheritable=False)
+    _kept.clear()
+
+
+os.register_at_fork(after_in_child=_let_go)

@@ -1,0 +1,86 @@
+"""A forked child neither keeps nor disturbs what pabal has opened in its parent."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+import socket
+import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import psutil
+import pytest
+
+import pabal
+from pabal.http.server import HttpServer, Route
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+forking = multiprocessing.get_context("fork")
+
+
+@contextmanager
+def child_after(action: Callable[[], object] = os.getpid) -> Iterator[psutil.Process]:
+    """A forked child that has carried out ``action``, and lives on."""
+    is_done = forking.Event()
+    child = forking.Process(target=lambda: (action(), is_done.set(), signal.pause()))
+    child.start()
+    try:
+        assert is_done.wait(60)
+        yield psutil.Process(child.pid)
+    finally:
+        child.kill()
+        child.join()
+
+
+def address_of(url: str) -> tuple[str, int | None]:
+    return "127.0.0.1", urlsplit(url).port
+
+
+def test_a_killed_broker_is_gone_and_can_start_again() -> None:
+    with pabal.Cluster() as cluster:
+        broker, address = cluster.broker(0), address_of(f"//{cluster.bootstrap_servers}")
+        with socket.create_connection(address, 60) as client:
+            cluster.create_topic("orders")
+            with child_after():
+                broker.kill()
+                with pytest.raises(ConnectionRefusedError), socket.create_connection(address):
+                    pass
+                with pytest.raises(ConnectionResetError):
+                    client.recv(1)
+                broker.start()
+
+
+def test_a_child_has_no_port_connection_or_lock() -> None:
+    earlier = {one.laddr for one in psutil.Process().net_connections()}
+    with pabal.Cluster() as cluster, cluster.producer() as producer:
+        producer.send("orders", b"tea").result()
+        cluster.registry()
+        cluster.console()
+        with child_after() as child:
+            assert {one.laddr for one in child.net_connections()} <= earlier
+            assert not {Path(one.path).name for one in child.open_files()} & {".lock", "LOCK"}
+            producer.send("orders", b"milk").result()
+
+
+def test_a_child_cannot_close_a_server_of_its_parent() -> None:
+    with (
+        HttpServer([Route("GET", "/tea", lambda _: [])], port=0) as server,
+        child_after(server.close),
+        urllib.request.urlopen(f"{server.url}/tea", timeout=60) as response,
+    ):
+        assert response.status == 200
+
+
+def test_a_child_can_run_a_cluster_of_its_own(tmp_path: Path) -> None:
+    def write() -> None:
+        with pabal.Cluster(data_dir=tmp_path) as own:
+            with own.producer(transactional_id="shop") as producer, producer.transaction():
+                producer.send("orders", b"tea")
+            own.broker(0).restart()
+
+    with pabal.Cluster(), child_after(write), pabal.Cluster(data_dir=tmp_path) as reopened:
+        assert [record.value for record in reopened.topic("orders").search()] == [b"tea"]

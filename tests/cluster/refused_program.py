@@ -1,0 +1,64 @@
+"""Uses pabal again and again, each time in a fork in which a later call of a function fails.
+
+The arguments are the function and the number of calls that fail in a row. ``refusing_system.cc`` must
+be preloaded. It prints how each use ended.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import faulthandler
+import itertools
+import os
+import signal
+import sys
+import tempfile
+import threading
+
+from pabal import Cluster, Consumer, Producer, errors
+
+NOTHING_REFUSED = 77
+system = ctypes.CDLL(None)
+
+
+def use(patience: float) -> None:
+    with (
+        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory,
+        Cluster(data_dir=directory, timeout=patience) as cluster,
+    ):
+        cluster.create_topic("t", timeout=patience)
+        producer = Producer(cluster.bootstrap_servers, max_block_ms=patience * 1000)
+        try:
+            called = threading.Event()
+            delivery = producer.send("t", b"x")
+            delivery.add_done_callback(lambda _: called.set())
+            delivery.result(patience)
+            called.wait()
+        finally:
+            producer.close(0)
+        Consumer(bootstrap_servers=cluster.bootstrap_servers).close()
+
+
+def use_with_refusal(function: str, granted: int, refused: int) -> int:
+    faulthandler.register(signal.SIGALRM, chain=True)
+    signal.alarm(60)
+    system.refuse(function.encode(), ctypes.c_long(granted), ctypes.c_long(refused))
+    try:
+        use(patience=2)
+        print(granted, "worked", flush=True)
+    except (OSError, RuntimeError, errors.PabalError) as error:
+        print(granted, repr(error), flush=True)
+    has_refused = system.stop_refusing()
+    assert not signal.pthread_sigmask(signal.SIG_BLOCK, [])
+    use(patience=30)
+    return 0 if has_refused else NOTHING_REFUSED
+
+
+if __name__ == "__main__":
+    for granted in itertools.count():
+        if (child := os.fork()) == 0:
+            os._exit(use_with_refusal(sys.argv[1], granted, int(sys.argv[2])))
+        status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        if status == NOTHING_REFUSED:
+            break
+        assert status == 0, f"the process ended with {status} after {granted} granted calls"
