@@ -1,7 +1,7 @@
 """Uses pabal again and again, each time in a fork in which a later call of a function fails.
 
-The arguments are the function and the number of calls that fail in a row. ``refusing_system.cc`` must
-be preloaded. It prints how each use ended.
+The arguments are the function and the number of calls that fail in a row. ``refusing_system.cc``
+must be preloaded. It prints how each use ended.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import itertools
 import os
 import signal
 import sys
-import tempfile
 import threading
 
 from pabal import Cluster, Consumer, Producer, errors
@@ -22,10 +21,7 @@ system = ctypes.CDLL(None)
 
 
 def use(patience: float) -> None:
-    with (
-        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory,
-        Cluster(data_dir=directory, timeout=patience) as cluster,
-    ):
+    with Cluster(config={"offsets.topic.num.partitions": 1}, timeout=patience) as cluster:
         cluster.create_topic("t", timeout=patience)
         producer = Producer(cluster.bootstrap_servers, max_block_ms=patience * 1000)
         try:
@@ -37,6 +33,8 @@ def use(patience: float) -> None:
         finally:
             producer.close(0)
         Consumer(bootstrap_servers=cluster.bootstrap_servers).close()
+        with cluster.admin(default_api_timeout_ms=patience * 1000) as admin:
+            admin.alter_group_offsets("g", {("t", 0): 1})  # This opens the broker's store.
 
 
 def use_with_refusal(function: str, granted: int, refused: int) -> int:
@@ -44,7 +42,7 @@ def use_with_refusal(function: str, granted: int, refused: int) -> int:
     signal.alarm(60)
     system.refuse(function.encode(), ctypes.c_long(granted), ctypes.c_long(refused))
     try:
-        use(patience=2)
+        use(patience=1)
         print(granted, "worked", flush=True)
     except (OSError, RuntimeError, errors.PabalError) as error:
         print(granted, repr(error), flush=True)

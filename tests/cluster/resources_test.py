@@ -45,7 +45,7 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
         ("mmap", 1, "cannot allocate memory"),
         ("open", 1, "too many open files"),
         ("opendir", 1, "too many open files"),
-        ("pthread_create", FOREVER, "cannot start the thread pabal-producer"),
+        ("pthread_create", FOREVER, "cannot start the thread pabal-0"),
         ("socket", 1, "cannot listen on"),
         ("timerfd_create", 1, "0 worked"),
     ],

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from itertools import islice
 
 import pytest
 from aiokafka.admin import AIOKafkaAdminClient
@@ -100,7 +101,7 @@ def test_own_clients_need_no_shortcuts(pabal_cluster: pabal.Cluster) -> None:
             with producer.transaction():
                 producer.send("sales", value)
     with pabal_cluster.consumer("sales", group_id="g", auto_offset_reset="earliest") as consumer:
-        assert [next(consumer).value for _ in range(2)] == [b"tea", b"milk"]
+        assert [record.value for record in islice(consumer, 2)] == [b"tea", b"milk"]
 
 
 def test_a_killed_leader_stays_until_its_session_ends() -> None:
@@ -111,9 +112,9 @@ def test_a_killed_leader_stays_until_its_session_ends() -> None:
         partition = next(one for one in range(3) if topic.leader(one) != cluster.controller())
         topic.leader(partition).kill()
         producer = cluster.producer()
-        with pytest.raises(TimeoutError):
-            producer.send("orders", b"tea", partition=partition).result(1)
-        producer.close(0)
+        producer.send("orders", b"tea", partition=partition)
+        with pytest.raises(TimeoutError, match="not delivered"):
+            producer.close(1)
 
 
 def test_the_option_must_be_a_truth_value() -> None:
