@@ -53,6 +53,7 @@ def test_a_frame_has_the_records_of_read(wide: Topic) -> None:
         {"since": 3, "until": 8, "partitions": [1, 3]},
         {"since": since, "until": until},
         {"latest": True},
+        {"where": lambda row: row.offset % 2},
         {"where": "k > 4", "limit": 10},
     ):
         rows = [(r.partition, r.offset, r.key, r.value and r["k"]) for r in wide.read(**options)]
@@ -70,6 +71,18 @@ def test_a_record_that_does_not_fit_is_named_or_counted(topic: Topic, bad: objec
     with pytest.warns(RuntimeWarning, match="skipped 1 record;"):
         frame = topic.to_polars(on_error="skip")
     assert frame["offset"].to_list() == [0, *range(2, 12)]
+
+
+@pytest.mark.parametrize(
+    "bad",
+    ['{"a": NaN}', '{"a": "\\ud800"}', '{"b":' * 99 + "1" + "}" * 99],
+    ids=lambda one: one[:9],
+)
+def test_json_that_arrow_cannot_hold_is_shown_but_does_not_fit(topic: Topic, bad: str) -> None:
+    topic.write([{"a": "tea"}, bad])
+    assert b"tea" in topic.tail()._repr_html_().encode()
+    with pytest.raises(SerializationError, match="at offset 1"):
+        topic.to_arrow()
 
 
 def test_the_caller_chooses_types_and_columns(topic: Topic) -> None:

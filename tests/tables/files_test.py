@@ -33,6 +33,15 @@ def test_csv_as_spreadsheets_save_it(topic: Topic, tmp_path: Path, content: byte
     assert_frame_equal(topic.to_polars(metadata=False, key="00501"), FRAME)
 
 
+def test_an_empty_file_and_whole_floats(topic: Topic, tmp_path: Path) -> None:
+    (path := tmp_path / "prices.csv").touch()
+    with pytest.warns(RuntimeWarning, match="has no values"):
+        assert topic.write(path) == 0
+    path.write_text("item,price\ntea,1\nmate,2\n")
+    topic.write(path, types={"price": "float64"})
+    assert topic.to_polars()["price"].dtype == pl.Float64
+
+
 def test_a_guess_is_a_warning(topic: Topic, tmp_path: Path) -> None:
     (path := tmp_path / "orders.csv").write_text(f"주문\n\n{CSV}", encoding="cp949")
     with pytest.warns(RuntimeWarning, match=r"orders\.csv: .*line"):

@@ -80,6 +80,7 @@ def test_a_filter_applies_to_the_newest_row_of_each_key(topic: Topic) -> None:
     topic.write([{"n": 1}, {"n": 1}, {"n": 1}, {"n": 2}, None], keys=list("abcab"))
     assert topic.read(latest=True).keys == ["c", "a"]
     assert topic.read("n == 1", latest=True).keys == ["c"]
+    assert topic.count(lambda row: row["n"] == 1, latest=True) == 1
     assert topic.read(latest=True, until=3).keys == ["a", "b", "c"]
     topic.write({"n": 3})
     with pytest.raises(SerializationError, match="at offset 5 is null"):
@@ -98,6 +99,27 @@ def test_only_committed_records_count(cluster: Cluster, topic: Topic) -> None:
             assert (len(topic), topic.tail(1).values) == (1, ["a"])
         assert topic.count(isolation_level="read_uncommitted") == 3
         producer.abort_transaction()
+
+
+def test_a_compacted_topic_under_the_clock_of_its_cluster() -> None:
+    with Cluster() as own:
+        config = {"cleanup.policy": "compact", "segment.ms": 1000, "min.cleanable.dirty.ratio": 0}
+        topic = own.create_topic("prices", config=config)
+        topic.write(range(10), key=lambda n: n % 2)
+        own.clock.advance("2h")
+        topic.write([10], keys=["new"])
+        assert topic.read(since="1h").values == [10]
+        while len(topic) > 3:
+            own.clock.advance("1m")
+        assert (topic.read().values, topic.offsets()) == ([8, 9, 10], ((0, 11),))
+
+
+def test_times_that_would_mislead_are_warnings(cluster: Cluster) -> None:
+    topic = cluster.create_topic("flights")
+    with pytest.warns(RuntimeWarning, match="older than the retention"):
+        topic.write({"at": "2013-01-01T05:00:00Z"}, timestamp="at")
+    with pytest.warns(RuntimeWarning, match="taken for an offset"):
+        topic.read(since=1_357_000_000_000)
 
 
 def test_a_refused_record_is_named_or_counted(topic: Topic) -> None:

@@ -85,6 +85,11 @@ def test_every_scalar(topic: Topic, count: int) -> None:
     assert_frame_equal(topic.to_polars(metadata=False, since="latest"), frame.clear())
 
 
+def test_a_column_without_a_name(topic: Topic) -> None:
+    topic.write(pl.DataFrame({"": [1], "*": [2]}))
+    assert topic.to_polars(metadata=False).to_dicts() == [{"": 1, "*": 2}]
+
+
 def test_the_json_has_the_usual_spellings(topic: Topic) -> None:
     at = pl.Series([1], dtype=pl.Datetime("ns", "Asia/Seoul"))
     topic.write(pl.DataFrame({"n": pl.Series([2**63], dtype=pl.UInt64), "at": at}))
@@ -107,6 +112,9 @@ def test_pandas(topic: Topic, index: Any) -> None:
             "at": pd.to_datetime([1, None, 10**9], utc=True).tz_convert("Asia/Seoul"),
             "kind": pd.Categorical(["b", "a", None]),
             "size": pd.Categorical(["S", "L", "S"], ["S", "M", "L"], ordered=True),
+            "unused": pd.Categorical(["b", "b", None], ["z", "b"]),
+            "object": pd.Series(["x", None, "y"], dtype=object),
+            "arrow": pd.array([1, None, 3], "int32[pyarrow]"),
             "tags": [[1, None], [], None],
         }
     )

@@ -72,6 +72,11 @@ LINES = {
             "compact compacted cleanup_policy"
         ),
     },
+    "Rows": {
+        "topic.to_polars()": "to_polars to_frame pl",
+        "topic.to_pandas()": "to_pandas df",
+        "topic.read().values": "to_dicts to_list",
+    },
     "Topic": {
         'topic.write([{"id": 1}], key="id")': (
             "send send_many produce publish append insert put load from_polars from_pandas"

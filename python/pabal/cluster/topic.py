@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, overload
 
 from pabal import _requests
@@ -12,6 +13,7 @@ from pabal._base.arguments import INT32, LOG_END, LOG_START, TopicHandle, text, 
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address
+from pabal._base.real_time import since_1970
 from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import PartitionState
@@ -36,9 +38,10 @@ if TYPE_CHECKING:
     from pabal.settings import AdminSettings, Partitioner, PartitionerName
     from pabal.streams import Expr
     from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
-    from pabal.tables.arrivals import Arrivals, Condition
+    from pabal.tables.arrivals import Arrivals
     from pabal.tables.chunks import Key
     from pabal.tables.frame_reading import FrameReader
+    from pabal.tables.options import Condition
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
 
@@ -268,25 +271,26 @@ class Topic(TopicHandle):
         recipe = Recipe(self._name, key, timestamp, key_serializer, value_serializer)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         if isinstance(data, Topic):
-            data = (
-                data._scan(None, {}).rows() if key or timestamp else data._scan(None, {}).records()
-            )
+            scan = data._scan(None, {})
+            needs_rows = key or timestamp or key_serializer or value_serializer
+            data = scan.rows() if needs_rows else scan.records()
         chunks = writing.chunks_of(data, recipe, of_file)
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
+        chunks = writing.watching_retention(chunks, self._name, self.config)
         settings = self._login(options)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
         return count
 
-    def read(self, where: str | Expr | None = None, **options: Unpack[ReadOptions]) -> Rows:
+    def read(self, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
         """The records up to the present end, decoded, as a list that displays as a table.
 
         They are in order of offset within a partition, and of timestamp between partitions.
 
         Parameters
         ----------
-        where : str or Expr, optional
-            A filter, as for `search`.
+        where : str, Expr or callable, optional
+            A filter as for `search`, or a function of a `pabal.tables.Row`.
         **options
             ``partition``, ``since``, ``until``, ``latest``...: see `pabal.tables.ReadOptions`.
 
@@ -309,9 +313,7 @@ class Topic(TopicHandle):
 
         return Rows(self._scan(where, options).rows())
 
-    def head(
-        self, n: int = 5, where: str | Expr | None = None, **options: Unpack[ReadOptions]
-    ) -> Rows:
+    def head(self, n: int = 5, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
         """The first ``n`` records of `read`.
 
         Examples
@@ -324,9 +326,7 @@ class Topic(TopicHandle):
         options.setdefault("limit", whole(n, "n"))
         return self.read(where, **options)
 
-    def tail(
-        self, n: int = 5, where: str | Expr | None = None, **options: Unpack[ReadOptions]
-    ) -> Rows:
+    def tail(self, n: int = 5, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
         """The last ``n`` records, the newest at the end. It reads the partitions backwards.
 
         Examples
@@ -341,7 +341,7 @@ class Topic(TopicHandle):
         options.setdefault("limit", whole(n, "n"))
         return Rows(self._scan(where, options).rows(backwards=True))[::-1]
 
-    def count(self, where: str | Expr | None = None, **options: Unpack[ReadOptions]) -> int:
+    def count(self, where: Condition = None, **options: Unpack[ReadOptions]) -> int:
         """The number of records that `read` would return; ``len(topic)`` counts all.
 
         It fetches the records, because compaction and transactions leave offsets without one.
@@ -356,7 +356,7 @@ class Topic(TopicHandle):
         return self._scan(where, options).count()
 
     def to_polars(
-        self, where: str | Expr | None = None, **options: Unpack[FrameOptions]
+        self, where: Condition = None, **options: Unpack[FrameOptions]
     ) -> polars.DataFrame:
         """The records as a frame: partition, offset, timestamp, key and a column for each field.
 
@@ -364,8 +364,8 @@ class Topic(TopicHandle):
 
         Parameters
         ----------
-        where : str or Expr, optional
-            A filter, as for `search`.
+        where : str, Expr or callable, optional
+            A filter as for `search`, or a function of a `pabal.tables.Row`.
         **options
             Those of `read`, and ``metadata``, ``columns`` and ``schema``: see
             `pabal.tables.FrameOptions`.
@@ -390,7 +390,7 @@ class Topic(TopicHandle):
         frame: polars.DataFrame = self._frame_reader(where, options).to_polars()
         return frame
 
-    def to_pandas(self, where: str | Expr | None = None, **options: Unpack[FrameOptions]) -> Any:
+    def to_pandas(self, where: Condition = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pandas.DataFrame``.
 
         Examples
@@ -402,7 +402,7 @@ class Topic(TopicHandle):
         """
         return self._frame_reader(where, options).to_pandas()
 
-    def to_arrow(self, where: str | Expr | None = None, **options: Unpack[FrameOptions]) -> Any:
+    def to_arrow(self, where: Condition = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pyarrow.Table``.
 
         Examples
@@ -424,7 +424,9 @@ class Topic(TopicHandle):
 
     def __iter__(self) -> Iterator[Row]:
         """Yield the records of `read` one by one, without keeping them in memory."""
-        return self._scan(None, {}).rows()
+        scan = self._scan(None, {})
+        scan.shows_progress = False  # The loop may print.
+        return scan.rows()
 
     def __len__(self) -> int:
         return self.count()
@@ -432,10 +434,10 @@ class Topic(TopicHandle):
     def __bool__(self) -> bool:
         return True  # Also without records.
 
-    def _scan(self, where: str | Expr | None, options: ReadOptions) -> Scan:
+    def _scan(self, where: Condition, options: ReadOptions) -> Scan:
         from pabal.tables.scan import Scan
 
-        options.setdefault("registry", self._usual_registry())
+        self._complete(options)
         return Scan(self._name, self._login({}), where, options)
 
     def wait_for(
@@ -539,13 +541,25 @@ class Topic(TopicHandle):
     def _arrivals(self, where: Condition, options: WaitOptions) -> Arrivals:
         from pabal.tables.arrivals import Arrivals
 
-        options.setdefault("registry", self._usual_registry())
+        self._complete(options)
         return Arrivals(self._name, self._login({}), where, options)
 
-    def _usual_registry(self) -> str | RegistryClient | None:
-        return self._registry if isinstance(self._site, RemoteCluster) else self._site.registry_url
+    def _complete(self, options: Any) -> None:
+        """Add the registry. Durations count back from the cluster's clock, as timestamps do."""
+        from pabal._base.positions import position_in
 
-    def _frame_reader(self, where: str | Expr | None, options: FrameOptions) -> FrameReader:
+        if isinstance(self._site, RemoteCluster):
+            options.setdefault("registry", self._registry)
+            return
+        options.setdefault("registry", self._site.registry_url)
+        ahead = timedelta(seconds=round(self._site.clock.timestamp() / 1000 - since_1970()))
+        for name in options.keys() & {"since", "until"} if ahead else ():
+            given = options[name]
+            place = position_in(given) if isinstance(given, str) else given
+            if isinstance(place, timedelta):
+                options[name] = place - ahead
+
+    def _frame_reader(self, where: Condition, options: FrameOptions) -> FrameReader:
         from pabal.tables.frame_reading import FrameReader
         from pabal.tables.options import FrameOptions, check_options
 
@@ -570,7 +584,7 @@ class Topic(TopicHandle):
         """
         from pabal.search import search
 
-        options.setdefault("registry", self._usual_registry())
+        self._complete(options)
         return search(topic=self._name, where=where, limit=limit, **self._login(options))
 
     def plot(

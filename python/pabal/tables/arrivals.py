@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import heapq
 from collections import deque
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Coroutine, Mapping
 from datetime import datetime
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from pabal import _requests, errors
 from pabal._base.arguments import INT32, LOG_END, LOG_START, timestamp, whole
@@ -21,16 +21,15 @@ from pabal.records import Record
 from pabal.search.filtering import Sieve
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import sought_key
-from pabal.tables.options import ReadOptions, WaitOptions, check_options
+from pabal.tables.options import Condition, ReadOptions, WaitOptions, check_options
 from pabal.tables.row import Row, Rows
 from pabal.waits.loop import NotYet, Wait
 
 if TYPE_CHECKING:
-    from pabal.streams import Expr
+    pass
 
 __all__ = ["Arrivals", "Condition"]
 
-Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
 
 _IDLE_POLL = 0.02  # Seconds. A record ends the poll at once.
 _BUSY_POLL = 0.001  # A marker moves the position without ending the poll.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
+from datetime import timedelta
 from enum import Enum
 from typing import Any
 from uuid import UUID
@@ -37,6 +38,10 @@ def as_data(value: Any, *, keeps_nan: bool = False) -> Any:
 
 
 def _content(value: Any) -> Any:
+    if type(value).__name__ == "datetime64" and not is_missing(value):
+        return str(value)
+    if isinstance(value, timedelta) and getattr(value, "nanoseconds", 0):
+        raise ValueError(f"the nanoseconds of {value} can only be written as a part of a frame")
     if isinstance(value, Enum):
         return value.value
     if dataclasses.is_dataclass(value):

@@ -64,7 +64,13 @@ class FrameReader:
     def to_polars(self) -> Any:
         """Return the same as a frame of Polars."""
         polars = library("polars", "polars")
-        frame = polars.concat(self._runs(polars.from_arrow), rechunk=False)
+
+        def converted(batch: Any) -> Any:
+            part = polars.from_arrow(batch)
+            part.columns = batch.schema.names  # Polars replaces an empty name.
+            return part
+
+        frame = polars.concat(self._runs(converted), rechunk=False)
         for name, kind in self._values.types.items():
             match kind:
                 case ["category", "string", True, listed] if name in frame:

@@ -47,11 +47,12 @@ def _batches(frame: Any) -> Iterator[Any]:
         schema, batches = file.schema_arrow, file.iter_batches(CHUNK_ROWS)
     elif library_of(type(frame)) == "polars":  # Its own stream would first copy the whole frame.
         frame = frame.lazy().collect()
-        if objects := [name for name, kind in frame.schema.items() if str(kind) == "Object"]:
-            raise TypeError(f"column {objects[0]} holds Python objects: convert them first")
+        for name, kind in frame.schema.items():
+            if str(kind) in ("Object", "Int128", "UInt128"):
+                raise TypeError(f"column {name}: cast the type {kind} to a decimal or a text")
         parts = frame.iter_slices(CHUNK_ROWS) if len(frame) else [frame]
         for part in parts:
-            yield pa.record_batch({one.name: one.rechunk().to_arrow() for one in part})
+            yield pa.record_batch([one.rechunk().to_arrow() for one in part], frame.columns)
         return
     else:
         batches = pa.RecordBatchReader.from_stream(frame)

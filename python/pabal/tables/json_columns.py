@@ -5,6 +5,7 @@ The core reads every object. Python sees only those that it refuses, and widens 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Any
@@ -15,6 +16,8 @@ from pabal.rows.type_names import is_real
 from pabal.tables.arrow_types import pa, pc
 from pabal.tables.core_columns import read_json
 from pabal.tables.field_types import FieldType, FieldTypes, type_of, widened
+
+_MAX_DEPTH = 48  # Arrow allows 64.
 
 
 class JsonColumns:
@@ -116,13 +119,17 @@ def _respelled(value: Any, kind: FieldType, *, may_round: bool) -> object:
             return {n: _respelled(v, kind.get(n), may_round=may_round) for n, v in value.items()}
         case list(), [_, item, *_]:
             return [_respelled(one, item, may_round=may_round) for one in value]
+        case float(), "string" if not math.isfinite(value):  # `to_json` would make it a text.
+            raise ValueError(f"expected a text, found {value}; schema={{name: str}} accepts it")
         case int() | float(), "double" | "float" if not isinstance(value, bool):
             if may_round or is_real(value, "float32" if kind == "float" else "float64"):
                 return pa.scalar(float(to_text(value)), kind).as_py()
     return value
 
 
-def _field_count(kind: FieldType) -> int:
+def _field_count(kind: FieldType, depth: int = 0) -> int:
+    if depth > _MAX_DEPTH:
+        raise ValueError("a field is nested too deeply; schema={name: str} keeps it as text")
     if isinstance(kind, dict):
-        return sum(map(_field_count, kind.values()))
-    return _field_count(kind[1]) if isinstance(kind, list) else 1
+        return sum(_field_count(one, depth + 1) for one in kind.values())
+    return _field_count(kind[1], depth + 1) if isinstance(kind, list) else 1

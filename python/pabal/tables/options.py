@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, TypedDict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
 from pabal._base.guesses import hint
 
@@ -12,8 +12,12 @@ if TYPE_CHECKING:
     from pabal._base.positions import Position
     from pabal.registry_client import RegistryClient
     from pabal.serializers import Deserializer, Format
+    from pabal.streams import Expr
+    from pabal.tables.row import Row
 
 __all__ = ["FileOptions", "FrameOptions", "ReadOptions", "WaitOptions", "check_options"]
+
+Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
 
 
 class ReadOptions(TypedDict, total=False):

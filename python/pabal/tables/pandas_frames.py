@@ -8,8 +8,7 @@ from typing import Any
 from pabal._base.libraries import library
 from pabal.tables.arrow_types import pa
 
-# The dtypes that `to_pandas` would not choose for their Arrow types.
-_KEPT_DTYPES = (
+_NULLABLE_DTYPES = (
     *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64)),
     *("Float32", "Float64", "boolean", "string"),
 )
@@ -27,35 +26,48 @@ def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
         if not is_repeated:
             frame = frame.reset_index()
             notes["index"] = dict(zip(map(str, frame.columns), labels, strict=False))
-    dtypes = {str(name): str(dtype) for name, dtype in frame.dtypes.items()}
-    if kept := {name: dtype for name, dtype in dtypes.items() if dtype in _KEPT_DTYPES}:
-        notes["dtypes"] = kept
+    dtypes = {str(name): _noted_dtype(column) for name, column in frame.items()}
+    if noted := {name: dtype for name, dtype in dtypes.items() if dtype}:
+        notes["dtypes"] = noted
     return pa.Table.from_pandas(frame, preserve_index=False), notes
+
+
+def _noted_dtype(column: Any) -> str | list[object] | None:
+    """Return the name of a dtype or its categories, unless `to_pandas` would choose the same."""
+    name = str(column.dtype)
+    if name == "category" and not column.cat.ordered:
+        listed = list(column.cat.categories)
+        return None if listed == sorted(column.dropna().unique()) else listed
+    if isinstance(column.dtype, library("pandas", "pandas").ArrowDtype):
+        return "pyarrow"
+    return name if name in (*_NULLABLE_DTYPES, "object") else None
 
 
 def to_pandas(table: Any, notes: Mapping[str, Any]) -> Any:
     """Return a frame. Integers with nulls get a nullable dtype, since floats would round them."""
     pandas = library("pandas", "pandas")
     dtypes, index = notes.get("dtypes", {}), notes.get("index", {})
-    columns = {
-        name: _series(pandas, table[name], dtypes.get(name) in _KEPT_DTYPES)
-        for name in table.column_names
-    }
+    columns = {name: _series(pandas, table[name], dtypes.get(name)) for name in table.column_names}
     frame = pandas.DataFrame(columns, index=range(len(table)), copy=False)
     if index and index.keys() <= columns.keys():
         return frame.set_index(list(index)).rename_axis(list(index.values()))
     return frame
 
 
-def _series(pandas: Any, column: Any, is_nullable: bool) -> Any:
-    if is_nullable or (column.null_count and pa.types.is_integer(column.type)):
+def _series(pandas: Any, column: Any, dtype: object) -> Any:
+    if dtype == "pyarrow":
+        return column.to_pandas(types_mapper=pandas.ArrowDtype)
+    # For nested values, Arrow would make arrays of NumPy, with floats for nulls.
+    if dtype == "object" or pa.types.is_nested(column.type):
+        return pandas.Series(column.to_pylist(), dtype=object)
+    if dtype in _NULLABLE_DTYPES or (column.null_count and pa.types.is_integer(column.type)):
         nullable = {
-            pa.type_for_alias(one): pandas.api.types.pandas_dtype(one) for one in _KEPT_DTYPES
+            pa.type_for_alias(one): pandas.api.types.pandas_dtype(one) for one in _NULLABLE_DTYPES
         }
         return column.to_pandas(types_mapper=nullable.get)
-    if pa.types.is_nested(column.type):  # Arrow would make arrays of NumPy, with floats for nulls.
-        return pandas.Series(column.to_pylist(), dtype=object)
     series = column.to_pandas()
     if pa.types.is_dictionary(column.type) and not column.type.ordered:
-        return series.cat.reorder_categories(series.cat.categories.sort_values())
+        found = series.cat.categories.sort_values()
+        is_listed = isinstance(dtype, list) and found.isin(dtype).all()
+        return series.cat.set_categories(dtype if is_listed else found)
     return series

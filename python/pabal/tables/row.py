@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, SupportsIndex, overload
 
+from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal.display import html_table, text_table
 from pabal.records import time_text
@@ -60,6 +61,7 @@ class Row:
         return isinstance(self.value, dict) and name in self.value
 
 
+@guiding()
 class Rows(list[Row]):
     """A list of `Row` that displays as a table, with a column for each field.
 
@@ -135,4 +137,5 @@ def _has_fields(row: Row) -> bool:
 def _cell(value: object) -> str:
     is_json = value is None or isinstance(value, dict | list | bool | float)
     text = to_json(value, unknown=str) if is_json else str(value)
+    text = text.encode(errors="backslashreplace").decode()  # JSON can hold half a surrogate pair.
     return f"{text[:_CELL_LETTERS]}…" if len(text) > _CELL_LETTERS else text

@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 from datetime import datetime
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import INT32, LOG_START, flag, items, whole
 from pabal._base.duration import seconds
@@ -24,13 +24,11 @@ from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import sought_key
-from pabal.tables.options import ReadOptions, check_options
+from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
 
-if TYPE_CHECKING:
-    from pabal.streams import Expr
-
 _BATCH_RECORDS = 16_384
+_LIKE_A_TIME = 10**9  # Seconds since 1970 are larger.
 
 
 class Scan:
@@ -49,7 +47,7 @@ class Scan:
     """
 
     def __init__(
-        self, topic: str, login: Mapping[str, Any], where: str | Expr | None, options: ReadOptions
+        self, topic: str, login: Mapping[str, Any], where: Condition, options: ReadOptions
     ) -> None:
         if isinstance(where, int):
             raise TypeError(f"where must be a filter such as 'cups > 2': use limit={where}")
@@ -57,8 +55,10 @@ class Scan:
         self.topic = topic
         self.options = options
         self.ranges: dict[int, range] = {}
+        self.shows_progress = True
         self._login = login
-        self._where = where
+        self._where = None if callable(where) else where
+        self._test = where if callable(where) else None
         self._key = sought_key(options.get("key"))
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
@@ -92,7 +92,7 @@ class Scan:
 
     def count(self) -> int:
         """Return the number of records. Offsets cannot tell it, since some have no record."""
-        if self._is_latest or self._limit is not None:
+        if self._is_latest or self._test or self._limit is not None:
             return sum(1 for _ in self.rows())
         return sum(len(run.records) for runs in self._polls(self._sieve()) for run in runs)
 
@@ -110,6 +110,12 @@ class Scan:
             pass
 
     def _records(self, decoder: RowDecoder, backwards: bool) -> Generator[Record, None, None]:
+        with closing(self._sifted(decoder, backwards)) as records:
+            for record in records:
+                if self._test is None or ((row := decoder.row(record)) and self._test(row)):
+                    yield record
+
+    def _sifted(self, decoder: RowDecoder, backwards: bool) -> Generator[Record, None, None]:
         if not self._is_latest:
             yield from self._merged(self._sieve(), backwards)
             return
@@ -160,7 +166,8 @@ class Scan:
             if reader.problems:
                 partition, reason = min(reader.problems.items())
                 raise PabalError(f"cannot read {self.topic}-{partition}: {reason}")
-            show(share, f"reading {self.topic}")
+            if self.shows_progress:
+                show(share, f"reading {self.topic}")
 
         with reader, progress_line() as show:
             reader.connect()
@@ -189,6 +196,9 @@ class Scan:
 
     def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
         ends = reader.ends(partitions)
+        for place in (self._since, self._until):
+            if isinstance(place, int) and place > max([_LIKE_A_TIME, *ends.values()]):
+                self._warn([f"{place} is taken for an offset; pass a datetime for a time"])
         starts = reader.offsets(ends, LOG_START)
         look_up = partial(reader.offsets, starts)
         until: Bound = "latest" if isinstance(self._until, datetime) else self._until

@@ -1,4 +1,4 @@
-"""The records for a CSV or JSON file. The whole file is checked before the first one is sent."""
+"""The records for a CSV or JSON file. Its syntax is checked before the first one is sent."""
 
 from __future__ import annotations
 
@@ -8,13 +8,14 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
+from pabal import _core
 from pabal._base.notices import warn
 from pabal._base.text_lines import READ_ERRORS, LineReader, UnreadableText, check_encoding, unpacked
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, written
 from pabal.rows.json_values import from_json
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
-from pabal.tables.field_types import PLAIN, declaration, of_change_record
+from pabal.tables.field_types import declaration, of_change_record
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 
@@ -22,6 +23,8 @@ _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> Iterator[Chunk]:
     """Yield a JSON object for each row. Whatever had to be guessed is a warning."""
     form = CsvFormat(**{name: one for name, one in options.items() if name != "encoding"})
+    if form.types and not hasattr(_core, "type_named"):
+        raise ImportError("make demo installs pabal without column types: run make build for them")
     form.check_format()
     check_encoding(encoding := options.get("encoding"))
     with _opened(path, encoding) as reader:
@@ -40,9 +43,12 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
             table.observe([row for _, row in numbered])
         for note in (*reader.notes(), *table.notes()):
             warn(f"{path}: {note}")
+    if not any(table.kinds().values()):
+        warn(f"{path} has no values")
     kinds = {name: kind or "text" for name, kind in table.kinds().items()}
     types = {} if is_json else {name: of_change_record(kind) for name, kind in kinds.items()}
-    hidden = {name: one for name, one in types.items() if one not in PLAIN.values()}
+    # A column of floats may have only whole numbers, so it is declared too.
+    hidden = {name: one for name, one in types.items() if one not in ("bool", "int64", "string")}
     with _opened(path, encoding) as reader:
         objects = map(from_json, _texts(table, reader, kinds))
         yield from chunks_of_values(objects, recipe, declaration(hidden))

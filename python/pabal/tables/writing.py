@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sized
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from pabal._base.frame_values import column_items
+from pabal._base.notices import warn
 from pabal._base.plurals import counted
+from pabal._base.real_time import since_1970
+from pabal.errors import TopicAuthorizationFailedError
 from pabal.producer import BulkDelivery, Headers, Producer
 from pabal.rows import changes
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values
@@ -47,6 +51,28 @@ def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -
     for chunk in listed:
         yield chunk._replace(keys=encoded[start : start + len(chunk.values)])
         start += len(chunk.values)
+
+
+def watching_retention(
+    chunks: Iterable[Chunk], topic: str, config: Mapping[str, str]
+) -> Iterator[Chunk]:
+    """Yield the records, and warn if their own timestamps have expired already."""
+    oldest = math.inf
+    for chunk in chunks:
+        oldest = min([oldest, *(chunk.timestamps or ())])
+        yield chunk
+    if oldest == math.inf:
+        return
+    with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to see settings.
+        settings = dict(config.items())
+        is_expired = 0 <= int(settings.get("retention.ms", -1)) < since_1970() * 1000 - oldest
+        if settings.get("message.timestamp.type") == "LogAppendTime":
+            warn(f"{topic} replaces the timestamps, since message.timestamp.type is LogAppendTime")
+        elif is_expired and "delete" in settings.get("cleanup.policy", ""):
+            warn(
+                f"some timestamps are older than the retention of {topic}, so the brokers may "
+                'delete these records at any moment: set topic.config["retention.ms"] = -1'
+            )
 
 
 def send(
