@@ -87,6 +87,7 @@ def test_errors_of_cluster_up(run: Run, tmp_path: Path) -> None:
         run("cluster up -n 0 other", 2)
     run("cluster up --port 0 -c num.partitions=2")
     assert "is running with other settings" in run("cluster up -c num.partitions=4", 1)
+    assert "--like-kafka can only be set" in run("cluster up --like-kafka", 1)
     assert "exists with --brokers 1" in run("cluster up --brokers 3", 1)
     assert "can only be set for a new cluster" in run("cluster up --port 9999", 1)
     (tmp_path / "pabal" / "default" / "cluster.json").rename(tmp_path / "kept")
@@ -150,6 +151,13 @@ def test_one_broker_is_killed_and_started(run: Run) -> None:
     assert running("cluster start 2") == [True, False, True]
     run(f"topic create bills --replication-factor 1 -b {address}")
     assert running("cluster start 1") == [True, True, True]
+
+
+def test_like_kafka(run: Run) -> None:
+    printed = run("cluster up --port 0 --like-kafka")
+    assert run("cluster up --like-kafka") == printed
+    delay = "config get broker 0 group.initial.rebalance.delay.ms"
+    assert run(f"{delay} -b {printed.split()[-1]}") == "3000\n"
 
 
 def test_the_script_of_the_manual(run: Run) -> None:

@@ -46,6 +46,12 @@ def test_the_environment_is_enough_to_connect(security: str, protocol: str) -> N
     assert main(["run", *options.split(), "--", sys.executable, "-c", CLIENT, protocol]) == 6
 
 
+def test_like_kafka(capfd: pytest.CaptureFixture[str]) -> None:
+    delay = "-m pabal config get broker 0 group.initial.rebalance.delay.ms"
+    assert main(["run", "--like-kafka", "--registry", sys.executable, *delay.split()]) == 0
+    assert capfd.readouterr().out == "3000\n"
+
+
 def test_arguments_and_output_are_the_commands_own(capfd: pytest.CaptureFixture[str]) -> None:
     assert main(["run", "--", "echo", "--tls", "--", "$HOME", "--version"]) == 0
     assert main(["run", "echo", "--tls"]) == 0

@@ -271,6 +271,7 @@ class BackgroundCluster:
         *,
         tls: bool = False,
         passwords: Mapping[str, str] | None = None,
+        like_kafka: bool = False,
     ) -> BackgroundCluster:
         """A new cluster, whose brokers are not started yet.
 
@@ -293,7 +294,7 @@ class BackgroundCluster:
         made = cls(
             name,
             ClusterDirectory(folder).cluster_id() or new_cluster_id(),
-            {**default_properties(brokers, embedded=False), **config},
+            {**default_properties(brokers, embedded=False, like_kafka=like_kafka), **config},
             tls=tls,
             passwords=dict(passwords or {}),
         )

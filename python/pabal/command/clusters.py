@@ -116,6 +116,7 @@ def _up(options: Namespace) -> int:
                 config,
                 tls=options.tls,
                 passwords=passwords_of(options, {}),
+                like_kafka=options.like_kafka,
             )
             if options.racks is not None:
                 _assign_racks(cluster, options.racks)
@@ -213,6 +214,8 @@ def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[st
         )
     if options.racks is not None:
         raise PabalError(f"cluster {name} exists: --racks can only be set for a new cluster")
+    if options.like_kafka and cluster.config.get("pabal.shortcuts.enable") != "false":
+        raise PabalError(f"cluster {name} exists: --like-kafka can only be set for a new cluster")
     passwords = passwords_of(options, cluster.passwords)
     if (options.tls and not cluster.tls) or passwords.items() - cluster.passwords.items():
         raise PabalError(

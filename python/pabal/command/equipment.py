@@ -55,6 +55,9 @@ def add_equipment_options(parser: CommandParser) -> None:
     )
     parser.add_argument("--tls", action="store_true", help="encrypt the connections of clients")
     parser.add_argument("--registry", action="store_true", help="start a schema registry too")
+    parser.add_argument(
+        "--like-kafka", action="store_true", help="use Kafka's defaults and answers, not pabal's"
+    )
 
 
 def add_variable_option(parser: CommandParser) -> None:

@@ -57,6 +57,7 @@ def _run(options: Namespace) -> int:
             port=options.port,
             config=settings_in(options.config),
             security=security_for(passwords, tls=options.tls),
+            like_kafka=options.like_kafka,
         )
     with cluster:
         create_topics(parts_of(cluster).admin(), options.topic)

@@ -101,6 +101,7 @@ def first_failure(checks: Iterable[Callable[[], None]]) -> Exception | None:
 
     A wait calls this before it looks, so that the application's last write still counts.
     """
+    __tracebackhide__ = True
     try:
         for check in list(checks):
             check()
