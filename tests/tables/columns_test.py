@@ -3,7 +3,7 @@
 import io
 import json
 import random
-from datetime import date, datetime, timezone
+from datetime import date, datetime, timedelta, timezone
 from typing import Any
 
 import duckdb
@@ -97,6 +97,15 @@ def test_the_caller_chooses_types_and_columns(topic: Topic) -> None:
         topic.to_polars(columns=["n"], schema={"n": pl.Int8})
     with pytest.raises(ValueError, match="no column 'm'"):
         topic.to_polars(columns=["m"])
+
+
+@pytest.mark.parametrize("count", [1, 9])
+@pytest.mark.parametrize("values", [("abcd", b"x"), (timedelta(1), 5)])
+def test_types_that_look_alike_in_json_are_not_mixed(topic: Topic, values: Any, count: int) -> None:
+    topic.write([{"a": values[0]}] * count + [{"a": values[1]}])
+    with pytest.raises(SerializationError, match="only some records declare field 'a'"):
+        topic.to_arrow()
+    assert len(topic.to_arrow(schema={"a": str})) == count + 1
 
 
 def test_declared_types_widen(topic: Topic) -> None:

@@ -32,6 +32,10 @@ class JsonColumns:
         self.chosen = chosen
         self._wanted = wanted
 
+    def is_learned(self, name: str) -> bool:
+        """Return whether the records decide the type of a field."""
+        return name not in self.chosen and self.types[name] != "any"
+
     def declare(self, types: FieldTypes) -> None:
         """Make the columns fit these types too."""
         self.types = self.types | {name: self._wider(name, kind) for name, kind in types.items()}

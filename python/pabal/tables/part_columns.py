@@ -12,7 +12,7 @@ from pabal.rows.json_values import to_json
 from pabal.search.decoding import Part
 from pabal.tables.arrow_types import pa, pc
 from pabal.tables.core_columns import read_json
-from pabal.tables.declarations import SCHEMA_IDS, declared_types
+from pabal.tables.declarations import SCHEMA_IDS, declared_types, mixed_types
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import as_data
 from pabal.tables.field_types import IS_TEXT, FieldTypes, type_of, widened
@@ -67,7 +67,9 @@ class PartColumns:
         if self._form == "deserialized":
             return self._read_deserialized(batch, headers)
         if self._form == "objects":
-            return self._read_objects(data, declared_types(headers))
+            columns, reasons = self._read_objects(data, declared_types(headers))
+            learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
+            return columns, mixed_types(batch, headers, learned) | reasons
         return {self._part: self._read_plain(data, headers)}, {}
 
     def _has_schemas(self, data: Any, headers: Headers) -> bool:
