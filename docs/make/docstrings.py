@@ -27,6 +27,20 @@ class Docstrings(griffe.Extension):
                 method = getattr(pkgutil.resolve_name(cls.path), name, None)
                 if inspect.isfunction(method):
                     cls.set_member(name, _function(name, method))
+                    if inspect.iscoroutinefunction(method):
+                        cls[name].labels.add("async")
+
+    def on_package(self, *, pkg: griffe.Module, **_: Any) -> None:
+        # The stub of the native module has the types; the module itself has the descriptions.
+        for name in ("Record", "RecordMetadata", "Failure"):
+            for one in (pkg["_core"][name], *pkg["_core"][name].attributes.values()):
+                if not one.docstring and (text := pkgutil.resolve_name(one.path).__doc__):
+                    one.docstring = griffe.Docstring(text, parent=one, parser="numpy")
+        for name, member in list(pkg["serializers"].members.items()):
+            if isinstance(member, griffe.Attribute):
+                function = pkgutil.resolve_name(member.path)
+                if inspect.isfunction(function):
+                    pkg["serializers"].set_member(name, _function(name, function))
 
 
 def _markdown(docstring: str) -> str:

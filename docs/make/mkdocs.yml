@@ -37,7 +37,6 @@ plugins:
             line_length: 100000
             show_attribute_values: false
             show_if_no_docstring: true
-            show_labels: false
             show_root_heading: true
             show_signature_annotations: true
             show_source: false

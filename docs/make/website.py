@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import nbformat
-from reference import DOCS, MODULES, public_names
+from reference import DOCS, RETURNED, api_sections
 
 ROOT = DOCS.parent
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
@@ -29,7 +29,9 @@ def pages() -> dict[str, str]:
         str(path.relative_to(DOCS)): path.read_text(encoding="utf-8") for path in DOCS.rglob("*.md")
     }
     texts |= {f"notebooks/{path.stem}.md": "\n\n".join(_notebook(path)) for path in NOTEBOOKS}
-    texts |= {f"api/{name}.md": f"# {name}\n\n{text}" for name, text in _api_pages()}
+    texts |= {
+        f"api/{name.replace(' ', '-')}.md": f"# {name}\n\n{text}" for name, text in _api_pages()
+    }
     return {name: _with_site_links(text, Path(name)) for name, text in texts.items()}
 
 
@@ -89,16 +91,14 @@ def _menu(text: str) -> list[dict[str, str]]:
 
 def _api_pages() -> Iterator[tuple[str, str]]:
     """Yield a page for each name of the package itself, and one for each module."""
-    main = public_names("pabal")
-    for name in main:
-        yield name.removeprefix("pabal."), f"::: {name}"
-    for module in MODULES:
-        entries = [f"::: {module}\n    options: {{show_root_heading: false, members: false}}"]
-        for name, value in public_names(module).items():
-            short = name.replace(module, "pabal", 1)
-            is_repeated = main.get(short) is value
-            entries.append(f"See [`{short}`][]." if is_repeated else f"::: {name}")
-        yield module, "\n\n".join(entries)
+    for title, names in api_sections().items():
+        entries = {name: f"::: {name}" for name in names}
+        head = f"::: {title}\n    options: {{show_root_heading: false, members: false}}"
+        if title == "pabal":
+            yield title, head
+            yield from ((name.removeprefix("pabal."), text) for name, text in entries.items())
+        else:
+            yield title, "\n\n".join(["" if title == RETURNED else head, *entries.values()])
 
 
 def _notebook(path: Path) -> Iterator[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 import importlib
 import inspect
+import pkgutil
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,6 +14,7 @@ from typing import Any
 import griffe
 import pytest
 
+import pabal
 from pabal import config, settings
 from pabal.connect import ConnectorOptions
 from pabal.streams.settings import StreamsSettings
@@ -65,9 +67,11 @@ def test_the_generated_pages_are_current() -> None:
 
 def test_every_public_name_and_member_has_an_entry(pages: dict[str, str], package: Any) -> None:
     entries = set(re.findall(r"^::: (\S+)", "\n".join(pages.values()), re.MULTILINE))
+    described = [pkgutil.resolve_name(entry) for entry in entries]
+    assert type(pabal.streams.col("a").str) in described  # No module exports this class.
     missing = []
     for name, value in public_names():
-        assert {name, f"pabal.{name.rpartition('.')[2]}"} & entries, name
+        assert value in described, name
         found = package[name.removeprefix("pabal.")]
         missing += [f"{name}.{one}" for one in members_of(value) - found.all_members.keys()]
     assert missing == []
