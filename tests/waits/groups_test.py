@@ -36,7 +36,8 @@ def of_kafka_python(servers: str, topic: str, group: str) -> Iterator[int]:
     settings = {"bootstrap_servers": servers, "group_id": group, "fetch_max_wait_ms": 20}
     with closing(kafka.KafkaConsumer(topic, **settings)) as consumer:
         while True:
-            yield sum(map(len, consumer.poll(200).values()))
+            # kafka-python 3.0 may lose its assignment if a poll ends while it joins.
+            yield sum(map(len, consumer.poll(20 if consumer.assignment() else 60_000).values()))
 
 
 def of_aiokafka(servers: str, topic: str, group: str) -> Iterator[int]:

@@ -10,10 +10,9 @@ from unittest.mock import Mock
 import pytest
 from freezegun import freeze_time
 
-import pabal
 from pabal import Cluster, Topic
 from pabal.cluster.cluster import parts_of
-from pabal.errors import PabalError
+from pabal.errors import PabalError, TopicAuthorizationFailedError
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer
 from support.seed import SEED
@@ -104,7 +103,7 @@ def test_faults_and_frozen_clocks_spare_a_wait(pabal_cluster: Cluster, pabal_top
 
 
 def test_brokers_that_are_down(monkeypatch: pytest.MonkeyPatch) -> None:
-    with Cluster(3, security=pabal.Security()) as cluster:
+    with Cluster(3) as cluster:
         orders = cluster.create_topic("orders")
         meanwhile(cluster, lambda: (orders.write(["tea"]), orders.leader(0).kill()))
         assert orders.wait_for().values == ["tea"]
@@ -115,6 +114,15 @@ def test_brokers_that_are_down(monkeypatch: pytest.MonkeyPatch) -> None:
             orders.assert_count(0, timeout=0)
     with pytest.raises(RuntimeError, match="closed"):
         orders.wait_for(timeout=HOUR)
+
+
+def test_a_wait_has_the_login_of_its_topic(pabal_secure_cluster: Cluster) -> None:
+    orders = pabal_secure_cluster.create_topic("orders")
+    orders.write(["tea"])
+    assert orders.wait_for().values == ["tea"]
+    pabal_secure_cluster.allow("alice", "describe", topic="orders")
+    with pytest.raises(TopicAuthorizationFailedError):
+        Topic("orders", **pabal_secure_cluster.client_settings("alice")).wait_for(timeout=HOUR)
 
 
 def test_a_wait_outlasts_a_restart(pabal_cluster: Cluster, pabal_topic: Topic) -> None:
