@@ -17,6 +17,8 @@ import pytest
 
 import pabal
 from pabal.http.server import HttpServer, Route
+from support.wire import Wire
+from support.wire_requests import settled
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 forking = multiprocessing.get_context("fork")
@@ -75,12 +77,27 @@ def test_a_child_cannot_close_a_server_of_its_parent() -> None:
         assert response.status == 200
 
 
-def test_a_child_can_run_a_cluster_of_its_own(tmp_path: Path) -> None:
-    def write() -> None:
-        with pabal.Cluster(data_dir=tmp_path) as own:
-            with own.producer(transactional_id="shop") as producer, producer.transaction():
-                producer.send("orders", b"tea")
-            own.broker(0).restart()
+def cluster_with_flushed_store() -> pabal.Cluster:
+    cluster = pabal.Cluster(
+        config={
+            "offsets.topic.num.partitions": 1,
+            "pabal.coordinator.cache.bytes": 0,
+        }
+    )
+    cluster.create_topic("orders")
+    commit = {
+        "generation_id_or_member_epoch": -1,
+        "topics": [{"name": "orders", "partitions": [{"partition_index": 0}]}],
+    }
+    with Wire(int(cluster.bootstrap_servers.rpartition(":")[2])) as wire:
+        settled(wire, "find_coordinator", 0, key="shop")
+        for number in range(100):  # The long ids fill the store's write buffer.
+            answer = settled(wire, "offset_commit", 5, group_id=f"{number:030000}", **commit)
+            assert answer["topics"][0]["partitions"][0]["error_code"] == "none"
+    cluster.wait_until(lambda: any(cluster.data_dir.rglob("*.sst")), what="a flush of the store")
+    return cluster
 
-    with pabal.Cluster(), child_after(write), pabal.Cluster(data_dir=tmp_path) as reopened:
-        assert [record.value for record in reopened.topic("orders").search()] == [b"tea"]
+
+def test_a_child_can_run_a_cluster_of_its_own() -> None:
+    with cluster_with_flushed_store(), child_after(lambda: cluster_with_flushed_store().close()):
+        pass

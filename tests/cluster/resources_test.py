@@ -34,6 +34,7 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
     return f"{os.environ.get('LD_PRELOAD', '')} {library}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "refused", "outcome"),
     [
@@ -45,6 +46,7 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
         ("mmap", 1, "cannot allocate memory"),
         ("open", 1, "too many open files"),
         ("opendir", 1, "too many open files"),
+        ("pipe2", 1, "0 worked"),
         ("pthread_create", FOREVER, "cannot start the thread pabal-0"),
         ("socket", 1, "cannot listen on"),
         ("timerfd_create", 1, "0 worked"),
@@ -53,7 +55,8 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
 def test_each_refused_call_is_survived(
     refusing_system: str, function: str, refused: int, outcome: str
 ) -> None:
-    outcomes = run("refused_program.py", function, refused, LD_PRELOAD=refusing_system).stdout
+    step = 7 if function == "open" else 1  # There are about 130 of these calls.
+    outcomes = run("refused_program.py", function, refused, step, LD_PRELOAD=refusing_system).stdout
     assert len(outcomes.splitlines()) > 1, "no call was refused"
     assert outcome in outcomes
 
