@@ -419,3 +419,25 @@ def test_each_writer_of_a_topic_is_disturbed(run):
     assert pasted(result) == [
         "pabal_cluster.lose_response('Produce', client_id='till', topic='orders')"
     ]
+
+
+def test_an_assertion_within_a_client_is_a_stop_and_no_wrong_result(run):
+    result = run("""
+        import asyncio, aiokafka
+
+        async def bill(servers):
+            producer = aiokafka.AIOKafkaProducer(bootstrap_servers=servers, transactional_id="bill")
+            async with producer:
+                await producer.begin_transaction()
+                await producer.send("bills", b"3.50")
+                try:
+                    await producer.commit_transaction()
+                except aiokafka.errors.KafkaError:
+                    await producer.abort_transaction()
+
+        @pytest.mark.pabal_faults(rounds=3)
+        def test_it(pabal_cluster):
+            asyncio.run(bill(pabal_cluster.bootstrap_servers))
+        """)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  the application stops under *EndTxn*"])
