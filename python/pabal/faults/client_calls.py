@@ -81,7 +81,10 @@ class Calls:
             client, _, method = getattr(function, "__qualname__", "").rpartition(".")
             self._note(client, method, frame)
         elif event == "call" and name in _METHODS and frame.f_back and _is_of_library(frame):
-            self._note(type(frame.f_locals.get("self")).__name__, name, frame.f_back)
+            client_object, caller = frame.f_locals.get("self"), frame.f_back
+            while caller.f_back and _is_decorator(caller, client_object):
+                caller = caller.f_back
+            self._note(type(client_object).__name__, name, caller)
         elif event == "call" and name in _LISTENERS and not _is_of_library(frame):
             self.listens = True
 
@@ -120,6 +123,12 @@ class Calls:
         )
         has_usual_name = is_near and bool(_TEST_FUNCTION.fullmatch(frame.f_code.co_name))
         return closeness + 3 * has_cluster + has_usual_name
+
+
+def _is_decorator(frame: FrameType, client: object) -> bool:
+    """Whether a frame works on a client without being one of its methods."""
+    is_method = hasattr(type(client), frame.f_code.co_name)
+    return _is_of_library(frame) and frame.f_locals.get("self") is client and not is_method
 
 
 def _acts_for_its_caller(frame: FrameType) -> bool:

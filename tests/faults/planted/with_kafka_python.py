@@ -22,6 +22,7 @@ def retry_by_hand(servers, values, wrong):
 
 def too_few_retries(servers, values, wrong):
     settings = {"enable_idempotence": False, "retries": 5} if wrong else {}
+    settings["max_in_flight_requests_per_connection"] = 1
     with closing(KafkaProducer(bootstrap_servers=servers, **settings)) as producer:
         for value in values:
             producer.send("out", value)
