@@ -1,5 +1,6 @@
 #include "bindings/arrow_source.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <string>
 #include <string_view>
@@ -11,6 +12,8 @@ namespace py = pybind11;
 
 namespace pabal::bindings {
 namespace {
+
+constexpr const char* rows_hint = "; Topic.write(frame) sends whole rows as JSON";
 
 // The memory layout of a column's values.
 enum class Layout {
@@ -147,6 +150,30 @@ std::optional<std::int64_t> number_at(const ColumnView& column, std::size_t row)
     return integer_element(column.layout == Layout::days ? 'i' : 'l', array->buffers[1], at);
 }
 
+// Returns true for a list of pairs with a text and bytes, as `poll_arrow` has it, or such a map.
+bool holds_headers(const ArrowSchema& schema) {
+    const std::string_view format = schema.format;
+    if (format != "+l" && format != "+L" && format != "+m") return false;
+    const ArrowSchema& pair = *schema.children[0];
+    return std::string_view(pair.format) == "+s" && pair.n_children == 2;
+}
+
+void warn_of_unsent(const std::vector<std::string>& columns) {
+    // Together, these say where `poll_arrow` has found a record. They are no part of it.
+    const auto is_place = [](const std::string& name) {
+        return name == "topic" || name == "partition" || name == "offset";
+    };
+    const bool is_polled = std::ranges::count_if(columns, is_place) == 3;
+    std::string names;
+    for (const std::string& name : columns) {
+        if (name == "__index_level_0__") continue;  // The row numbers of a filtered pandas frame.
+        if (!is_polled || !is_place(name)) names += (names.empty() ? "" : ", ") + name;
+    }
+    if (names.empty()) return;
+    const std::string message = "send_arrow() does not send these columns: " + names + rows_hint;
+    py::module_::import("pabal._base.notices").attr("warn")(message);
+}
+
 }  // namespace
 
 struct ArrowSource::State : ArrowStream {
@@ -156,6 +183,9 @@ struct ArrowSource::State : ArrowStream {
     ColumnView value;
     ColumnView key;
     ColumnView timestamp;
+    ColumnView headers;
+    ColumnView header_name;
+    ColumnView header_value;
 
     void understand() {
         if (std::string_view(schema().format) != "+s") {
@@ -163,11 +193,19 @@ struct ArrowSource::State : ArrowStream {
             return;
         }
         std::string names;
+        std::vector<std::string> unsent;
         for (int index = 0; index < schema().n_children; ++index) {
             const ArrowSchema& child = *schema().children[index];
             const std::string name = child.name == nullptr ? "" : child.name;
             names += (names.empty() ? "" : ", ") + name;
-            if (name != "value" && name != "key" && name != "timestamp") continue;
+            if (name == "headers" && headers.schema == nullptr && holds_headers(child)) {
+                understand_headers(child, index);
+                continue;
+            }
+            if (name != "value" && name != "key" && name != "timestamp") {
+                unsent.push_back(name);
+                continue;
+            }
             ColumnView& column = name == "value" ? value : name == "key" ? key : timestamp;
             if (column.schema != nullptr) {
                 throw py::type_error("the table has two columns named " + name);
@@ -178,7 +216,28 @@ struct ArrowSource::State : ArrowStream {
         if (value.schema == nullptr) {
             throw py::type_error(
                 "the table needs a column value, and may have key and timestamp; its columns are " +
-                names);
+                names + rows_hint);
+        }
+        warn_of_unsent(unsent);
+    }
+
+    void understand_headers(const ArrowSchema& lists, int child) {
+        const ArrowSchema& pair = *lists.children[0];
+        headers = {.name = "column headers", .schema = &lists, .child = child};
+        header_name = view_of(*pair.children[0], "the name of a header", 0, choose_bytes_layout);
+        header_value = view_of(*pair.children[1], "the value of a header", 1, choose_bytes_layout);
+        for (const ColumnView* part : {&header_name, &header_value}) {
+            if (part->layout == Layout::floats) throw py::type_error(wrong_type(*part));
+        }
+    }
+
+    void place_headers() {
+        if (headers.schema == nullptr) return;
+        place(&headers);
+        const ArrowArray& pairs = *headers.array->children[0];
+        for (ColumnView* part : {&header_name, &header_value}) {
+            part->array = pairs.children[part->child];
+            part->offset = pairs.offset;
         }
     }
 
@@ -231,6 +290,7 @@ bool ArrowSource::next() {
     state.first_row += size();
     if (!state.next()) return false;
     for (ColumnView* column : {&state.value, &state.key, &state.timestamp}) state.place(column);
+    state.place_headers();
     state.check_rows();
     return true;
 }
@@ -252,6 +312,24 @@ std::optional<std::int64_t> ArrowSource::timestamp(std::size_t row) const {
     const auto time = number_at(column, row);
     if (!time) return std::nullopt;
     return *time * column.multiplier / column.divisor;
+}
+
+void ArrowSource::headers(std::size_t row, std::vector<record::RecordHeader>* to) const {
+    to->clear();
+    const auto [lists, at] = cell_at(state_->headers, row);
+    if (lists == nullptr) return;
+    const char width = state_->headers.schema->format[1] == 'L' ? 'l' : 'i';
+    const ArrowArray& pairs = *lists->children[0];
+    const std::int64_t end = integer_element(width, lists->buffers[1], at + 1);
+    for (std::int64_t pair = integer_element(width, lists->buffers[1], at); pair < end; ++pair) {
+        const auto index = static_cast<std::size_t>(pair);
+        const auto name = bytes_at(state_->header_name, index);
+        if (!name || !is_valid(pairs, pairs.offset + pair)) {
+            throw py::value_error("row " + std::to_string(state_->first_row + row) +
+                                  " has a header without a name; earlier rows may have been sent");
+        }
+        to->push_back({as_text(*name), bytes_at(state_->header_value, index)});
+    }
 }
 
 }  // namespace pabal::bindings

@@ -1,21 +1,24 @@
 // Records to send that an Arrow object holds (a table, a data frame, an array). They are read in
-// place through Arrow's C interface. The columns are value, key and timestamp; a plain array has
-// values only. Each may be dictionary-encoded or run-end encoded. The stream is called without the
-// interpreter lock, because it may wait for other Python threads.
+// place through Arrow's C interface. The columns are value, key, timestamp and headers; a plain
+// array has values only. The first three may be dictionary-encoded or run-end encoded. The stream
+// is called without the interpreter lock, because it may wait for other Python threads.
 #pragma once
 
 #include <pybind11/pybind11.h>
 
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "base/bytes.h"
+#include "record/record.h"
 
 namespace pabal::bindings {
 
 class ArrowSource {
 public:
     // Raises TypeError if the columns do not match, and the error of the Arrow object if it fails.
+    // Warns of columns that are not sent.
     explicit ArrowSource(const pybind11::object& object);
     ~ArrowSource();
     ArrowSource(const ArrowSource&) = delete;
@@ -30,6 +33,8 @@ public:
     std::optional<ByteView> key(std::size_t row) const;
     // Milliseconds since 1970; nothing if it is null or there is no such column.
     std::optional<std::int64_t> timestamp(std::size_t row) const;
+    // Replaces the content of `to`.
+    void headers(std::size_t row, std::vector<record::RecordHeader>* to) const;
 
 private:
     struct State;

@@ -135,6 +135,7 @@ BulkDelivery send_arrow(RecordAppender& appender, const std::string& topic, cons
     ArrowSource source(data);
     BulkDelivery delivery;
     std::vector<NewRecord> records;
+    std::vector<std::vector<record::RecordHeader>> headers(records_per_lock);
     while (source.next()) {
         const std::size_t count = source.size();
         for (std::size_t begin = 0; begin < count; begin += records_per_lock) {
@@ -143,8 +144,9 @@ BulkDelivery send_arrow(RecordAppender& appender, const std::string& topic, cons
             records.resize(end - begin);
             for (std::size_t index = begin; index < end; ++index) {
                 const auto timestamp = source.timestamp(index).value_or(now.milliseconds);
-                records[index - begin] = {
-                    source.value(index), source.key(index), WallTime{timestamp}, {}};
+                source.headers(index, &headers[index - begin]);
+                records[index - begin] = {source.value(index), source.key(index),
+                                          WallTime{timestamp}, headers[index - begin]};
             }
             append_all(appender, topic, where, records, wait, &delivery);
         }

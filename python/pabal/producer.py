@@ -297,7 +297,7 @@ class Producer(Connected):
     def send_arrow(
         self, topic: TopicName, data: SpeaksArrow | ArrowArray, *, partition: int | None = None
     ) -> BulkDelivery:
-        """Send the rows of an Arrow table, a data frame or an array, without copying them first.
+        """Send encoded records from an Arrow table, a data frame or an array, without a copy.
 
         Parameters
         ----------
@@ -306,9 +306,11 @@ class Producer(Connected):
         data : pyarrow.Table, polars.DataFrame, pandas.DataFrame, `ArrowBatch`...
             Any object with ``__arrow_c_stream__`` or ``__arrow_c_array__``. Records are made of its
             columns ``value`` and ``key``, which hold text or bytes in any of Arrow's layouts, also
-            as categories, and ``timestamp``. An array is taken as the values. Serializers are not
-            applied. Nor is a callable partitioner, which causes a `RuntimeWarning`. A null value is
-            a tombstone; a row that is null as a whole is refused.
+            as categories, and ``timestamp`` and ``headers``, as `pabal.Consumer.poll_arrow` has
+            them. Other columns cause a `RuntimeWarning`: `pabal.Topic.write` sends whole rows. An
+            array is taken as the values. Serializers are not applied. Nor is a callable
+            partitioner, which also causes a warning. A null value is a tombstone; a row that is
+            null as a whole is refused.
         partition : int, optional
             The partition of all records.
 

@@ -540,8 +540,9 @@ def test_arrow_tables_and_frames_are_sent(cluster: pabal.Cluster) -> None:
     )
     view = pyarrow.chunked_array([["short", long, None]], pyarrow.string_view())
     with cluster.producer() as producer:
-        assert producer.send_arrow(topic, table).result(20) == 4
-        assert producer.send_arrow(topic, table.slice(2, 2), partition=0).result(20) == 2
+        with pytest.warns(RuntimeWarning, match="unused"):
+            assert producer.send_arrow(topic, table).result(20) == 4
+            assert producer.send_arrow(topic, table.slice(2, 2), partition=0).result(20) == 2
         assert producer.send_arrow(topic, view).result(20) == 3
         for wrong in (pyarrow.table({"a": [b""]}), pyarrow.table({"value": [1]})):
             with pytest.raises(TypeError, match="column"):
