@@ -42,7 +42,9 @@ FEATURES = {
     "Streams groups (KIP-1071)": "StreamsGroupHeartbeat StreamsGroupDescribe "
     "StreamsGroupTopologyDescriptionUpdate",
     "Moving replicas between log directories": "AlterReplicaLogDirs",
-    "[Client telemetry](monitoring.md) (KIP-714)": "GetTelemetrySubscriptions PushTelemetry",
+    "[Client telemetry](../guides/monitoring.md) (KIP-714)": (
+        "GetTelemetrySubscriptions PushTelemetry"
+    ),
 }
 
 
