@@ -42,6 +42,14 @@ def test_a_replaced_cluster_is_closed_with_its_console(
     assert capsys.readouterr().out.count("Closed the") == 1
 
 
+def test_a_replaced_cluster_is_closed_and_not_just_collected(
+    run: RunCell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for _ in range(2):
+        run(f"import gc\n{START}\ngc.collect()", "a")
+    assert "Closed the cluster" in capsys.readouterr().out
+
+
 def test_a_console_is_replaced_on_the_same_cluster(run: RunCell) -> None:
     cluster = run(START, "a")["cluster"]
     first, second = (run("console = cluster.console()", "b")["console"] for _ in range(2))

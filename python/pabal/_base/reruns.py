@@ -32,10 +32,11 @@ class _Start:
     run: Run
     claims: list[object]  # Ports and the folder.
     may_close: bool
-    is_repeated: bool = False
 
 
 _starts: weakref.WeakKeyDictionary[_Closable, _Start] = weakref.WeakKeyDictionary()
+# Kept until the cell ends: collecting a cluster would leave its workers running.
+_replaced: set[_Closable] = set()
 
 
 @contextmanager
@@ -63,8 +64,7 @@ def replacing(
         if any(one in start.claims for one in wanted):
             _close(old)
     yield
-    for start in earlier.values():
-        start.is_repeated = True
+    _replaced.update(earlier)
     _starts[new] = _Start(run, wanted, may_close=not has_data)
     _shell().events.register("post_run_cell", _after_cell)
 
@@ -79,9 +79,10 @@ def _after_cell(_: object) -> None:
     held = _held_ids() if _starts else set()
     for old, start in list(_starts.items()):
         if id(old) in held:
-            start.may_close, start.is_repeated = True, False
-        elif start.is_repeated and start.may_close and old in _starts:
+            start.may_close = True
+        elif old in _replaced and start.may_close and old in _starts:
             _close(old)
+    _replaced.clear()
 
 
 def _close(old: _Closable) -> None:
