@@ -192,21 +192,23 @@ def progress_line() -> Iterator[Callable[[float, str], None]]:
     >>> with progress_line() as show:
     ...     show(0.5, "3 of 6 partitions")
     """
-    is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
+    is_notebook = type(sys.stdout).__module__.startswith("ipykernel")
+    file = sys.stdout if is_notebook else sys.stderr  # A notebook shows stderr in red.
+    is_watched = is_notebook or file.isatty()
     due, width = monotonic() + 0.5, 0
 
     def show(share: float, text: str) -> None:
         nonlocal due, width
         if is_watched and monotonic() >= due:
             line = f"{'█' * round(_BAR_CHARACTERS * share):░<{_BAR_CHARACTERS}} {text}"
-            print(f"\r{line:{width}}", end="", file=sys.stderr, flush=True)
+            print(f"\r{line:{width}}", end="", file=file, flush=True)
             due, width = monotonic() + 0.25, max(width, len(line))
 
     try:
         yield show
     finally:
         if width:
-            print(f"\r{'':{width}}\r", end="", file=sys.stderr, flush=True)
+            print(f"\r{'':{width}}\r", end="", file=file, flush=True)
 
 
 def legend_below(axes: Axes) -> None:
