@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -19,9 +20,23 @@ def execute(path: Path) -> None:
         # With this transport the kernel opens no port.
         kernel = KernelManager(kernel_name="python3", transport="ipc", ip=f"{folder}/kernel")
         client = NotebookClient(notebook, timeout=240, km=kernel, record_timing=False)
+        client.coalesce_streams = True
         client.execute(cwd=folder, cleanup_kc=True)
+    for cell in notebook.cells:
+        if cell.cell_type == "code":
+            cell.outputs = [one for one in map(lasting, cell.outputs) if one.get("text") != ""]
     notebook.metadata = metadata  # Without the versions of this machine.
     nbformat.write(notebook, path)
+
+
+def lasting(output: nbformat.NotebookNode) -> nbformat.NotebookNode:
+    """Removes from an output what is of use only while the notebook runs."""
+    if "text" in output:
+        output.text = re.sub(r".*\r(?!\n)", "", output.text)  # An erased line of progress.
+    elif "image/svg+xml" in output.get("data", ()):
+        # Sliders need their kernel, and viewers remove SVG from the HTML of a notebook.
+        output.data = {kind: output.data[kind] for kind in ("image/svg+xml", "text/plain")}
+    return output
 
 
 if __name__ == "__main__":

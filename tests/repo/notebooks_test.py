@@ -1,7 +1,12 @@
-"""The notebooks in the repository run, and contain the output of a run."""
+"""The notebooks in the repository run, and contain the output of a run.
+
+Each cell runs twice in a row, and has to show the same text both times unless it has the tag
+``varies``. A cell with the tag ``exercise`` gets the solution below it for its second run.
+"""
 
 from __future__ import annotations
 
+import copy
 import re
 import subprocess
 import sys
@@ -43,11 +48,11 @@ def test_a_notebook_was_saved_after_a_complete_run(kept: tuple[str, Any]) -> Non
         assert not re.search(r"/(tmp|home|Users)/|site-packages|pabal\._core|\b1 records", text)
 
 
-def test_a_notebook_runs(kept: tuple[str, Any], tmp_path: Path) -> None:
+def test_each_cell_runs_twice(kept: tuple[str, Any], tmp_path: Path) -> None:
     name, notebook = kept
     before = texts(notebook)
     path = tmp_path / "notebook.ipynb"
-    nbformat.write(notebook, path)
+    nbformat.write(doubled(notebook), path)
     done = subprocess.run(
         [sys.executable, str(EXECUTE), str(path)],
         cwd=tmp_path,
@@ -59,8 +64,36 @@ def test_a_notebook_runs(kept: tuple[str, Any], tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     after = nbformat.read(path, as_version=4)
     assert [output.text for output in outputs(after) if output.get("name") == "stderr"] == []
+    firsts, seconds = after.cells[::2], after.cells[1::2]
+    for first, second in zip(firsts, seconds, strict=True):
+        tags = first.metadata.get("tags", ())
+        if "exercise" in tags:
+            assert shown(first).startswith("Not answered yet"), first.source
+            assert shown(second) == "✓ Correct.", second.source
+        elif "varies" not in tags:
+            assert shown(second) == shown(first), first.source
+    after.cells = firsts
     if name in REPEATABLE:
         assert texts(after) == before
+
+
+def doubled(notebook: Any) -> Any:
+    """A notebook with two copies of each code cell."""
+    cells = []
+    for index, cell in enumerate(notebook.cells):
+        if cell.cell_type == "code":
+            again = copy.deepcopy(cell)
+            again.id += "-again"
+            if "exercise" in cell.metadata.get("tags", ()):
+                (solution,) = re.findall(r"`(answer = .*)`", notebook.cells[index + 1].source)
+                again.source = cell.source.replace("answer = ...", solution)
+            cells += [cell, again]
+    return nbformat.v4.new_notebook(cells=cells, metadata=notebook.metadata)
+
+
+def shown(cell: Any) -> str:
+    text = "".join(texts(nbformat.v4.new_notebook(cells=[cell])))
+    return re.sub(r"Closed the \w+ of an earlier run of this cell\.\n", "", text)
 
 
 def outputs(notebook: Any) -> list[Any]:
