@@ -197,6 +197,19 @@ public:
             records_->seek(lock, partition, offset, reset_to_);
         }
     }
+    // Drops the fetched records of a deleted topic. Its partitions continue at the start of the
+    // next topic of that name, unless the group is going to revoke them.
+    void forget_topic(const std::string& topic, const std::string& id) {
+        live();
+        const auto lock = records_->lock();
+        for (const auto& [name, partition] : records_->assigned(lock)) {
+            const TopicId read = partition->topic_id;
+            if (name.topic != topic || (read != TopicId() && read.value().text() != id)) continue;
+            const std::int64_t offset = partition->is_assigned_by_id ? partition->position : 0;
+            records_->forget_topic_id(lock, partition.get());
+            records_->seek(lock, partition.get(), offset, partition->reset_to);
+        }
+    }
     void pause(const std::vector<Place>& places, bool paused) {
         live();
         const auto lock = records_->lock();
@@ -440,6 +453,7 @@ void bind_consumer(py::module_& module) {
         .def("unsubscribe", &Consumer::unsubscribe)
         .def("seek", &Consumer::seek, py::arg("partition"), py::arg("offset"), py::arg("reset_to"))
         .def("rewind", &Consumer::rewind, py::arg("partition"), py::arg("offset"))
+        .def("forget_topic", &Consumer::forget_topic, py::arg("topic"), py::arg("id"))
         .def("pause", &Consumer::pause, py::arg("partitions"), py::arg("paused"))
         .def("paused", &Consumer::paused)
         .def("state", &Consumer::state, py::arg("partition"))

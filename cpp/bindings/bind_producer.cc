@@ -138,6 +138,13 @@ public:
         return *count;
     }
 
+    // Makes the partitioner wait for new metadata before it chooses in this topic again.
+    void forget_partitions(const std::string& name) {
+        const auto lock = records_->lock();
+        const auto topic = records_->topic(lock, name);
+        if (topic.ok()) topic.value()->available.clear();
+    }
+
     // Failures since the last call: topic, partition, error code, message, number of records.
     using Failures = std::vector<std::tuple<std::string, int, int, std::string, std::size_t>>;
     // Returns nothing if the timeout passed first.
@@ -358,6 +365,7 @@ void bind_producer(py::module_& module) {
              py::arg("partition"), py::arg("wait") = true)
         .def("follow", &Producer::follow, py::arg("time"))
         .def("partitions", &Producer::partitions, py::arg("topic"))
+        .def("forget_partitions", &Producer::forget_partitions, py::arg("topic"))
         .def("flush", &Producer::flush, py::arg("timeout"))
         .def("take_failures", &Producer::take_failures)
         .def("report_to", &Producer::report_to, py::arg("log"))

@@ -1,5 +1,7 @@
 #include "bindings/byte_argument.h"
 
+#include <string_view>
+
 namespace pabal::bindings {
 
 bool ByteArgument::take_other(PyObject* from, const char* what) {
@@ -18,10 +20,15 @@ bool ByteArgument::take_other(PyObject* from, const char* what) {
         // A buffer without dimensions is a number of numpy, and refused like other numbers.
         if (buffer_.ndim > 0) return true;
     }
+    if (std::string_view(what) == "header value") {
+        PyErr_Format(PyExc_TypeError, "a %s must be bytes, str, a buffer or None, not %.100s", what,
+                     Py_TYPE(from)->tp_name);
+        return false;
+    }
     PyErr_Format(PyExc_TypeError,
                  "a %s must be bytes, str, a buffer or None, not %.100s; for other objects, pass "
-                 "a %s_serializer",
-                 what, Py_TYPE(from)->tp_name, what);
+                 "a %s_serializer, as in cluster.producer(%s_serializer=\"json\")",
+                 what, Py_TYPE(from)->tp_name, what, what);
     return false;
 }
 

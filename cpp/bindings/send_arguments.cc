@@ -37,16 +37,23 @@ SendArguments::SendArguments(PyObject* const* args, Py_ssize_t count, PyObject* 
     for (Py_ssize_t index = 0; index < named; ++index) {
         PyObject* name = PyTuple_GET_ITEM(names, index);
         const Position position = position_of(name);
+        if (position == count_) {
+            py::list known;
+            for (const char* one : names_) known.append(one);
+            py::module_::import("pabal._base.guesses")
+                .attr("refuse_keyword")("Producer.send", py::handle(name), known);
+        }
         if (position == count_ || position < count) {
-            PyErr_Format(PyExc_TypeError,
-                         position == count_ ? "send() got an unexpected keyword argument %R"
-                                            : "send() got multiple values for argument %R",
-                         name);
+            PyErr_Format(PyExc_TypeError, "send() got multiple values for argument %R", name);
             throw py::error_already_set();
         }
         given_[position] = args[count + index];
     }
-    PyObject* topic = given_[topic_at];
+    PyObject*& topic = given_[topic_at];
+    if (topic != nullptr && !PyUnicode_Check(topic)) [[unlikely]] {
+        // Borrowed: the result is the argument itself, or the name that a Topic holds for life.
+        topic = py::module_::import("pabal._base.arguments").attr("named")(py::handle(topic)).ptr();
+    }
     if (topic == nullptr || !PyUnicode_Check(topic)) {
         PyErr_Format(PyExc_TypeError, "send() needs the name of a topic, a str%s%.100s",
                      topic == nullptr ? "" : ", not ",

@@ -270,7 +270,10 @@ io::Task<Status> Brokers::refresh_all() {
 io::Task<Status> Brokers::refresh_some(bool all, std::vector<std::string> topics,
                                        Instant deadline) {
     wire::MetadataRequest request;
-    request.allow_auto_topic_creation = options_.create_topics;
+    // Topics that were known before are created only by `recreate_if_deleted`.
+    const auto is_new = [&](const std::string& name) { return topic_id(name) == TopicId(); };
+    request.allow_auto_topic_creation =
+        options_.create_topics && (topics.empty() || std::ranges::any_of(topics, is_new));
     if (!all) {
         auto& requested = request.topics.emplace();
         for (auto& name : topics) requested.emplace_back().name = std::move(name);

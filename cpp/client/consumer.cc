@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/refusal.h"
+#include "client/topic_recreation.h"
 #include "wire/list_offsets.h"
 #include "wire/offset_for_leader_epoch.h"
 
@@ -664,6 +665,8 @@ io::Task<Result<std::size_t>> Consumer::partition_count(std::string topic, Durat
     const Instant deadline = clock_.now() + timeout;
     Error last{ErrorCode::unknown_topic_or_partition, "there is no topic " + topic};
     for (int attempt = 1;; ++attempt) {
+        io::Task<void> recreation = recreate_if_deleted(&brokers_, topic, deadline);
+        co_await recreation;
         std::vector<std::string> requested = {topic};
         auto refreshed = co_await brokers_.refresh(std::move(requested), deadline);
         if (!refreshed.ok()) last = refreshed.error();

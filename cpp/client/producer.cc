@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/plural.h"
 #include "client/refusal.h"
+#include "client/topic_recreation.h"
 #include "record/record_batch.h"
 #include "wire/init_producer_id.h"
 #include "wire/produce.h"
@@ -399,6 +400,12 @@ void Producer::answered(BrokerId broker, wire::ProduceResponse& response,
                 *batch->lane->topic->name, partition.index, partition.current_leader.leader_id,
                 partition.current_leader.leader_epoch);
             std::string message = partition.error_message.value_or("");
+            if (message.empty() && (code == ErrorCode::not_enough_replicas ||
+                                    code == ErrorCode::not_enough_replicas_after_append)) {
+                message =
+                    "fewer replicas are in sync than min.insync.replicas requires; start the "
+                    "missing brokers, or lower that setting of the topic";
+            }
             if (is_retriable(code)) {
                 const Error error =
                     brokers_.answered(broker, partition_name(*batch), code, message);
@@ -670,6 +677,7 @@ void Producer::metadata_refreshed(const std::vector<std::string>& topics, const 
             accumulator_->set_partitions(name, topic->partitions.size(), with_leader(*topic));
         } else {
             accumulator_->set_error(name, Error{code, refusal_text(code, "WRITE", name)});
+            tasks_.start(recreate_if_deleted(&brokers_, name, Instant::never()));
         }
     }
     pump();

@@ -65,6 +65,15 @@ const std::uint8_t* copy_record(const std::uint8_t* from, const std::uint8_t* en
     return next;
 }
 
+// Returns true if the topic has changed, which empties `available`, and no record needs its new
+// metadata yet. Asking for that would create a deleted topic again. For the shard only.
+bool is_dormant(const ProducedTopic& topic) {
+    if (topic.metadata_missing || !topic.available.empty()) return false;
+    return std::ranges::none_of(topic.lanes, [](const Lane& lane) {
+        return lane.open || !lane.closed.empty() || !lane.retries.empty() || lane.in_flight > 0;
+    });
+}
+
 }  // namespace
 
 RecordAccumulator::RecordAccumulator(Options options, Prng random, std::function<Instant()> now,
@@ -241,7 +250,8 @@ RecordAccumulator::Work RecordAccumulator::survey() {
     work.metadata_requested = std::exchange(metadata_requested_, false);
     for (const auto& [name, topic] : topics_) {
         work.metadata_missing |=
-            topic->metadata_missing || topic->available.size() < topic->partition_count;
+            topic->metadata_missing ||
+            (!topic->available.empty() && topic->available.size() < topic->partition_count);
     }
     std::erase_if(listed_, [](Lane* lane) {
         lane->listed = lane->open != nullptr || !lane->closed.empty();
@@ -302,7 +312,11 @@ void RecordAccumulator::set_error(const std::string& name, Error error) {
 
 std::vector<std::string> RecordAccumulator::topic_names() {
     const Lock lock(mutex_);
-    return topic_names(lock);
+    std::vector<std::string> names;
+    for (const auto& [name, topic] : topics_) {
+        if (!is_dormant(*topic)) names.push_back(name);
+    }
+    return names;
 }
 
 std::vector<std::string> RecordAccumulator::topic_names(const Lock&) const {

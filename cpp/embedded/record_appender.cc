@@ -22,6 +22,33 @@ AppendError producer_closed() {
     return append_error(Kind::closed, "the producer is closed");
 }
 
+// Waits for the partitions of a topic that is new to the producer, or has changed.
+Expected<void, AppendError> await_partitions(RecordAccumulator& records,
+                                             RecordAccumulator::Lock& lock, ProducedTopic* topic,
+                                             Duration max_block, BlockUntilChange block) {
+    if (!topic->available.empty()) return {};
+    if (block == nullptr) return would_block();
+    const Waited waited = wait_until(records, lock, Producer::now() + max_block, block, [&] {
+        if (!topic->available.empty() || records.is_closed(lock)) return true;
+        if (!topic->metadata_missing) records.request_metadata(lock, topic);
+        return topic->is_refused();
+    });
+    if (waited == Waited::interrupted) return append_error(Kind::interrupted);
+    if (records.is_closed(lock)) return producer_closed();
+    if (!topic->available.empty()) return {};
+
+    const client::Outages& outages = *records.options().outages;
+    Error error = topic->error.value_or(
+        Error{ErrorCode::request_timed_out, outages.explain("no response", Producer::now())});
+    std::string what = "topic " + *topic->name;
+    if (!topic->is_refused()) {
+        if (error.code == ErrorCode::none) error.code = ErrorCode::unknown_topic_or_partition;
+        what += " is still unknown after " + std::to_string(max_block.to_milliseconds()) +
+                " ms (max_block_ms)";
+    }
+    return AppendError{Kind::rejected, {error.code, what + ": " + error.message}};
+}
+
 }  // namespace
 
 Expected<ProducedTopic*, AppendError> RecordAppender::known_topic(Lock& lock, std::string_view name,
@@ -33,26 +60,9 @@ Expected<ProducedTopic*, AppendError> RecordAppender::known_topic(Lock& lock, st
     if (!found.ok()) return AppendError{Kind::rejected, found.error()};
     ProducedTopic* topic = found.value();
     if (topic->lanes.empty()) {
-        if (block == nullptr) return would_block();
-        const Instant deadline = Producer::now() + options_.max_block;
-        const Waited waited = wait_until(*records_, lock, deadline, block, [&] {
-            return !topic->lanes.empty() || topic->is_refused() || records_->is_closed(lock);
-        });
-        if (waited == Waited::interrupted) return append_error(Kind::interrupted);
-        if (records_->is_closed(lock)) return producer_closed();
+        PABAL_TRY(await_partitions(*records_, lock, topic, options_.max_block, block));
     }
-    if (!topic->lanes.empty()) return last_topic_ = topic;
-
-    const client::Outages& outages = *records_->options().outages;
-    Error error = topic->error.value_or(
-        Error{ErrorCode::request_timed_out, outages.explain("no response", Producer::now())});
-    std::string what = "topic " + std::string(name);
-    if (!topic->is_refused()) {
-        if (error.code == ErrorCode::none) error.code = ErrorCode::unknown_topic_or_partition;
-        what += " is still unknown after " + std::to_string(options_.max_block.to_milliseconds()) +
-                " ms (max_block_ms)";
-    }
-    return AppendError{Kind::rejected, {error.code, what + ": " + error.message}};
+    return last_topic_ = topic;
 }
 
 // Waits for the topic's current metadata, because partitions may have been added.
@@ -99,6 +109,11 @@ Expected<RecordAccumulator::Appended, AppendError> RecordAppender::append_sized(
         PABAL_TRY(refresh(lock, topic, block));
     }
     if (!records_->has_room(lock, bytes)) [[unlikely]] {
+        PABAL_TRY(wait_for_room(lock, bytes, block));
+    }
+    // Each wait releases the lock, so the other condition has to be checked again.
+    while (!partition && topic->available.empty()) [[unlikely]] {
+        PABAL_TRY(await_partitions(*records_, lock, topic, options_.max_block, block));
         PABAL_TRY(wait_for_room(lock, bytes, block));
     }
     if (records_->is_closed(lock)) return producer_closed();
@@ -150,6 +165,7 @@ Expected<std::size_t, AppendError> RecordAppender::partition_count(std::string_v
                                                                    BlockUntilChange block) {
     auto lock = records_->lock();
     PABAL_TRY_ASSIGN(ProducedTopic* const known, known_topic(lock, topic, block));
+    PABAL_TRY(await_partitions(*records_, lock, known, options_.max_block, block));
     return known->partition_count;
 }
 

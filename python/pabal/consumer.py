@@ -151,6 +151,7 @@ class Consumer(Connected):
             self._core, self._bootstrap, options, listeners, "auto_offset_reset" in given
         )
         _open_consumers.add(self)
+        followers[self._poller.follower] = self._bootstrap
         if names:
             try:
                 self.subscribe(*names)

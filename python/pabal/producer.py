@@ -166,6 +166,7 @@ class Producer(Connected):
         self._core.set_hook(self._callbacks.start)
         _open_producers.add(self)
         self._follower = ProducerFollower(self._core)
+        followers[self._follower] = self._bootstrap
         for watch in _watches:
             watch(self._bootstrap, self._core)
 
