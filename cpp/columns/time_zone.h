@@ -1,20 +1,20 @@
-// Time zones, and the text of timestamps in them. Zones come from the system's database, which cctz
-// reads once for each zone. Threads can share a zone.
+// Time zones, and the text of timestamps in them. Zones come from the files of tzdata, which are
+// read once for each zone. Threads can share a zone.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "columns/timestamps.h"
 #include "columns/type.h"
 
-namespace cctz {
-class time_zone;
-}
-
 namespace pabal::columns {
+
+struct ZoneHistory;
 
 // What a calendar and a clock show.
 struct Reading {
@@ -37,6 +37,8 @@ public:
 
     // An empty name, like the default constructor, gives UTC.
     static Result<TimeZone> named(std::string_view name);
+    // Sets where to look for the zones that the system lacks. Call it before any zone is used.
+    static void also_search(const std::vector<std::string>& directories);
 
     bool is_utc() const { return zone_ == nullptr; }
     // Returns the microseconds by which the clocks are ahead of UTC at a timestamp.
@@ -47,7 +49,7 @@ public:
     Offsets offsets_of(Reading reading) const;
 
 private:
-    std::shared_ptr<const cctz::time_zone> zone_;
+    std::shared_ptr<const ZoneHistory> zone_;
 };
 
 // Writes the values of a type of dates, times or timestamps in ISO 8601.

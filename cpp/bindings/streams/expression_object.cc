@@ -4,6 +4,7 @@
 
 #include "bindings/module.h"
 #include "bindings/streams/column_types.h"
+#include "columns/time_zone.h"
 
 namespace py = pybind11;
 
@@ -12,6 +13,21 @@ namespace {
 
 // Python shares subtrees, so a few lines can describe a tree that does not fit into memory.
 constexpr std::size_t most_expression_nodes = 200'000;
+
+// Returns where pip and conda install tzdata. Asking zoneinfo would slow down every start.
+std::vector<std::string> pythons_zone_directories() {
+    const auto sys = py::module_::import("sys");
+    const auto os = py::module_::import("os");
+    const auto path_of = [&](py::handle path) {
+        return os.attr("fsencode")(py::str(path)).cast<std::string>();
+    };
+    std::vector<std::string> directories;
+    for (const py::handle entry : sys.attr("path")) {
+        directories.push_back(path_of(entry) + "/tzdata/zoneinfo");
+    }
+    directories.push_back(path_of(sys.attr("base_prefix")) + "/share/zoneinfo");
+    return directories;
+}
 
 columns::Expression::Value expression_value(py::handle value) {
     if (value.is_none()) return {};
@@ -59,6 +75,7 @@ columns::Expression expression_from(py::handle object) {
 }
 
 void bind_expressions(py::module_& module) {
+    columns::TimeZone::also_search(pythons_zone_directories());
     module.def("expression_text",
                [](py::handle expression) { return columns::text(expression_from(expression)); });
 }

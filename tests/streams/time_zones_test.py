@@ -1,0 +1,69 @@
+"""Every time zone gives the times that zoneinfo gives, wherever its file comes from."""
+
+import os
+import subprocess
+import sys
+import zoneinfo
+from bisect import bisect_left
+from dataclasses import dataclass
+from datetime import datetime, timezone
+
+from pabal import streams
+
+YEARS = (1890, 1946, 1996, 2001, 2010, 2018, 2023, 2045, 2398, 2409, 9000)
+FORMAT = "%Y-%m-%d %H:%M:%S %Z"
+DAY = 86_400
+
+
+@dataclass
+class Row:
+    at: datetime
+
+
+def moments(zone):
+    """The middle of some years, and the seconds around each change of the clocks in them."""
+
+    def offset(second):
+        return datetime.fromtimestamp(second, zone).utcoffset()
+
+    for year in YEARS:
+        first = int(datetime(year, 1, 1, tzinfo=timezone.utc).timestamp())
+        for half in (range(start, start + 183 * DAY) for start in (first, first + 183 * DAY)):
+            yield half.start
+            if (earlier := offset(half[0])) != offset(half[-1]):
+                change = half[bisect_left(half, True, key=lambda one: offset(one) != earlier)]
+                yield from (change - 1, change, change + 3600)
+
+
+def compare(zone):
+    program = streams.Streams("zones")
+    local = streams.col("at").dt.convert_time_zone(zone.key)
+    back = local.dt.replace_time_zone(None).dt.replace_time_zone(zone.key, ambiguous="earliest")
+    columns = {"text": local.dt.strftime(FORMAT), "back": back.dt.epoch("s")}
+    program.stream("in", Row).select(**columns).to("out")
+    driver = streams.TestDriver(program)
+    times = [datetime.fromtimestamp(second, zone) for second in moments(zone)]
+    driver.send("in", *(Row(one.astimezone(timezone.utc)) for one in times))
+    for time, row in zip(times, driver.read("out"), strict=True):
+        expected = {"text": time.strftime(FORMAT), "back": time.replace(fold=0).timestamp()}
+        assert row == expected, (zone, row, expected)
+
+
+def compare_all_zones():
+    names = sorted(name for name in zoneinfo.available_timezones() if name[0].isupper())
+    assert len(names) > 400
+    for name in names:
+        compare(zoneinfo.ZoneInfo(name))
+
+
+def test_the_slim_files_of_pythons_tzdata_serve_a_system_without_zones(tmp_path):
+    environment = os.environ | {"TZDIR": str(tmp_path), "PYTHONTZPATH": ""}
+    subprocess.run([sys.executable, __file__], env=environment, check=True)
+
+
+def test_the_files_of_the_system():
+    compare_all_zones()
+
+
+if __name__ == "__main__":
+    compare_all_zones()
