@@ -21,6 +21,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from older_libstdcxx import ask_for_older_wait
 from pythons import Python, other_pythons
 
 ROOT = Path(__file__).parent.parent
@@ -84,16 +85,32 @@ def with_extension_for(python: Python, wheel: Path, work: Path) -> Path:
 
 def finish(built: Path, work: Path) -> None:
     """Bundle the libraries and their licences, and put the result into dist/."""
-    run("auditwheel", "repair", *FROM_THE_SYSTEM, str(built), "--wheel-dir", str(work))
-    (repaired,) = work.glob("*.whl")
-    unpacked = unpack(repaired, work)
+    unpacked = unpack(repair(built, work / "bundled"), work)
     add_licences(unpacked)
-    run("wheel", "pack", "--dest-dir", str(DIST), str(unpacked))
-    wheel = DIST / repaired.name
+    for path in filter(Path.is_file, unpacked.rglob("*")):
+        ask_for_older_wait(path)
+    run("wheel", "pack", "--dest-dir", str(work), str(unpacked))
+    # The second repair finds the oldest system on which the wheel runs now.
+    run("wheel", "tags", "--remove", f"--platform-tag={platform_of(built)}", str(only_wheel(work)))
+    wheel = Path(shutil.move(repair(only_wheel(work), work / "tagged"), DIST))
     size = wheel.stat().st_size
     print(f"{wheel.relative_to(ROOT)}: {size / 1e6:.1f} MB", flush=True)
     if size > LIMIT_BYTES:
         raise SystemExit(f"that is more than {LIMIT_BYTES / 1e6:.0f} MB")
+
+
+def repair(wheel: Path, folder: Path) -> Path:
+    run("auditwheel", "repair", *FROM_THE_SYSTEM, str(wheel), "--wheel-dir", str(folder))
+    return only_wheel(folder)
+
+
+def only_wheel(folder: Path) -> Path:
+    (wheel,) = folder.glob("*.whl")
+    return wheel
+
+
+def platform_of(wheel: Path) -> str:
+    return wheel.stem.rpartition("-")[2]
 
 
 def unpack(wheel: Path, work: Path) -> Path:
