@@ -3,7 +3,7 @@
 // client.
 // Build with -DPABAL_BENCHMARKS=ON in Release, then run benchmarks/micro/echo_bench [seconds].
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>

@@ -229,9 +229,14 @@ IoStatus check_format(RocksStore& store, const std::string& directory) {
 IoResult<std::unique_ptr<io::Store>> open_with(const rocksdb::Options& options,
                                                const std::string& directory) try {
     PABAL_TRY(start_background_threads());
+#if ROCKSDB_MAJOR >= 10
+    std::unique_ptr<rocksdb::DB> database;
+    const auto status = rocksdb::DB::Open(options, directory, &database);
+#else
     rocksdb::DB* opened = nullptr;
     const auto status = rocksdb::DB::Open(options, directory, &opened);
     std::unique_ptr<rocksdb::DB> database(opened);
+#endif
     if (!status.ok()) return store_error(status, "cannot open the store " + directory);
     auto store = std::make_unique<RocksStore>(directory, std::move(database));
     PABAL_TRY(check_format(*store, directory));

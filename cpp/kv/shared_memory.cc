@@ -44,7 +44,9 @@ rocksdb::Options make_options() {
     options.max_open_files = 64;
     options.max_file_opening_threads = 1;
     options.skip_stats_update_on_db_open = true;
+#if ROCKSDB_MAJOR < 11
     options.skip_checking_sst_file_sizes_on_db_open = true;
+#endif
     options.avoid_flush_during_shutdown = true;  // Destroying a store is like a kill.
     // Opens faster; the write-ahead log keeps the data.
     options.avoid_flush_during_recovery = true;

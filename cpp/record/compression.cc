@@ -1,6 +1,6 @@
 #include "record/compression.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <lz4frame.h>
 #include <snappy.h>
 #include <zlib.h>

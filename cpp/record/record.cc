@@ -1,6 +1,6 @@
 #include "record/record.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "record/record_batch.h"
 #include "record/record_parse.h"

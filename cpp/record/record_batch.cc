@@ -1,6 +1,6 @@
 #include "record/record_batch.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <zlib.h>
 
 #include "base/crc32c.h"

@@ -1,6 +1,6 @@
 // Copies the steps of a program into a plan. Before a step that needs all rows of a key, it adds
 // the steps that bring them to one task, and into a repeatable order if that matters.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>

@@ -1,6 +1,6 @@
 // The descriptions of stores are kept in the cluster, so their wording must not change between
 // releases.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "streams/keys.h"
 #include "streams/planning.h"

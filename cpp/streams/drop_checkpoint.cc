@@ -1,7 +1,7 @@
 // Each count that is not zero is written as "#", a hash of its step and reason, "=" and the number.
 #include "streams/drop_checkpoint.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,5 +1,5 @@
 // Decides how many partitions the topics of a plan need, and how many tasks each part has.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "streams/record_keys.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

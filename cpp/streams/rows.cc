@@ -1,6 +1,6 @@
 #include "streams/rows.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "columns/binary_parts.h"
 

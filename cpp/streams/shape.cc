@@ -1,5 +1,5 @@
 // Checks each kind of step, and derives the columns and the name of its result.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>

@@ -1,6 +1,6 @@
 #include "streams/window_shape.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <numeric>

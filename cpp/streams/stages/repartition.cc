@@ -1,6 +1,6 @@
 // Both ends of a repartition topic. Each of its records has a kind and the number of the task that
 // wrote it. The rest is either many rows, column by column, or a mark: that task's progress.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "streams/cells.h"
 #include "streams/keys.h"

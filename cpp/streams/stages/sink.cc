@@ -1,6 +1,6 @@
 // Encodes rows and writes them to their topic. If a table may delete keys that it never had, as a
 // filtered one does, the state has an entry 'r' + key for each key that the topic has.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

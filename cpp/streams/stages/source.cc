@@ -1,5 +1,5 @@
 // Decodes the records of a source topic and keeps the time of its partition.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>

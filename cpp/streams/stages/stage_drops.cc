@@ -1,6 +1,6 @@
 // The part of `Stage` that accounts for rows which are missing from the results: it counts them,
 // reports them to the program, and writes their dead letters.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

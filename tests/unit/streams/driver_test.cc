@@ -2,7 +2,7 @@
 // cover what is hard to reach from Python, and let the sanitizers see every stage.
 #include "streams/driver.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 
 #include "base/crc32c.h"
