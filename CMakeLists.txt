@@ -1,8 +1,8 @@
 cmake_minimum_required(VERSION 3.22)
-project(pabal VERSION 0.1.0 LANGUAGES CXX)
+project(pabal VERSION 0.1.0 LANGUAGES NONE)
 
 if(WIN32)
-    message(FATAL_ERROR "pabal runs on Linux and macOS; on Windows, use WSL.")
+    message(FATAL_ERROR "pabal runs on Linux; on Windows, use WSL.")
 endif()
 
 if(SKBUILD)
@@ -23,6 +23,11 @@ option(PABAL_THREAD_SANITIZE "Build with ThreadSanitizer" OFF)
 # See docs/decisions/0017-files-are-compiled-in-batches.md.
 option(CMAKE_UNITY_BUILD "Compile several files as one, which halves the time" ON)
 set(PABAL_BATCH_BYTES 400000)
+
+list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
+find_package(Python3 3.10 REQUIRED COMPONENTS Interpreter)
+include(PabalPackages)
+enable_language(CXX)
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
@@ -57,10 +62,9 @@ if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
 endif()
 
-list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
+include(PabalLibraries)
 include(PabalTargets)
 
-find_package(Python3 3.10 REQUIRED COMPONENTS Interpreter)
 add_subdirectory(cpp)
 if(PABAL_TESTS)
     enable_testing()

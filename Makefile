@@ -19,6 +19,9 @@ SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.t
     $(wildcard notebooks/*.ipynb)
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 
+# Where apt cannot be used, cmake/system_packages.sh puts Python and the compiler here.
+export PATH := $(CURDIR)/build/conda/bin:$(PATH)
+
 # Checkouts in other folders find what ccache has kept of this one.
 export CCACHE_BASEDIR := $(CURDIR)
 export CCACHE_NOHASHDIR := true
@@ -80,7 +83,7 @@ sanitize check-compilers: export ASAN_OPTIONS = $(SYMBOLIZER)
 sanitize: sanitize-build
 	$(CTEST) build/sanitize -L short
 
-sanitize-build: build/.system-clang
+sanitize-build: build/.system-clang build/.system-streams
 	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
@@ -100,7 +103,7 @@ check-seeds: $(VENV)/.test build/.tests
 
 # All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
-check-compilers: build/.system-clang
+check-compilers: build/.system-clang build/.system-streams
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
 	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON && \
@@ -144,30 +147,31 @@ bench-summary: $(VENV)/.test $(VENV)/.installed
 clean:
 	rm -rf build dist $(VENV)
 
-build/.system: cmake/system_packages.sh
-	sh cmake/system_packages.sh --demo
-	@sh cmake/system_packages.sh --demo ccache || \
+build/.system: cmake/system_packages.sh cmake/packages.txt
+	sh cmake/system_packages.sh core python
+	@sh cmake/system_packages.sh --packages ccache 2>/dev/null || \
 	    echo "pabal: going on without a compiler cache" >&2
 	mkdir -p build && touch $@
 
-build/.system-clang: PACKAGES = clang-19 libclang-rt-19-dev
-build/.system-lint: PACKAGES = clang-19 clang-format-19 clang-tidy-19 node-typescript
+build/.system-streams: PACKAGES = streams simulator tests benchmarks
+build/.system-clang: PACKAGES = --packages clang-19 libclang-rt-19-dev
+build/.system-lint: PACKAGES = --packages clang-19 clang-format-19 clang-tidy-19 node-typescript
 build/.system-streams build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
 
 build/.system-aarch64: build/.system
-	sh cmake/system_packages.sh g++-aarch64-linux-gnu qemu-user
+	sh cmake/system_packages.sh --packages g++-aarch64-linux-gnu qemu-user
 	sh cmake/aarch64_libraries.sh build/aarch64-root
 	touch $@
 
 # The tests of connectors start these servers themselves, and are skipped if they are missing.
 databases: build/.system
-	@sh cmake/system_packages.sh $(DATABASES) || \
+	@sh cmake/system_packages.sh --packages $(DATABASES) || \
 	    echo "pabal: going on; the tests that need PostgreSQL or MariaDB will be SKIPPED" >&2
 
 browser: build/.system
-	@sh cmake/system_packages.sh chromium || \
+	@sh cmake/system_packages.sh --packages chromium || \
 	    echo "pabal: going on; the tests of the console that need Chromium will be SKIPPED" >&2
 
 # The folder's name is that of a package of conda-forge, followed by its version.

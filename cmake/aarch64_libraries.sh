@@ -5,6 +5,7 @@
 set -eu
 
 root=$(realpath -m "$1")
+table=$(dirname "$0")/packages.txt
 apt=$(mktemp -d)
 trap 'rm -rf "$apt"' EXIT
 mkdir -p "$apt/lists/partial" "$apt/archives/partial"
@@ -19,7 +20,7 @@ arm64_apt() {
 echo "Downloading the libraries for aarch64"
 arm64_apt update
 arm64_apt install --download-only --no-install-recommends \
-    libstdc++6 libc6-dev $(sh "$(dirname "$0")/system_packages.sh" --libraries)
+    libstdc++6 libc6-dev $(awk '$3 ~ /-dev$/ && $1 != "python" { print $3 }' "$table")
 
 mkdir -p "$root"
 for package in "$apt"/archives/*.deb; do

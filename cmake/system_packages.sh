@@ -1,28 +1,40 @@
 #!/bin/sh
-# Installs the Debian or Ubuntu packages that the build needs, and those named as arguments. Without
-# root or passwordless sudo it prints the command to run. With --libraries it only lists the
-# libraries that pabal is compiled against. With --demo it leaves out what only Streams needs.
+# Installs what these parts of the build need (see packages.txt), or the packages that follow
+# --packages. It uses apt. Where it cannot, micromamba or conda puts the compiler and all libraries
+# into build/conda. With neither, it prints the command to run.
 set -eu
 
-libraries="librocksdb-dev libasio-dev libfmt-dev libcli11-dev libtomlplusplus-dev
-libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libssl-dev libre2-dev nlohmann-json3-dev
-libxxhash-dev libgtest-dev libgmock-dev libbenchmark-dev"
-if [ "${1:-}" = --demo ]; then
+root=$(cd "$(dirname "$0")/.." && pwd)
+table=$root/cmake/packages.txt
+environment=$root/build/conda
+
+if [ "$1" = --packages ]; then
     shift
+    packages=$*
+    conda=""
 else
-    libraries="$libraries libutf8proc-dev libcctz-dev"
-    set -- "$@" tzdata
-fi
-packages="g++ cmake ninja-build pkg-config python3-dev python3-venv $libraries $*"
-
-if [ "${1:-}" = --libraries ]; then
-    echo $libraries
-    exit 0
+    [ ! -d "$environment" ] || exit 0
+    packages="cmake ninja-build python3-venv tzdata"
+    for part; do
+        packages="$packages $(awk -v part="$part" '$1 == part { print $3 }' "$table")"
+    done
+    conda=$(command -v micromamba || command -v mamba || command -v conda || true)
 fi
 
-if ! command -v dpkg-query >/dev/null 2>&1; then
-    echo "pabal: this system has no dpkg; install the equivalents of these packages:" $packages
+use_conda_if_installed() {
+    [ -n "$conda" ] || return 0
+    echo "Installing the compiler and the libraries from conda-forge into build/conda"
+    trap 'rm -rf "$environment"' EXIT
+    trap 'exit 1' INT TERM
+    CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true \
+        "$conda" env create --quiet --prefix "$environment" --file "$root/environment.yml"
+    trap - EXIT
     exit 0
+}
+
+if ! command -v apt-get >/dev/null 2>&1; then
+    use_conda_if_installed
+    exit 0  # CMake names what is missing, and so do the tests that are skipped.
 fi
 
 missing_packages() {
@@ -55,6 +67,7 @@ if [ "$(id -u)" = 0 ]; then
 elif command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; then
     as_root="sudo"
 else
+    use_conda_if_installed
     echo "pabal: system packages are missing, and installing them needs root." >&2
     echo "Run this command, then make again:" >&2
     echo "    sudo apt-get install$missing" >&2

@@ -1,3 +1,2 @@
-find_package(fmt REQUIRED)
 pabal_folder(base USES fmt::fmt)
 pabal_generated_sources(pabal_base base)

@@ -1,4 +1,3 @@
-find_package(CLI11 REQUIRED)
 add_executable(pabal-server pabal_server.cc outside_settings.cc)
 target_compile_definitions(pabal-server PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
 if(PABAL_SHARED)

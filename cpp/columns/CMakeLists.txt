@@ -1,1 +1,1 @@
-pabal_folder(columns LINKS base wire USES cctz re2 utf8proc pabal_xxhash)
+pabal_folder(columns LINKS base wire USES re2::re2 utf8proc::utf8proc xxhash::xxhash)

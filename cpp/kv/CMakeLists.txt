@@ -1,2 +1,1 @@
-find_package(RocksDB REQUIRED)
-pabal_folder(kv LINKS os io base USES RocksDB::rocksdb-shared)
+pabal_folder(kv LINKS os io base USES rocksdb::rocksdb)

@@ -1,5 +1,4 @@
-find_package(Threads REQUIRED)
-pabal_folder(os LINKS io security base USES Threads::Threads)
+pabal_folder(os LINKS io security base USES asio::asio Threads::Threads)
 # Asio uses aligned_alloc only if certain headers were included before it, so files could differ.
 # Disabling it makes them all equal.
 target_compile_definitions(pabal_os PRIVATE

@@ -1,5 +1,4 @@
-find_package(OpenSSL 3 REQUIRED)
-pabal_folder(security LINKS base USES OpenSSL::SSL re2
+pabal_folder(security LINKS base USES OpenSSL::SSL re2::re2 nlohmann_json::nlohmann_json
     COLD
         certificate.cc jaas.cc json_object.cc jwt.cc key_store.cc pkcs12.cc renewal.cc
         settings.cc tls_context.cc)

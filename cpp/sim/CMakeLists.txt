@@ -18,8 +18,6 @@ foreach(path ${scenario_files})
 endforeach()
 configure_file(cluster/scenario_files.cc.in ${CMAKE_BINARY_DIR}/generated/sim/scenario_files.cc @ONLY)
 
-# tomlplusplus is a single header, which only cluster/scenario.cc includes.
-find_path(TOMLPLUSPLUS_INCLUDE toml++/toml.h REQUIRED)
 file(GLOB_RECURSE cluster_sources CONFIGURE_DEPENDS
     ${CMAKE_CURRENT_SOURCE_DIR}/checkers/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/client/*.cc
     ${CMAKE_CURRENT_SOURCE_DIR}/cluster/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/faults/*.cc
@@ -28,8 +26,7 @@ add_library(pabal_sim_cluster STATIC ${cluster_sources}
     ${CMAKE_BINARY_DIR}/generated/sim/scenario_files.cc)
 pabal_batches(pabal_sim_cluster ${cluster_sources})
 target_compile_options(pabal_sim_cluster PRIVATE $<$<CONFIG:Release>:-Os>)  # It halves the size.
-target_include_directories(pabal_sim_cluster PRIVATE ${TOMLPLUSPLUS_INCLUDE})
-target_link_libraries(pabal_sim_cluster
+target_link_libraries(pabal_sim_cluster PRIVATE tomlplusplus::tomlplusplus
     PUBLIC pabal_sim pabal_application pabal_client pabal_wire pabal_record)
 
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/node/*.cc)

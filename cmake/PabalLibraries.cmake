@@ -1,0 +1,42 @@
+# The targets of the libraries that the core uses. CMAKE_PREFIX_PATH finds them under any prefix.
+
+# pabal_find(NAME HEADER [LIBRARY]): defines NAME::NAME for a library that some systems ship without
+# CMake's package files. Without LIBRARY, it is compiled in from its headers.
+function(pabal_find name header)
+    add_library(${name}::${name} INTERFACE IMPORTED)
+    find_path(PABAL_${name}_INCLUDE ${header} REQUIRED)
+    target_include_directories(${name}::${name} INTERFACE ${PABAL_${name}_INCLUDE})
+    if(ARGN)
+        find_library(PABAL_${name}_LIBRARY ${ARGN} REQUIRED)
+        target_link_libraries(${name}::${name} INTERFACE ${PABAL_${name}_LIBRARY})
+    endif()
+endfunction()
+
+find_package(CLI11 REQUIRED)
+find_package(fmt REQUIRED)
+find_package(nlohmann_json REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
+find_package(Threads REQUIRED)
+find_package(ZLIB REQUIRED)
+pabal_find(asio asio/io_context.hpp)
+pabal_find(lz4 lz4frame.h lz4)
+pabal_find(snappy snappy.h snappy)
+pabal_find(xxhash xxhash.h)
+pabal_find(zstd zstd.h zstd)
+# Its package file would also ask for everything that the static library needs.
+pabal_find(rocksdb rocksdb/db.h rocksdb)
+
+find_package(re2 CONFIG QUIET)  # Since 2023, RE2 needs Abseil, which its package file adds.
+if(NOT re2_FOUND)
+    pabal_find(re2 re2/re2.h re2)
+endif()
+
+if(PABAL_STREAMS)
+    pabal_find(utf8proc utf8proc.h utf8proc)
+endif()
+if(PABAL_SIMULATOR)
+    pabal_find(tomlplusplus toml++/toml.h)
+endif()
+
+# An installation loads libraries outside the system's folders from where they were found.
+set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)

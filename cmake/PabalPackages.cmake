@@ -1,0 +1,60 @@
+# Stops the build with one message that names every missing package of packages.txt, and the command
+# that installs them. It looks only for files, so it also works without a compiler.
+
+function(pabal_require_packages compiler)
+    set(managers apt-get dnf pacman brew)  # In the order of the table's columns.
+    set(commands "sudo apt-get install" "sudo dnf install" "sudo pacman -S" "brew install")
+    find_program(manager NAMES ${managers} NO_CACHE)
+    cmake_path(GET manager FILENAME manager)
+    list(FIND managers ${manager} column)
+
+    execute_process(OUTPUT_VARIABLE python_headers COMMAND ${Python3_EXECUTABLE} -c
+        "import sysconfig; print(sysconfig.get_path('include'), end='')")
+    file(STRINGS ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/packages.txt rows REGEX "^[a-z]")
+    foreach(row ${rows})
+        separate_arguments(row UNIX_COMMAND ${row})
+        list(POP_FRONT row part file)
+        string(TOUPPER PABAL_${part} option)
+        unset(found)
+        if(file STREQUAL "c++")
+            set(found ${compiler})
+        else()
+            find_path(found ${file} HINTS ${python_headers} PATHS ENV CPATH NO_CACHE)
+        endif()
+        if(NOT found AND (part STREQUAL "core" OR ${option}))
+            list(GET row ${column} package)
+            string(APPEND files " ${file}")
+            string(APPEND packages " ${package}")
+        endif()
+    endforeach()
+    if(NOT files)
+        return()
+    endif()
+
+    if(column EQUAL -1)
+        set(command "the development packages of")
+    else()
+        list(GET commands ${column} command)
+    endif()
+    message(FATAL_ERROR
+        "pabal cannot be compiled, because these are missing:${files}\n"
+        "Install them, and try again:\n"
+        "  ${command}${packages}\n"
+        "Without root, install micromamba or conda, and run `make build` in a clone of pabal.")
+endfunction()
+
+if(CMAKE_CXX_COMPILER)
+    set(compiler ${CMAKE_CXX_COMPILER})
+elseif(DEFINED ENV{CXX})
+    get_filename_component(compiler $ENV{CXX} PROGRAM PROGRAM_ARGS arguments)
+else()
+    find_program(compiler NAMES c++ g++ clang++ NO_CACHE)
+endif()
+
+# The compiler of a conda environment has its own C library, which the system's libraries do not fit.
+get_filename_component(environment ${compiler}/../.. ABSOLUTE)
+if(EXISTS ${environment}/conda-meta)
+    list(PREPEND CMAKE_PREFIX_PATH ${environment})
+endif()
+
+pabal_require_packages("${compiler}")
