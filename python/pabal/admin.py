@@ -24,6 +24,7 @@ from pabal._base.arguments import (
     LOG_START,
     MAX_TIMESTAMP,
     Connected,
+    TopicName,
     broker_ids,
     flag,
     host_and_port,
@@ -288,7 +289,7 @@ class Admin:
         _requests.topics.add_partitions(self._within(timeout), name, count, _replicas(replicas))
 
     def describe_configs(
-        self, resource: Resource, name: str | int, *, timeout: Duration | None = None
+        self, resource: Resource, name: TopicName | int, *, timeout: Duration | None = None
     ) -> dict[str, ConfigEntry]:
         """Return the settings of a topic, broker or group, by name.
 
@@ -311,7 +312,7 @@ class Admin:
     def alter_configs(
         self,
         resource: Resource,
-        name: str | int,
+        name: TopicName | int,
         changes: Mapping[str, object] | None = None,
         *,
         append: Mapping[str, object] | None = None,
@@ -369,7 +370,7 @@ class Admin:
 
     def list_offsets(
         self,
-        partitions: str | Iterable[Partition],
+        partitions: TopicName | Iterable[Partition],
         at: Position | Literal["max_timestamp"] = "latest",
         *,
         timeout: Duration | None = None,
@@ -397,11 +398,13 @@ class Admin:
         {TopicPartition(topic='orders', partition=0): 2}
         """
         since, client = _timestamp(at), self._within(timeout)
-        if isinstance(partitions, str):
+        if isinstance(partitions, TopicName):
             topic = _requests.topics.describe(client, text(partitions, "partitions"))
             partitions = [(topic.name, one.index) for one in topic.partitions]
-        found = _requests.offsets.at(client, _partitions(partitions), since).all()
-        return {one: None if found[one] < 0 else found[one] for one in sorted(found)}
+        indexes = _requests.routes.by_topic(topic_partitions(partitions))
+        wanted = [TopicPartition(name, one) for name in indexes for one in sorted(indexes[name])]
+        found = _requests.offsets.at(client, wanted, since).all()
+        return {one: None if first < 0 else first for one, first in found.items()}
 
     def delete_records(
         self,
@@ -1303,11 +1306,11 @@ def client_of(admin: Admin) -> Client:
     return admin._client
 
 
-def _resource(resource: str, name: str | int) -> tuple[str, str]:
+def _resource(resource: str, name: TopicName | int) -> tuple[str, str]:
     if text(resource, "resource") not in CONFIG_RESOURCES:
         choices = ", ".join(map(repr, CONFIG_RESOURCES))
         raise ValueError(f"resource must be one of {choices}, not {resource!r}")
-    if isinstance(name, str):
+    if isinstance(name, TopicName):
         return resource, text(name, "name")
     return resource, str(whole(name, "name, as a broker's id,", 0, INT32))
 

@@ -400,3 +400,21 @@ async def test_the_asyncio_client(servers: str) -> None:
     await admin.close()
     with pytest.raises(RuntimeError, match="closed"):
         await admin.list_topics()
+
+
+def test_offsets_are_listed_in_the_order_of_the_topics_given(three: pabal.Cluster) -> None:
+    first, last = sorted(three.create_topic(fresh(), partitions=6).name for _ in range(2))
+    asked = [pabal.TopicPartition(name, index) for name in (last, first) for index in range(6)]
+    with three.admin() as admin:
+        assert list(admin.list_offsets(asked)) == asked
+        assert list(admin.list_offsets(reversed(asked[:6]))) == asked[:6]
+
+
+def test_a_topic_stands_for_its_name(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh())
+    with cluster.admin() as admin:
+        assert admin.list_offsets(topic) == {(topic.name, 0): 0}
+        admin.alter_configs("topic", topic, {"retention.ms": 60_000})
+        assert admin.describe_configs("topic", topic)["retention.ms"].value == "60000"
+        with pytest.raises(TypeError, match="pair"):
+            admin.describe_producers(topic)  # type: ignore[arg-type]

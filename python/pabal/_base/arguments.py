@@ -276,6 +276,8 @@ def topic_partitions(partitions: object) -> list[tuple[str, int]]:
     >>> topic_partitions([("orders", 0), ("orders", 1)])
     [('orders', 0), ('orders', 1)]
     """
+    if isinstance(partitions, TopicHandle):  # Its items are rows, and it may have none.
+        raise TypeError(f"partitions must be pairs like ({named(partitions)!r}, 0), not a Topic")
     return [topic_partition(partition) for partition in items(partitions, "partitions")]
 
 

@@ -145,7 +145,9 @@ def committed_of_each(
 
     @cache
     def by_id() -> Mapping[str, str]:
-        return topic_names or {at: name for name, at in client.topic_ids(internal=True).items()}
+        if topic_names is not None:
+            return topic_names
+        return {at: name for name, at in client.topic_ids(internal=True).items()}
 
     def name_of(topic: Message) -> str:
         return topic.get("name") or by_id().get(topic["topicId"], "")

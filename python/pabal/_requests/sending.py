@@ -126,6 +126,8 @@ def ask(
 ) -> Results[K, Message]:
     """Ask about many subjects, with one request for each broker, and retry for those that fail.
 
+    What was found is in the order of ``subjects``.
+
     Parameters
     ----------
     request : callable
@@ -138,12 +140,15 @@ def ask(
         Takes a broker's subjects and its version, and returns those of each request.
     """
     client = client.within()
-    call = _Call(client, api, subjects, request, parts, split)
+    asked = list(subjects)
+    call = _Call(client, api, asked, request, parts, split)
     for attempt in attempts(client, lambda: call.throttled_seconds):
         if call.pending:
             call.attempt(None if attempt else known, is_retry=attempt > 0)
         if not call.pending:
             break
+    found = call.results.found
+    call.results.found = {one: found[one] for one in asked if one in found}
     return call.results
 
 
