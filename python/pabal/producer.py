@@ -150,6 +150,7 @@ class Producer(Connected):
         value_serializer = serializer_of(value_serializer, "value_serializer")
         self._key_serializer = key_serializer
         self._value_serializer = value_serializer
+        self._serialize = _record_serializer(key_serializer, value_serializer)
         self._bootstrap = bootstrap_text(servers)
         self._closed = False
         self._is_overdue = False  # The last flush ran out of time.
@@ -159,7 +160,7 @@ class Producer(Connected):
         self._send = self._core.send
         self._transaction: _State = "none"
         plain = key_serializer is None and value_serializer is None and self._partitioner is None
-        if plain and self._transactional_id is None:
+        if plain and self._transactional_id is None and type(self).send is _OWN_SEND:
             # There is nothing to do in Python, so callers get the native function.
             self.__dict__["send"] = self._send
         self._callbacks = CallbackThread(self._core)
@@ -215,8 +216,11 @@ class Producer(Connected):
         >>> sent.result(timeout=10)
         pabal.RecordMetadata(topic='orders', partition=0, offset=0, timestamp=1000)
         """
+        # This reads few attributes, because the __getattr__ of `guiding` makes each one slower.
+        if self._transactional_id is not None:
+            self._check_transaction()
         topic = named(topic)
-        key_data, value_data = self._prepared(topic, key, value)
+        key_data, value_data = self._serialize(topic, key, value)
         if partition is None and self._partitioner is not None:
             partition = self._chosen(topic, key_data, value_data, self._core.partitions(topic))
         return self._send(
@@ -620,17 +624,28 @@ class Producer(Connected):
 
     def _prepared(self, topic: str, key: object, value: object) -> tuple[object, object]:
         self._check_transaction()
-        if self._key_serializer is not None:
-            key = serialized(self._key_serializer, key, topic, "key")
-        if self._value_serializer is not None:
-            value = serialized(self._value_serializer, value, topic, "value")
-        return key, value
+        return self._serialize(topic, key, value)
 
     def _chosen(self, topic: str, key: object, value: object, partitions: int) -> int:
         """Return the partition that the callable partitioner chooses."""
         assert self._partitioner is not None
         key_bytes, value_bytes = _core.bytes_of(key, "key"), _core.bytes_of(value, "value")
         return self._partitioner(topic, key_bytes, value_bytes, partitions)
+
+
+_OWN_SEND = Producer.send  # A subclass or a mock may replace it.
+
+
+def _record_serializer(
+    of_keys: Serializer | None, of_values: Serializer | None
+) -> Callable[[str, object, object], tuple[object, object]]:
+    def serialize(topic: str, key: object, value: object) -> tuple[object, object]:
+        return (
+            key if of_keys is None else serialized(of_keys, key, topic, "key"),
+            value if of_values is None else serialized(of_values, value, topic, "value"),
+        )
+
+    return serialize
 
 
 class ProducerSteps:
@@ -692,7 +707,7 @@ def raise_failures(failures: Sequence[tuple[str, int, int, str, int]]) -> None:
 
     total = sum(count for *_, count in failures)
     reasons = "; ".join(
-        f"{count} of {topic}-{partition}: {message}"
+        f"{count} of {topic}-{partition}: " + message.removeprefix(f"{topic}-{partition}: ")
         for topic, partition, _, message, count in failures[:5]
     )
     more = f"; and {counted(len(failures) - 5, 'more reason')}" if len(failures) > 5 else ""

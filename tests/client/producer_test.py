@@ -558,3 +558,13 @@ def test_arrow_tables_and_frames_are_sent(cluster: pabal.Cluster) -> None:
     assert [record.timestamp for record in records[:2]] == [1, 2]
     assert records[3].timestamp == 3
     assert abs(records[2].timestamp - time.time() * 1000) < 60_000
+
+
+def test_a_subclass_can_replace_send(cluster: pabal.Cluster) -> None:
+    class Pinned(pabal.Producer):
+        def send(self, topic: Any, value: object = None, **_: object) -> Any:
+            return super().send(topic, value, partition=1)
+
+    topic = cluster.create_topic(fresh(), partitions=2)
+    with Pinned(cluster) as producer:
+        assert producer.send(topic, b"tea", partition=0).result().partition == 1
