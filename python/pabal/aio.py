@@ -447,9 +447,12 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         """
         await self._begin()
         reader = await self._call(RangeReader, self._poller, ranges, timeout)
-        while await self._call(reader.advance):
-            for record in reader.fetched():
-                yield record
+        try:
+            while await self._call(reader.advance):
+                for record in reader.fetched():
+                    yield record
+        finally:
+            reader.close()
 
     async def __aiter__(self) -> AsyncIterator[Record]:
         # Records count as read once they are yielded, as with `pabal.Consumer`.
@@ -458,8 +461,8 @@ class Consumer(_Client[blocking_consumer.Consumer]):
             poller.follow()
             if not poller.ahead:
                 poller.ahead.extend(await self.poll(timeout=_POLL_SECONDS))
-            while poller.ahead:
-                yield poller.ahead.popleft()
+            for record in poller.fetched():
+                yield record
 
     async def _polled(
         self, poll: Callable[[Duration, Any], Batch], timeout: Duration, max_records: int | None

@@ -6,7 +6,7 @@ import atexit
 import re
 import weakref
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import date, timedelta
 from functools import partial
 from types import TracebackType
@@ -346,8 +346,9 @@ class Consumer(Connected):
 
     def _yielded(self, reader: RangeReader) -> Iterator[Record]:
         # As a method, it keeps a consumer alive that nothing else refers to.
-        while reader.advance():
-            yield from reader.fetched()
+        with closing(reader):
+            while reader.advance():
+                yield from reader.fetched()
 
     def __iter__(self) -> Iterator[Record]:
         """Yield records one by one, until the consumer is closed.
@@ -369,8 +370,7 @@ class Consumer(Connected):
             self._poller.follow()
             if not self._poller.ahead:
                 self._poller.ahead.extend(self.poll(timeout=1.0))
-            while self._poller.ahead:
-                yield self._poller.ahead.popleft()
+            yield from self._poller.fetched()
 
     def seek(self, partition: Partition, offset: Position) -> None:
         """Continue reading a partition at an offset, or another position that ``since`` takes.
@@ -533,6 +533,7 @@ class Consumer(Connected):
         1
         """
         wanted = topic_partition(partition)
+        self._poller.follow()
         position, high_watermark, stable, _ = self._core.state(wanted)
         position = first_offsets(self._poller.ahead).get(wanted, position)
         if position < 0 or high_watermark < 0:
@@ -552,11 +553,13 @@ class Consumer(Connected):
         [TopicPartition(topic='orders', partition=0)]
         """
         wanted = topic_partitions(partitions)
+        self._poller.follow()
         self._poller.hand_back()
         self._poller.pause(wanted, True)
 
     def resume(self, *partitions: Partition) -> None:
         """Read these partitions again after `pause`."""
+        self._poller.follow()
         self._poller.pause(topic_partitions(partitions), False)
 
     def paused(self) -> list[TopicPartition]:
@@ -709,9 +712,9 @@ def read_batches(
     consumer: Consumer, ranges: Ranges | None = None, *, timeout: Duration
 ) -> Iterator[list[Record]]:
     """Like `Consumer.read`, in lists of up to ``max_poll_records``; empty ones while it waits."""
-    reader = RangeReader(consumer._poller, ranges, timeout)
-    while reader.advance():
-        yield list(reader.fetched())
+    with closing(RangeReader(consumer._poller, ranges, timeout)) as reader:
+        while reader.advance():
+            yield list(reader.fetched())
 
 
 _open_consumers: weakref.WeakSet[Consumer] = weakref.WeakSet()

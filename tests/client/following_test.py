@@ -141,3 +141,56 @@ def test_too_few_replicas_name_the_setting(cluster: pabal.Cluster) -> None:
         cluster.producer(retries=0) as producer,
     ):
         producer.send(topic, b"tea")
+
+
+def test_a_seek_holds_after_a_read_that_was_left(cluster: pabal.Cluster) -> None:
+    name = fresh()
+    cluster.create_topic(name).write(["old"] * 3)
+    with cluster.consumer(name) as consumer:
+        next(consumer.read())
+        cluster.create_topic(name, partitions=2, replace=True).write(["new"] * 5, partition=0)
+        consumer.seek((name, 0), 4)
+        assert len(consumer.assignment()) == 2
+        assert [one.offset for one in consumer.read()] == [4]
+
+
+def test_a_loop_yields_no_records_of_a_replaced_topic(cluster: pabal.Cluster) -> None:
+    name = fresh()
+    cluster.create_topic(name).write(["old"] * 3)
+
+    async def values() -> list[object]:
+        async with cluster.aio.consumer(name, since="earliest") as awaited:
+            with cluster.consumer(name, since="earliest") as blocking:
+                loop, async_loop = iter(blocking), aiter(awaited)
+                records = [next(loop), await anext(async_loop)]
+                cluster.create_topic(name, replace=True).write(["new"])
+                records += [next(loop), await anext(async_loop)]
+        return [one.value for one in records]
+
+    assert asyncio.run(values()) == [b"old", b"old", b"new", b"new"]
+
+
+def test_lag_pause_and_resume_follow(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh())
+    topic.write(["tea"] * 3)
+    with cluster.consumer(topic, since="earliest") as consumer:
+        read(consumer, 1)
+        topic.clear()
+        assert not consumer.lag((topic.name, 0))
+        topic.add_partitions(2)
+        consumer.pause((topic.name, 1))
+        topic.add_partitions(3)
+        consumer.resume((topic.name, 2))
+        assert consumer.paused() == [(topic.name, 1)]
+
+
+def test_an_expired_record_names_its_partition_once(cluster: pabal.Cluster) -> None:
+    name = cluster.create_topic(fresh()).name
+    with (
+        cluster.fail("Produce", error="NotEnoughReplicas", topic=name, times=None),
+        pytest.raises(pabal.errors.KafkaError) as raised,
+        cluster.producer(delivery_timeout_ms=300, request_timeout_ms=200) as producer,
+    ):
+        producer.send(name, b"tea")
+    assert f"1 of {name}-0: " in str(raised.value)
+    assert f"{name}-0: {name}-0" not in str(raised.value)

@@ -110,6 +110,13 @@ class Poller:
             self.hand_back()
             self.follower.apply()
 
+    def fetched(self) -> Iterator[Record]:
+        """Yield the records that an iteration has polled, unless their topics change meanwhile."""
+        while self.ahead:
+            yield self.ahead.popleft()
+            if self.follower.pending and not self.is_closed:
+                self.follow()
+
     def await_new_partitions(self) -> None:
         """Give the group a moment to assign the partitions that were just added."""
         if self.subscription.joins_group:

@@ -75,7 +75,7 @@ class RangeReader:
         self._poller.hold({one for one, at in self._reached.items() if at >= self._stops[one]})
         unread = self._reached.keys() - self._core.paused()
         if not (unread or self.is_joining):
-            self._poller.is_reading = False
+            self.close()
             return False
         if self._idle_seconds >= self._timeout:
             raise TimeoutError(self._core.outages.explain(self._obstacle(unread)))
@@ -90,6 +90,11 @@ class RangeReader:
             self._adopt()
         self._poller.keep_up()
         return True
+
+    def close(self) -> None:
+        """Let the consumer follow changes of its topics again, unless a later read has begun."""
+        if self._poller.reached is self._reached:
+            self._poller.is_reading = False
 
     def _assign(self, ranges: dict[Partition, range]) -> None:
         if self._poller.subscription.joins_group:
