@@ -15,6 +15,7 @@ import pabal
 from pabal import aio, errors
 from pabal._base.real_time import monotonic
 from pabal._client import ranges
+from pabal.consumer import poller_of
 from pabal.serializers import SerializationError
 from support.clients_world import eventually, fresh
 
@@ -194,6 +195,27 @@ def test_records_that_are_deleted_meanwhile(
         admin.delete_records({(topic, 0): 7})
         assert offsets(records) in ([7, 8], [0, 7, 8])
     assert f"to 6 of {topic}-0 were deleted" in caplog.text
+
+
+def test_a_reset_right_after_a_poll_skips_no_remaining_record(
+    cluster: pabal.Cluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    place = (filled(cluster, 10), 0)
+    with cluster.consumer(**UNBUFFERED) as consumer, cluster.admin() as admin:
+        records = consumer.read({place: range(9)})
+        eventually(lambda: consumer.lag(place))  # The first record is fetched.
+        admin.delete_records({place: 7})
+        fetch = poller_of(consumer).fetch
+
+        def fetch_slowly(*arguments: Any) -> Any:
+            got = fetch(*arguments)
+            if offsets(got) == [0]:
+                eventually(lambda: consumer.position(place) == 10)
+            return got
+
+        monkeypatch.setattr(poller_of(consumer), "fetch", fetch_slowly)
+        assert offsets(records) == [0, 7, 8]
+    assert "offsets 1 to 6 of" in caplog.text
 
 
 def test_a_topic_that_is_deleted_or_replaced(cluster: pabal.Cluster) -> None:

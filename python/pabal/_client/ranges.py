@@ -7,6 +7,7 @@ aborted records, or to records that compaction has removed.
 from __future__ import annotations
 
 import logging
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -15,7 +16,7 @@ from pabal._base.arguments import INT64, LOG_END, LOG_START, mapping_of, topic_p
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
-from pabal._client.poller import Partition, Poller, first_offsets, list_offsets
+from pabal._client.poller import Partition, Poller, list_offsets
 from pabal._core import Record
 from pabal.descriptions import TopicPartition
 from pabal.serializers import SerializationError
@@ -186,16 +187,21 @@ class RangeReader:
 
         The core has applied ``auto_offset_reset`` there, which may skip the remaining records too.
         """
-        firsts = first_offsets(records)
-        starts = {one: self._core.state(one)[3] for one in moved if one in firsts}
-        starts |= self._listed([one for one in moved if one not in firsts], LOG_START)
+        polled: dict[Partition, list[int]] = defaultdict(list)
+        for record in records:
+            polled[record.topic, record.partition].append(record.offset)
+        # The log start that came with the records is too old if the core has jumped after them,
+        # by more than one marker.
+        jumped = [one for one, at in moved.items() if not polled[one] or at > polled[one][-1] + 2]
+        starts = {one: self._core.state(one)[3] for one in moved} | self._listed(jumped, LOG_START)
         cuts = {}
         for one, start in starts.items():
-            if self._reached[one] < start <= firsts.get(one, moved[one]):
+            unread = max((at + 1 for at in polled[one] if at < start), default=self._reached[one])
+            if unread < start <= moved[one] and unread < self._stops[one]:
                 cuts[one] = start
                 logging.getLogger("pabal").warning(
                     "offsets %d to %d of %s-%d were deleted before they were read",
-                    *(self._reached[one], start - 1, *one),
+                    *(unread, start - 1, *one),
                 )
         return cuts
 
