@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import Connected, flag, items, text, whole
+from pabal._base.arguments import Connected, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address
 from pabal.errors import PabalError
@@ -494,6 +494,6 @@ class Link(Connected):
             return None
 
 
-def _names(topics: str | Iterable[str]) -> list[str]:
-    given = [topics] if isinstance(topics, str) else items(topics, "topics")
+def _names(topics: TopicName | Iterable[TopicName]) -> list[str]:
+    given = [topics] if isinstance(topics, TopicName) else items(topics, "topics")
     return sorted({text(topic, "a topic") for topic in given})
