@@ -59,7 +59,14 @@ def test_a_console_is_replaced_on_the_same_cluster(run: RunCell) -> None:
 
 
 @pytest.mark.parametrize(
-    "holder", ["cluster", "[(1, cluster)]", "types.SimpleNamespace(a=cluster)"]
+    "holder",
+    [
+        "cluster",
+        "[(1, cluster)]",
+        "types.SimpleNamespace(a=cluster)",
+        "lambda c=cluster: c",
+        "(lambda c: lambda: c)(cluster)",
+    ],
 )
 def test_a_cluster_in_another_variable_stays(run: RunCell, holder: str) -> None:
     first = run(START, "a")["cluster"]

@@ -100,7 +100,10 @@ def _held_ids() -> set[int]:
     for _ in range(_DEPTH):
         level = [one for one in filter(gc.is_tracked, level) if id(one) not in seen]
         seen.update(map(id, level))
+        functions = [one for one in level if type(one) is FunctionType]
         level = gc.get_referents(*filter(_is_container, level))
+        for function in functions:  # Not their globals, which lead everywhere.
+            level += [function.__defaults__, function.__kwdefaults__, *(function.__closure__ or ())]
     return seen
 
 
