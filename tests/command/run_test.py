@@ -110,3 +110,20 @@ def test_the_command_reads_the_terminal_and_gives_it_back() -> None:
         os.close(keyboard)
         os.close(terminal)
     assert printed == b"tea\ncoffee\n"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets a process adopt orphans")
+def test_a_daemon_and_its_child_end_too(capfd: pytest.CaptureFixture[str]) -> None:
+    script = "(setsid sh -c 'sleep 60 & echo $$ $!; wait' &) | head -1"
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as bystander:
+        assert main(["run", "sh", "-c", script]) == 0
+        assert bystander.poll() is None
+    assert [start_time(int(pid)) for pid in capfd.readouterr().out.split()] == ["", ""]
+
+
+def test_the_login_of_another_cluster_does_no_harm(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PABAL_SECURITY_PROTOCOL", "SASL_PLAINTEXT")
+    monkeypatch.setenv("PABAL_SASL_MECHANISM", "SCRAM-SHA-512")
+    monkeypatch.setenv("PABAL_SASL_USERNAME", "ann")
+    monkeypatch.setenv("PABAL_SASL_PASSWORD", "secret")
+    assert main(["run", "--registry", sys.executable, "-m", "pabal", "topic", "list"]) == 0

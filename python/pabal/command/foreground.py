@@ -10,10 +10,11 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 
 from pabal._base import watchdog
-from pabal._base.real_time import is_true_by, monotonic
+from pabal._base.real_time import attempts, monotonic
+from pabal.command.orphans import Orphans
 
 __all__ = ["NotStarted", "run_in_foreground"]
 
@@ -48,20 +49,29 @@ def run_in_foreground(command: Sequence[str], environment: Mapping[str, str]) ->
         for forwarded in (*_FOR_THE_GROUP, *_FOR_THE_PROGRAM):
             if signal.getsignal(forwarded) != signal.SIG_IGN:  # The program inherits nohup.
                 stack.callback(signal.signal, forwarded, signal.signal(forwarded, forward))
+        orphans = stack.enter_context(closing(Orphans()))
         try:
             child = os.posix_spawnp(
                 command[0], list(command), environment, setpgroup=0, setsigdef=_IGNORED_BY_PYTHON
             )
         except OSError as error:
             raise NotStarted(command[0], error) from error
-        stack.callback(_end_group, child)
+        stack.callback(_end_leftovers, child, orphans)
         watchdog.watch_process_group(child)
         pid = child
         for number in early:
             forward(number)
-        while os.WIFSTOPPED(status := os.waitpid(pid, os.WUNTRACED)[1]):
+        while os.WIFSTOPPED(status := _next_status(pid)):
             _follow_stop(pid, os.WSTOPSIG(status))
     return 128 + os.WTERMSIG(status) if os.WIFSIGNALED(status) else os.WEXITSTATUS(status)
+
+
+def _next_status(program: int) -> int:
+    """Wait until the program stops or ends, and reap the orphans that end before."""
+    while True:
+        pid, status = os.waitpid(-1, os.WUNTRACED)
+        if pid == program:
+            return status
 
 
 def _follow_stop(group: int, number: int) -> None:
@@ -89,11 +99,18 @@ def _pass_terminal(holder: int, receiver: int) -> bool:
     return False
 
 
-def _end_group(group: int) -> None:
+def _end_leftovers(group: int, orphans: Orphans) -> None:
     _pass_terminal(group, os.getpgrp())
-    _send(-group, signal.SIGTERM)
-    if not is_true_by(monotonic() + _GRACE_SECONDS, lambda: not _send(-group, 0)):
-        _send(-group, signal.SIGKILL)
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        _send(-group, number)
+        signaled: set[int] = set()
+        for _ in attempts(monotonic() + _GRACE_SECONDS, longest=0.05):
+            daemons = {pid for pid in orphans.running() if os.getpgid(pid) != group}
+            if not daemons and not _send(-group, 0):
+                return
+            for pid in daemons - signaled:
+                _send(pid, number)
+            signaled |= daemons
 
 
 def _send(target: int, number: int) -> bool:

@@ -1,0 +1,50 @@
+"""Finds the processes that a program leaves behind, also those that have left its process group."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+__all__ = ["Orphans"]
+
+_PR_SET_CHILD_SUBREAPER = 36
+
+
+class Orphans:
+    """Until it is closed, descendants whose parent ends become children of this process.
+
+    Only Linux can do that. Elsewhere, it finds none.
+    """
+
+    def __init__(self) -> None:
+        self._earlier = set(_children())
+        _set_adopting(True)
+
+    def running(self) -> set[int]:
+        """Return the ids of those that are running, and reap the others."""
+        while True:
+            found = set(_children()) - self._earlier
+            ended = [pid for pid in found if os.waitpid(pid, os.WNOHANG)[0]]
+            if not ended:  # Each that ends may leave orphans of its own.
+                return found
+
+    def close(self) -> None:
+        """Adopt no more."""
+        _set_adopting(False)
+
+
+def _set_adopting(wanted: bool) -> None:
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(wanted), 0, 0, 0)
+
+
+def _children() -> Iterator[int]:
+    for folder in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError, IndexError):  # It has just ended.
+            parent = (folder / "stat").read_bytes().rpartition(b")")[2].split()[1]
+            if int(parent) == os.getpid():
+                yield int(folder.name)
