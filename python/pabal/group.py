@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pabal import _requests
@@ -25,8 +26,8 @@ from pabal.display import html_table
 from pabal.errors import PabalError
 from pabal.reset import Place, new_offsets
 from pabal.waits.awaited import awaited
-from pabal.waits.groups import Named, topic_names, until_committed, until_listening
-from pabal.waits.loop import Wait
+from pabal.waits.groups import Commits, Named, final_commits, topic_names, until_listening
+from pabal.waits.loop import NotYet, Wait
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -216,7 +217,8 @@ class Group(Connected):
         """
         __tracebackhide__ = True
         wait = Wait(self._admin, "group.wait_until_committed", timeout)
-        until_committed(wait, self._id, topic_names(topics))
+        look = partial(final_commits, group_id=self._id, topics=topic_names(topics))
+        wait.until(look, f"group {self._id} did not commit all records")
 
     @property
     def aio(self) -> AsyncGroupWaits:
@@ -385,6 +387,14 @@ def share_text(partition: SharePartition) -> str:
     """Return the figures of a partition that are known, each with its name."""
     figures = list(zip(SHARE_COLUMNS, share_row(partition), strict=True))[2:]
     return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
+
+
+def final_commits_of(group: Group, timeout: float) -> Commits:
+    """Look once for the wait of a topic, which may belong to another cluster."""
+    try:
+        return final_commits(group._admin().within(timeout), group.id)
+    except NotYet as reason:
+        raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 
 
 def group_of(admin: Callable[[], Client], group_id: str) -> Group:

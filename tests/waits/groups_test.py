@@ -179,3 +179,22 @@ def test_a_share_group(pabal_cluster: Cluster, pabal_topic: Topic) -> None:
         pabal_topic.write(["tea"])
         pabal_cluster.group("cooks").wait_until_committed()
         assert pabal_cluster.group("cooks").lag == 0
+
+
+def test_a_commit_that_skips_future_records(pabal_cluster: Cluster, pabal_topic: Topic) -> None:
+    pabal_topic.write(["tea"], partition=0)
+    with pabal_cluster.consumer(pabal_topic, group="kitchen", enable_auto_commit=False) as consumer:
+        list(consumer.read())
+        consumer.commit({(pabal_topic.name, 0): 2})
+    with pytest.raises(TimeoutError, match="-0 has the commit 2 and ends at 1"):
+        pabal_cluster.group("kitchen").wait_until_committed(timeout=0)
+
+
+def test_the_fetches_of_a_consumer_without_a_group_do_not_count(
+    pabal_cluster: Cluster, pabal_topic: Topic
+) -> None:
+    settings = {"bootstrap.servers": pabal_cluster.bootstrap_servers, "fetch.wait.max.ms": 10}
+    with closing(confluent_kafka.Consumer({**settings, "group.id": "never-joined"})) as other:
+        other.assign([confluent_kafka.TopicPartition(pabal_topic.name, at, 0) for at in range(3)])
+        pabal_cluster.wait_until(lambda: pabal_cluster.requests("Fetch"))
+        check_listening(of_confluent, pabal_cluster, pabal_topic, "ListOffsets")

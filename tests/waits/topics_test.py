@@ -13,6 +13,7 @@ from freezegun import freeze_time
 from pabal import Cluster, Topic
 from pabal.cluster.cluster import parts_of
 from pabal.errors import PabalError, TopicAuthorizationFailedError
+from pabal.pytest_plugin import TopicFactory
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer
 from support.seed import SEED
@@ -186,3 +187,47 @@ def test_bad_input(pabal_topic: Topic, arguments: dict[str, Any], message: str) 
     pabal_topic.write(["tea"])
     with pytest.raises((TypeError, ValueError), match=message):
         pabal_topic.wait_for(**arguments, timeout=HOUR)
+
+
+def test_a_number_is_not_taken_for_a_time(pabal_topic: Topic) -> None:
+    pabal_topic.write(["tea"])
+    with pytest.raises(ValueError, match="pass a datetime"):
+        pabal_topic.assert_count(0, since=1_700_000_000)
+
+
+def test_a_surplus_fails_before_the_commit(pabal_topic: Topic) -> None:
+    pabal_topic.write(["tea", "tea"])
+    with pytest.raises(AssertionError, match="should have 1 record"):
+        pabal_topic.assert_count(1, after="idle", timeout=0)
+
+
+def test_input_that_arrives_during_the_wait_must_be_committed_too(
+    pabal_cluster: Cluster, pabal_topic_factory: TopicFactory
+) -> None:
+    orders, bills = pabal_topic_factory(), pabal_topic_factory()
+    group = pabal_cluster.group(orders.name)
+
+    def bill() -> None:
+        orders.write(["tea"])
+        bills.write(["3"])
+
+    def bill_twice() -> None:
+        bill()
+        meanwhile(pabal_cluster, lambda: bills.write(["3"]))
+
+    bill()
+    group.reset(orders, to="latest")
+    meanwhile(pabal_cluster, bill_twice)
+    with pytest.raises(AssertionError, match="should have 2 records"):
+        bills.assert_count(2, after=group)
+
+
+def test_output_after_the_commit_is_reported(
+    pabal_cluster: Cluster, pabal_topic_factory: TopicFactory
+) -> None:
+    orders, bills = pabal_topic_factory(), pabal_topic_factory()
+    orders.write(["tea"])
+    pabal_cluster.group(orders.name).reset(orders, to="latest")
+    meanwhile(pabal_cluster, lambda: bills.write(["3"]))
+    with pytest.warns(RuntimeWarning, match="more may follow"):
+        bills.assert_count(1, after=orders.name)

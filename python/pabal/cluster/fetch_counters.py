@@ -7,7 +7,7 @@ so a row in the table of faults that skips all of them is a counter.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 
 from pabal import _core, _requests, errors
@@ -50,7 +50,9 @@ class FetchCounters:
                 self._file.remove(self._counters.pop(place))
                 self._fetched.add(place)
         if places <= self._fetched:
-            self._check_namesakes(client, group.id, readers)
+            requests, _ = read_requests(self._file, self._file.log_start())
+            _check_other_groups(client, group.id, readers, requests)
+            _check_earlier_readers(client, group.id, readers, requests)
         return places - self._fetched
 
     def close(self) -> None:
@@ -62,30 +64,56 @@ class FetchCounters:
         row = {"api": request_kind("Fetch").key, "client_id": client_id, "skip": INT32}
         return self._file.add("delay_response", "a counter of fetches", [row | place._asdict()])
 
-    def _check_namesakes(
-        self, client: Client, group_id: str, readers: dict[TopicPartition, str]
-    ) -> None:
-        """A fetch names no group, so it may be that of another group with the same client id."""
-        shared: dict[TopicPartition, list[str]] = {}
-        for other in other_groups(client, group_id):
-            if other.state != "Empty":
-                with suppress(errors.GroupIdNotFoundError):
-                    theirs = _readers(_requests.groups.describe(client, other.id))
-                    for place, _ in theirs.items() & readers.items():
-                        shared.setdefault(place, [group_id]).append(other.id)
-        if not shared:
-            return
-        requests, _ = read_requests(self._file, self._file.log_start())
-        names = {name for groups in shared.values() for name in groups}
-        committed = {name: _requests.group_offsets.read(client, name) for name in names}
-        for place, groups in shared.items():
-            new = [name for name in groups if place not in committed[name]]
-            own = (one for one in requests if one.client_id == readers[place])
-            if group_id in new and not _has_position(group_id, new, place, own):
-                raise NotYet(
-                    f"it has not looked up a position in {place.topic}-{place.partition}, and its "
-                    f"fetches look like those of group {groups[1]}; give it a client.id of its own"
-                )
+
+def _check_other_groups(
+    client: Client, group_id: str, readers: dict[TopicPartition, str], requests: Sequence[Request]
+) -> None:
+    """A fetch names no group, so it may be that of another group with the same client id."""
+    shared: dict[TopicPartition, list[str]] = {}
+    for other in other_groups(client, group_id):
+        if other.state != "Empty":
+            with suppress(errors.GroupIdNotFoundError):
+                theirs = _readers(_requests.groups.describe(client, other.id))
+                for place, _ in theirs.items() & readers.items():
+                    shared.setdefault(place, [group_id]).append(other.id)
+    names = {name for groups in shared.values() for name in groups}
+    committed = {name: _requests.group_offsets.read(client, name) for name in names}
+    for place, groups in shared.items():
+        new = [name for name in groups if place not in committed[name]]
+        own = (one for one in requests if one.client_id == readers[place])
+        if group_id in new and not _has_position(group_id, new, place, own):
+            raise _ambiguity(place, f"group {groups[1]}")
+
+
+def _check_earlier_readers(
+    client: Client, group_id: str, readers: dict[TopicPartition, str], requests: Sequence[Request]
+) -> None:
+    """A fetch may also be that of a namesake without a group, if it began before the group did."""
+    fetched: set[TopicPartition] = set()
+    asked: set[TopicPartition] = set()
+    listed: set[TopicPartition] = set()
+    has_joined = False
+    for request in requests:
+        named = map(TopicPartition._make, request.offsets)
+        places = {place for place in named if readers.get(place) == request.client_id}
+        has_joined |= request.name in _JOINING and group_id in request.groups
+        if not has_joined:
+            if request.name == "Fetch":
+                fetched |= places
+        elif request.name == "OffsetFetch" and group_id in request.groups:
+            asked |= places
+        elif request.name == "ListOffsets" and request.outcome == "ok":
+            listed |= places
+    unsure = (fetched & asked) - listed
+    if unsure and (new := unsure - _requests.group_offsets.read(client, group_id).keys()):
+        raise _ambiguity(min(new), "an earlier consumer")
+
+
+def _ambiguity(place: TopicPartition, namesake: str) -> NotYet:
+    return NotYet(
+        f"it has not looked up a position in {place.topic}-{place.partition}, and its "
+        f"fetches look like those of {namesake}; give it a client.id of its own"
+    )
 
 
 def _readers(group: GroupDescription) -> dict[TopicPartition, str]:

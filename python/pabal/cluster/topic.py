@@ -18,9 +18,8 @@ from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
-from pabal.group import Group
+from pabal.group import Group, group_of
 from pabal.waits.awaited import awaited
-from pabal.waits.groups import until_committed
 from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
@@ -526,12 +525,10 @@ class Topic(TopicHandle):
         __tracebackhide__ = True
         count = whole(count, "count")
         wait = Wait(self._admin, "topic.assert_count", timeout)
+        if after is not None and not isinstance(after, Group):
+            after = group_of(self._admin, text(after, "after, a group or its id,"))
         with closing(self._arrivals(where, options)) as arrivals:
-            if isinstance(after, Group):
-                after.wait_until_committed(timeout=timeout)  # It may belong to another cluster.
-            elif after is not None:
-                until_committed(wait, text(after, "after, a group or its id,"), ())
-            return arrivals.exactly(count, wait)
+            return arrivals.exactly(count, wait, after)
 
     @property
     def aio(self) -> AsyncTopicWaits:

@@ -7,33 +7,35 @@ from collections import deque
 from collections.abc import Coroutine, Mapping
 from datetime import datetime
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal import _requests, errors
 from pabal._base.arguments import INT32, LOG_END, LOG_START, timestamp, whole
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.positions import bound, offsets_at
+from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.consumer import Consumer, poller_of
 from pabal.descriptions import TopicPartition
+from pabal.group import Group, final_commits_of
 from pabal.records import Record
 from pabal.search.filtering import Sieve
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import sought_key
 from pabal.tables.options import Condition, ReadOptions, WaitOptions, check_options
 from pabal.tables.row import Row, Rows
+from pabal.waits.groups import Commits
 from pabal.waits.loop import NotYet, Wait
-
-if TYPE_CHECKING:
-    pass
 
 __all__ = ["Arrivals", "Condition"]
 
 
 _IDLE_POLL = 0.02  # Seconds. A record ends the poll at once.
 _BUSY_POLL = 0.001  # A marker moves the position without ending the poll.
-_PAUSE = 0.001  # Between looks, for other greenlets.
+_PAUSE = 0.001  # Between polls, for other greenlets.
+_LISTENING = 0.2  # Between the other requests of a look, which would delay a record.
+_UNREACHABLE = 10**9  # Offsets beyond the end of a log. Seconds since 1970 are more.
 _OTHERS_SHOWN = 10
 
 
@@ -61,9 +63,7 @@ class Arrivals:
         self._decoder = RowDecoder(ReadOptions(**options))
         self._matches: dict[TopicPartition, list[Row]] = {}
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
-        self._others: deque[Record] = deque(
-            maxlen=_OTHERS_SHOWN
-        )  # The last ones that do not match.
+        self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last mismatches.
         self._other_count = 0
         self._open: list[TopicPartition] = []  # The partitions with an open transaction.
         level = options.get("isolation_level", "read_committed")
@@ -81,7 +81,7 @@ class Arrivals:
         __tracebackhide__ = True
 
         def look(client: Client) -> Rows:
-            self._await_record(client)
+            self._await_matches(client, count, wait)
             if self._catch_up(client) < count:
                 self._note_open_transactions(client)
                 raise NotYet(self)
@@ -89,29 +89,54 @@ class Arrivals:
 
         return wait.until(look, f"{self._topic} did not get {counted(count, self._noun)}", _PAUSE)
 
-    def exactly(self, count: int, wait: Wait) -> Rows:
-        """Return the matches once there are so many and no transaction may add more."""
+    def exactly(self, count: int, wait: Wait, after: Group | None) -> Rows:
+        """Return the matches once there are so many, and no transaction or input may add more."""
         __tracebackhide__ = True
         expected = counted(count, self._noun)
+        premature: Commits | None = None  # The group seemed finished, but records were missing.
 
         def look(client: Client) -> Rows:
             __tracebackhide__ = True
-            self._await_record(client)
+            nonlocal premature
+            self._await_matches(client, count, wait)
+            before = self._catch_up(client)
+            commits, busy = None, None
+            try:
+                commits = None if after is None else final_commits_of(after, client.left)
+            except NotYet as reason:
+                busy = reason
             self._note_open_transactions(client)
             if (found := self._catch_up(client)) > count:
                 raise AssertionError(f"{self._topic} should have {expected}, but {self}")
-            if found < count or self._open:
+            if busy is not None:
+                raise NotYet(busy, f"\nAs for {self._topic}, ", self)
+            if found < count and not self._open:
+                premature = commits
+            if before < count or self._open:  # Later records may stem from later input.
                 raise NotYet(self)
+            if commits and commits == premature:
+                warn(
+                    f"{self._topic} got records after the group's last commit, so more may follow: "
+                    "let the application flush before it commits, or stop it before you count"
+                )
             return self._result()
 
-        return wait.until(look, f"{self._topic} did not settle at {expected}", _PAUSE)
+        return wait.until(look, f"{self._topic} did not settle at {expected}")
 
-    def _await_record(self, client: Client) -> None:
-        """Wait briefly for the next record, except in the first look."""
+    @property
+    def _count(self) -> int:
+        return sum(map(len, self._matches.values()))
+
+    def _await_matches(self, client: Client, count: int, wait: Wait) -> None:
+        """Wait briefly until there are so many, except in the first look."""
         is_first = not self._matches
         self._follow_partitions(client)
-        if not is_first:
+        if is_first or self._count >= count:
+            return
+        for _ in attempts(monotonic() + min(_LISTENING, wait.left), longest=_PAUSE):
             self._poll(_IDLE_POLL)
+            if self._count >= count:
+                return
 
     def _ends(self, client: Client, *, committed: bool) -> dict[TopicPartition, int]:
         return _requests.offsets.at(client, self._matches, LOG_END, committed=committed).all()
@@ -129,7 +154,7 @@ class Arrivals:
             if not client.left:
                 raise TimeoutError(fetcher.outages.explain("it could not be read to its end"))
             self._poll(_BUSY_POLL)
-        return sum(map(len, self._matches.values()))
+        return self._count
 
     def _follow_partitions(self, client: Client) -> None:
         """Begin to read the partitions that are new."""
@@ -158,7 +183,13 @@ class Arrivals:
         starts = listed(LOG_START)
         if self._since == "earliest" or self._matches:  # All of an added partition is new.
             return starts
-        return offsets_at(self._since, starts, listed(LOG_END), listed)
+        ends = listed(LOG_END)
+        if isinstance(self._since, int) and self._since > max(ends.values()) + _UNREACHABLE:
+            raise ValueError(
+                f"since={self._since} is an offset far beyond the end of {self._topic}: "
+                "pass a datetime for a time"
+            )
+        return offsets_at(self._since, starts, ends, listed)
 
     def _poll(self, timeout: float) -> None:
         self._unjudged.extend(filter(self._is_since, self._consumer.poll(timeout)))

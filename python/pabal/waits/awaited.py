@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
+from types import CoroutineType
 from typing import Any, ParamSpec, TypeVar
 
 __all__ = ["awaited", "recorded_coroutines"]
@@ -12,7 +14,7 @@ __all__ = ["awaited", "recorded_coroutines"]
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_recordings: list[list[Coroutine[Any, Any, object]]] = []
+_recordings: list[list[CoroutineType[Any, Any, object]]] = []
 
 
 def awaited(wait: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
@@ -21,6 +23,7 @@ def awaited(wait: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
     @wraps(wait)
     def begin(*arguments: P.args, **options: P.kwargs) -> Coroutine[Any, Any, T]:
         coroutine = _in_thread(partial(wait, *arguments, **options))
+        assert inspect.iscoroutine(coroutine)
         coroutine.__qualname__ = wait.__qualname__.lower().replace(".", ".aio.")
         if _recordings:
             _recordings[-1].append(coroutine)
@@ -30,7 +33,7 @@ def awaited(wait: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
 
 
 @contextmanager
-def recorded_coroutines() -> Iterator[list[Coroutine[Any, Any, object]]]:
+def recorded_coroutines() -> Iterator[list[CoroutineType[Any, Any, object]]]:
     """Collect the coroutines of the waits in this block, to find those without an ``await``."""
     _recordings.append([])
     try:

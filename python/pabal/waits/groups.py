@@ -15,7 +15,9 @@ from pabal._requests import Client
 from pabal.descriptions import GroupDescription, GroupListing, GroupPartition, TopicPartition
 from pabal.waits.loop import NotYet, Wait
 
-__all__ = ["Named", "other_groups", "topic_names", "until_committed", "until_listening"]
+__all__ = ["Commits", "Named", "final_commits", "other_groups", "topic_names", "until_listening"]
+
+Commits = dict[TopicPartition, int]
 
 _PARTITIONS_SHOWN = 8
 
@@ -79,24 +81,30 @@ def _assigned(
     return places
 
 
-def until_committed(wait: Wait, group_id: str, topics: Sequence[str]) -> None:
-    """Return when the group has committed offsets, and no record lies behind them."""
-    __tracebackhide__ = True
+def final_commits(client: Client, group_id: str, topics: Sequence[str] = ()) -> Commits:
+    """Return the committed offsets; raise `NotYet` if there are none, or records follow them."""
+    group = _described(client, group_id)
+    partitions = _requests.lag.of_group(client, group, with_work=False)
+    partitions = tuple(one for one in partitions if not topics or one.topic in topics)
+    state = f"it is {group.state} with {counted(len(group.members), 'member')}"
+    if wrong := [one for one in partitions if not _is_at_end(one)]:
+        raise NotYet(f"{state}; {_listed(map(_position, wrong))}")
+    commits = {
+        TopicPartition(one.topic, one.partition): one.committed
+        for one in partitions
+        if one.committed
+    }
+    # Without this, a group would pass whose input is still in a producer's buffer.
+    read = {place.topic for place in commits}
+    if not read or not read.issuperset(topics):
+        unread = ", ".join(name for name in topics if name not in read) or "any topic"
+        raise NotYet(f"{state}, and has committed no record of {unread}")
+    return commits
 
-    def look(client: Client) -> None:
-        group = _described(client, group_id)
-        partitions = _requests.lag.of_group(client, group, with_work=False)
-        partitions = tuple(one for one in partitions if not topics or one.topic in topics)
-        state = f"it is {group.state} with {counted(len(group.members), 'member')}"
-        if behind := [one for one in partitions if one.lag != 0 and one.end]:
-            raise NotYet(f"{state}; {_listed(map(_position, behind))}")
-        # Without this, a group would pass whose input is still in a producer's buffer.
-        read = {one.topic for one in partitions if one.committed}
-        if not read or not read.issuperset(topics):
-            unread = ", ".join(name for name in topics if name not in read) or "any topic"
-            raise NotYet(f"{state}, and has committed no record of {unread}")
 
-    wait.until(look, f"group {group_id} did not commit all records")
+def _is_at_end(one: GroupPartition) -> bool:
+    """A commit beyond the end has no lag either, but would skip the next records."""
+    return (one.lag == 0 or not one.end) and (one.committed or 0) <= one.end
 
 
 def _described(client: Client, group_id: str) -> GroupDescription:

@@ -27,7 +27,10 @@ _PASSING = (errors.RetriableError, errors.BrokerNotAvailableError, TimeoutError)
 
 
 class NotYet(Exception):
-    """The condition is not met. The argument becomes text only if the wait fails."""
+    """The condition is not met. The arguments become text only if the wait fails."""
+
+    def __str__(self) -> str:
+        return "".join(map(str, self.args))
 
 
 class WaitTimeoutError(TimeoutError, AssertionError):
