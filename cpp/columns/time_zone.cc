@@ -100,7 +100,8 @@ Reading TimeZone::reading_at(std::int64_t timestamp) const {
 }
 
 std::string_view TimeZone::abbreviation_at(std::int64_t timestamp) const {
-    return is_utc() ? "UTC" : rule_at(*zone_, timestamp).abbreviation;
+    if (is_utc()) return "UTC";
+    return rule_at(*zone_, timestamp).abbreviation;
 }
 
 TimeZone::Offsets TimeZone::offsets_of(Reading reading) const {
