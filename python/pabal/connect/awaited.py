@@ -53,9 +53,7 @@ class Worker(Connected):
     {}
     """
 
-    def __init__(
-        self, bootstrap_servers: Address = "localhost:9092", **options: Any
-    ) -> None:
+    def __init__(self, bootstrap_servers: Address = "localhost:9092", **options: Any) -> None:
         pool = ThreadPoolExecutor(1, "pabal-aio")
         self._starting = pool.submit(blocking_worker.Worker, bootstrap_servers, **options)
         pool.shutdown(wait=False)
