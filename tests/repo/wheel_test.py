@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import email
 import json
+import platform
 import re
 import subprocess
 import sys
@@ -121,6 +122,12 @@ def test_the_wheel_is_small_and_supports_manylinux(wheel: Path) -> None:
     extension = next(name for name in size if name.startswith("_core."))
     assert size[extension] < size["libpabal.so"] / 2
     assert re.search(r"-manylinux_2_\d+_(x86_64|aarch64)\.whl$", wheel.name)
+
+
+def test_a_wheel_from_debian_12_runs_on_glibc_2_34(wheel: Path) -> None:
+    if platform.libc_ver() != ("glibc", "2.36"):
+        pytest.skip("a wheel from another system may need a newer C library")
+    assert "-manylinux_2_34_" in wheel.name
 
 
 def test_the_wheel_contains_the_licences_of_bundled_libraries(wheel: Path) -> None:
