@@ -9,6 +9,7 @@ import pytest
 
 import pabal
 from pabal import Cluster, Topic
+from pabal.schemas import AvroSerializer
 from pabal.serializers import SerializationError
 from support.seed import SEED
 
@@ -174,3 +175,55 @@ def test_a_partition_that_cannot_be_read_is_an_error() -> None:
         for read in (topic.count, topic.tail):
             with pytest.raises(pabal.errors.PabalError, match="orders"):
                 read(timeout=0.5)
+
+
+def test_a_key_is_found_as_it_is_shown(cluster: Cluster, topic: Topic, wide: Topic) -> None:
+    topic.write([1, 2, 3], keys=['"ann"', '{"b": 2, "a": 1}', None])
+    assert topic.read(key={"a": 1, "b": 2}).values == [2]
+    assert topic.read(key="ann", key_deserializer="json").values == [1]
+    assert topic.count("value > 1", key="ann", key_deserializer="json") == 0
+    with pytest.warns(RuntimeWarning, match="Cannot decode 2 keys"):
+        assert topic.read(key=7, key_deserializer="long") == []
+    url = cluster.registry().url
+    avro = AvroSerializer('"string"', registry=url)
+    wide.write([1, 2, 3], keys=["ann", "bob", "ann"], key_serializer=avro)
+    assert wide.read(key="ann").values == wide.wait_for(key="ann").values == [1, 3]
+    assert wide.read(key="ann", latest=True).values == [3]
+
+
+def test_a_key_is_found_without_the_filters_of_the_full_build(
+    topic: Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    topic.write([1, 2, 3, 4], keys=["7", b"\0\0\0\7", "70", None])
+    assert topic.read(key=7, registry=None).values == [1, 2]
+    monkeypatch.delattr("pabal._core.FilteringSieve")
+    assert topic.read(key=7, registry=None).values == [1, 2]
+
+
+def test_keys_of_another_partitioner_are_a_warning(cluster: Cluster, wide: Topic) -> None:
+    wide.partition_for("ann")  # An empty topic says nothing about later records.
+    for _ in range(2):
+        wide.write(range(40), keys=range(40), partitioner="librdkafka")
+    wide.partition_for("ann", partitioner="java")
+    wide.write(["without a key"])
+    with pytest.warns(RuntimeWarning, match='pass partitioner="librdkafka"'):
+        wide.partition_for("ann")
+    with pytest.warns(RuntimeWarning, match='pass partitioner="librdkafka"'):
+        Topic(wide.name, cluster).write({"guest": "ann"}, key="guest")
+
+
+def test_nan_does_not_become_null_in_silence(topic: Topic) -> None:
+    topic.write([{"a": None}, None])
+    with pytest.warns(RuntimeWarning, match="index 1 has NaN, which is written as null") as caught:
+        topic.write([{"a": [1.5]}, {"a": [float("nan")]}, {"a": [float("nan")]}])
+    assert len(caught) == 1
+    with pytest.raises(ValueError, match=r"index 1 .* would be a tombstone"):
+        topic.write([1.5, float("nan")], keys=["ann", "ann"])
+    assert len(topic) == 5
+
+
+def test_in_does_not_overlook_a_value(topic: Topic) -> None:
+    topic.write(["tea"])
+    assert topic.head()[0] in topic
+    with pytest.raises(TypeError, match=r"in topic.read\(\).values"):
+        assert "tea" not in topic

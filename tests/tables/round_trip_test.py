@@ -160,3 +160,26 @@ def test_all_sources_give_the_same_keys_and_times(
     records = [(row.key, row.timestamp) for row in topic]
     assert records[:8] == records[8:]
     assert [key for key, _ in records[:4]] == ["7", None, "", None]
+
+
+@pytest.mark.parametrize(
+    "cells",
+    [
+        [date(2026, 1, 31), datetime(2026, 1, 31, 9)],
+        [datetime(2026, 1, 31), datetime(2026, 1, 31, tzinfo=timezone.utc)],
+        [{"at": [date(2026, 1, 31)]}, {"at": [datetime(2026, 1, 31, 9)]}],
+        [date(2026, 1, 31), 7],
+        [time(9, tzinfo=timezone.utc)],
+        ["tea", b"mate"],
+        [1, "many"],
+        [2**70],
+    ],
+)
+def test_objects_of_pandas_are_not_forced_into_one_type(topic: Topic, cells: list[Any]) -> None:
+    with pytest.raises(TypeError, match=r"column mixed: .*astype"):
+        topic.write(pd.DataFrame({"mixed": pd.Series(cells, dtype=object)}))
+
+
+def test_a_missing_time_names_its_column(topic: Topic) -> None:
+    with pytest.raises(ValueError, match="column at: "):
+        topic.write(pl.DataFrame({"at": [datetime(2026, 1, 31), None]}), timestamp="at")

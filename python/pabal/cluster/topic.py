@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from pabal.tables.chunks import Key
     from pabal.tables.frame_reading import FrameReader
     from pabal.tables.options import Condition
+    from pabal.tables.partitioner_check import PartitionerCheck
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
 
@@ -82,6 +83,7 @@ class Topic(TopicHandle):
 
     _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
     _streams: TopicStreams | None = None
+    _check: PartitionerCheck | None = None
 
     def __init__(
         self,
@@ -184,19 +186,20 @@ class Topic(TopicHandle):
         self,
         key: object,
         *,
-        partitioner: PartitionerName | Partitioner = ...,
+        partitioner: PartitionerName | Partitioner | None = ...,
         key_serializer: Serializer | Format | None = ...,
     ) -> int | None: ...
     def partition_for(
         self,
         key: object,
         *,
-        partitioner: PartitionerName | Partitioner = "java",
+        partitioner: PartitionerName | Partitioner | None = None,
         key_serializer: Serializer | Format | None = None,
     ) -> int | None:
         """The partition to which `write` sends a key now; None if the key does not decide it.
 
         Other clients may hash differently: for confluent-kafka, pass ``partitioner="librdkafka"``.
+        Without a partitioner, this method and `write` warn if the newest keys show another one.
 
         Examples
         --------
@@ -208,7 +211,17 @@ class Topic(TopicHandle):
         from pabal.tables.chunks import Recipe
 
         data = Recipe(self._name, key_serializer=key_serializer).encode_key(key)
-        return partition_for(data, self.partitions, partitioner=partitioner, topic=self._name)
+        partitions = self.describe()
+        if partitioner is None:
+            self._check_partitioner(partitions)
+            partitioner = "java"
+        return partition_for(data, len(partitions), partitioner=partitioner, topic=self._name)
+
+    def _check_partitioner(self, partitions: tuple[PartitionState, ...]) -> None:
+        from pabal.tables.partitioner_check import PartitionerCheck
+
+        self._check = self._check or PartitionerCheck(self._name)
+        self._check.run(self._admin(), self._login({}), partitions)
 
     def write(
         self,
@@ -263,10 +276,13 @@ class Topic(TopicHandle):
         >>> orders.read(latest=True).keys
         ['bob']
         """
-        from pabal.tables import FileOptions, writing
+        from pabal.tables import FileOptions, Rows, writing
         from pabal.tables.chunks import Recipe
 
-        self.describe()  # A producer would create a deleted topic again.
+        partitions = self.describe()  # A producer would create a deleted topic again.
+        has_keys = key is not None or keys is not None or isinstance(data, Topic | Rows)
+        if has_keys and partition is None and "partitioner" not in options:
+            self._check_partitioner(partitions)
         recipe = Recipe(self._name, key, timestamp, key_serializer, value_serializer)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         if isinstance(data, Topic):
@@ -327,6 +343,8 @@ class Topic(TopicHandle):
 
     def tail(self, n: int = 5, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
         """The last ``n`` records, the newest at the end. It reads the partitions backwards.
+
+        Records with the same timestamp, such as those of one `write`, are in order of partition.
 
         Examples
         --------
@@ -426,6 +444,13 @@ class Topic(TopicHandle):
         scan = self._scan(None, {})
         scan.shows_progress = False  # The loop may print.
         return scan.rows()
+
+    def __contains__(self, row: object) -> bool:
+        from pabal.tables import Row
+
+        if not isinstance(row, Row):  # No key or value would ever be found.
+            raise TypeError("a topic holds rows: use x in topic.read().values, or count(key=x)")
+        return row in iter(self)
 
     def __len__(self) -> int:
         return self.count()

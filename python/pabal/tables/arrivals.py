@@ -20,9 +20,8 @@ from pabal.consumer import Consumer, poller_of
 from pabal.descriptions import TopicPartition
 from pabal.group import Group, final_commits_of
 from pabal.records import Record
-from pabal.search.filtering import Sieve
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.encoding import sought_key
+from pabal.tables.key_choice import sieve_for
 from pabal.tables.options import Condition, ReadOptions, WaitOptions, check_options
 from pabal.tables.row import Row, Rows
 from pabal.waits.groups import Commits
@@ -57,8 +56,8 @@ class Arrivals:
                 "pass an offset or a time from before the application wrote"
             )
         self._function = where if callable(where) else None
-        key = sought_key(options.get("key"))
-        self._sieve = Sieve(None if callable(where) else where, key, options.get("registry"))
+        key = options.get("key")
+        self._sieve = sieve_for(None if callable(where) else where, ReadOptions(**options))
         self._noun = "record" if where is None and key is None else "matching record"
         self._decoder = RowDecoder(ReadOptions(**options))
         self._matches: dict[TopicPartition, list[Row]] = {}

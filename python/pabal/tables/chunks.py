@@ -8,6 +8,7 @@ from itertools import groupby, islice
 from typing import Any, NamedTuple
 
 from pabal._base.arguments import text, timestamp
+from pabal._base.notices import warn
 from pabal._base.positions import parse_time
 from pabal.records import Record
 from pabal.rows.changes import Headers
@@ -47,6 +48,7 @@ class Recipe:
         )
         self.key_serializer = serializer_of(key_serializer, "key_serializer")
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
+        self._has_warned = False
         self.key_fields: list[str] = []
         if key is not None and not callable(key):
             names = key if isinstance(key, list | tuple) else [key]
@@ -64,6 +66,21 @@ class Recipe:
                 raise ValueError(
                     f"there is no field {name!r} for the {use} (fields: {known}){hint}"
                 )
+
+    def check_nan(self, index: int, row: object, data: object) -> None:
+        """Warn of the first NaN that `as_data` has replaced. Refuse one that is a whole value."""
+        if (self._has_warned and data is not None) or data == as_data(row, keeps_nan=True):
+            return
+        if data is None:
+            raise ValueError(
+                "NaN would be a tombstone, which deletes its key: pass None for that, or leave "
+                "the value out"
+            )
+        self._has_warned = True
+        warn(
+            f"the row at index {index} has NaN, which is written as null, as in later rows: "
+            "pass None for a missing value, or a frame of Polars to keep NaN"
+        )
 
     def key_of(self, row: Any) -> bytes | None:
         """Return the key of a row. That of several fields is a JSON object."""
@@ -118,6 +135,8 @@ def _record(
             value = serialized(recipe.value_serializer, item, recipe.topic, "value")
             return value, key, moment, own
         value, headers = encoded(data)
+        if value is None or b"null" in value:
+            recipe.check_nan(index, item, data)
         return value, key, moment, own + [one for one in headers if one not in own]
     except (TypeError, ValueError, RecursionError) as error:
         kind = TypeError if isinstance(error, TypeError) else ValueError

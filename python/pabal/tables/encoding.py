@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from datetime import timedelta
 from enum import Enum
 from typing import Any
-from uuid import UUID
 
 from pabal._base.frame_values import is_missing, python_value
 from pabal.rows.changes import Headers
@@ -66,12 +65,6 @@ def key_bytes(key: object) -> bytes | None:
     if isinstance(data, dict):
         data = {name: _whole(item) for name, item in data.items()}
     return None if data is None else to_text(_whole(data)).encode()
-
-
-def sought_key(key: object) -> bytes | int | UUID | None:
-    """Return a key for a filter, which finds numbers and UUIDs in their binary forms too."""
-    data = as_data(key)
-    return data if type(data) in (int, UUID) else key_bytes(data)
 
 
 def _whole(value: object) -> object:

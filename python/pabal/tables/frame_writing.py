@@ -32,7 +32,7 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
         recipe.check_fields(types)
         hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
         headers = [*declaration(hidden), *([(PANDAS, to_json(notes).encode())] if notes else [])]
-        times = None if recipe.timestamp is None else _timestamps(batch[recipe.timestamp])
+        times = None if recipe.timestamp is None else _timestamps(batch, recipe.timestamp)
         values = write_json(batch, types) if types else [b"{}"] * len(batch)
         yield Chunk(values, _keys(batch, recipe), times, headers)
 
@@ -98,8 +98,12 @@ def _keys(batch: Any, recipe: Recipe) -> list[bytes | None] | None:
     return list(map(recipe.key_of, batch.to_pylist()))
 
 
-def _timestamps(column: Any) -> list[int]:
+def _timestamps(batch: Any, name: str) -> list[int]:
+    column = batch[name]
     if pa.types.is_timestamp(column.type):
         column = column.cast(pa.timestamp("ms", column.type.tz), safe=False)
         column = column.view(pa.int64()) if column.type.tz else column
-    return list(map(milliseconds, column.to_pylist()))
+    try:
+        return list(map(milliseconds, column.to_pylist()))
+    except (TypeError, ValueError) as error:
+        raise ValueError(f"column {name}: {error}") from None

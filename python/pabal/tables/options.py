@@ -31,7 +31,7 @@ class ReadOptions(TypedDict, total=False):
         An offset, a time, or a duration before now such as ``"1h"``. ``since`` is included and
         ``until`` is not. A time is compared with the timestamp of each record.
     key : object
-        Only the records with this key.
+        Only the records with this key, given as it was written or as a row shows it.
     latest : bool
         Only the newest record of each key within the range, unless it is a tombstone. A filter
         applies to these newest records.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from pabal._base.frame_values import is_missing, python_value
 from pabal._base.libraries import library
 from pabal.tables.arrow_types import pa
 
@@ -26,10 +27,33 @@ def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
         if not is_repeated:
             frame = frame.reset_index()
             notes["index"] = dict(zip(map(str, frame.columns), labels, strict=False))
+    columns = [_array(str(name), column) for name, column in frame.items()]
     dtypes = {str(name): _noted_dtype(column) for name, column in frame.items()}
     if noted := {name: dtype for name, dtype in dtypes.items() if dtype}:
         notes["dtypes"] = noted
-    return pa.Table.from_pandas(frame, preserve_index=False), notes
+    return pa.table(columns, names=list(map(str, frame.columns))), notes
+
+
+def _array(name: str, column: Any) -> Any:
+    try:
+        array = pa.array(column, from_pandas=True)
+        if column.dtype == "object" and array.type != pa.string():
+            _check_unchanged(column.tolist(), array.to_pylist())
+    except (TypeError, ValueError, OverflowError, NotImplementedError) as error:
+        raise TypeError(f"column {name}: {error}; convert it, e.g. with astype(str)") from None
+    return array
+
+
+def _check_unchanged(cell: Any, converted: Any) -> None:
+    """Arrow forces objects into the type of the first: after a date, a datetime loses its time."""
+    if isinstance(converted, dict):
+        for name, item in dict(cell).items():
+            _check_unchanged(item, converted.get(name))
+    elif isinstance(converted, list):
+        for item, result in zip(cell, converted, strict=True):
+            _check_unchanged(item, result)
+    elif not is_missing(converted) and python_value(cell) != converted:
+        raise ValueError(f"{cell!r} would become {converted!r}")
 
 
 def _noted_dtype(column: Any) -> str | list[object] | None:

@@ -23,7 +23,7 @@ from pabal.search.filtering import Sieve, Sifted
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.encoding import sought_key
+from pabal.tables.key_choice import sieve_for
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
 
@@ -59,7 +59,6 @@ class Scan:
         self._login = login
         self._where = None if callable(where) else where
         self._test = where if callable(where) else None
-        self._key = sought_key(options.get("key"))
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
@@ -69,7 +68,7 @@ class Scan:
         self._since: Bound = "earliest" if since is None else since
         self._until: Bound = "latest" if until is None else until
         self.times = times_between(since, until)
-        choices = (where, self._key, limit)
+        choices = (where, options.get("key"), limit)
         self.needs_records = self._is_latest or any(one is not None for one in choices)
 
     def rows(self, *, backwards: bool = False) -> Generator[Row, None, None]:
@@ -121,7 +120,7 @@ class Scan:
             return
         sieve = self._sieve()
         newest: dict[bytes, Record] = {}
-        for record in self._merged(Sieve(None, self._key, times=self.times), False):
+        for record in self._merged(sieve_for(None, self.options, self.times), False):
             if record.key is None:
                 reason = "is null, so latest=True cannot tell which record it replaces"
                 decoder.misfits.add(self.topic, record.partition, record.offset, "key", reason)
@@ -134,7 +133,7 @@ class Scan:
         yield from reversed(matches) if backwards else matches
 
     def _sieve(self) -> Sieve:
-        return Sieve(self._where, self._key, self.options.get("registry"), times=self.times)
+        return sieve_for(self._where, self.options, self.times)
 
     def _merged(self, sieve: Sieve, backwards: bool) -> Generator[Record, None, None]:
         with self._reading(sieve) as (reader, advance):
