@@ -183,3 +183,8 @@ def test_objects_of_pandas_are_not_forced_into_one_type(topic: Topic, cells: lis
 def test_a_missing_time_names_its_column(topic: Topic) -> None:
     with pytest.raises(ValueError, match="column at: "):
         topic.write(pl.DataFrame({"at": [datetime(2026, 1, 31), None]}), timestamp="at")
+
+
+def test_a_missing_text_in_a_series_is_a_tombstone(topic: Topic) -> None:
+    topic.write(pd.Series(["tea", math.nan]))
+    assert topic.read().values == ["tea", None]

@@ -16,7 +16,7 @@ from pabal.settings import Partitioner, PartitionerName
 
 __all__ = ["Playground"]
 
-_PARTITIONERS = ("java", "librdkafka", "fnv1a", "round_robin")
+_PARTITIONERS: tuple[PartitionerName, ...] = ("java", "librdkafka", "fnv1a", "round_robin")
 _MOST_CONSUMERS = 12
 
 
@@ -54,7 +54,8 @@ class Playground:
         self._fixed: dict[str, Any] = {"key_serializer": key_serializer, "topic": topic}
         # This checks the arguments, which a slider would silently move into its range.
         first = self._sketch(partitions, partitioner=partitioner, consumers=consumers, read=read)
-        choices = {partitioner_name(one): one for one in (*_PARTITIONERS, partitioner)}
+        offered: list[PartitionerName | Partitioner] = [*_PARTITIONERS, partitioner]
+        choices = {partitioner_name(one): one for one in offered}
         self.sliders: dict[str, Any] = {
             "partitions": widgets.IntSlider(partitions, 1, max(partitions, MOST_LANES)),
             "partitioner": widgets.SelectionSlider(options=[*choices.items()], value=partitioner),

@@ -22,7 +22,7 @@ from pabal.group import Group, final_commits_of
 from pabal.records import Record
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.key_choice import sieve_for
-from pabal.tables.options import Condition, ReadOptions, WaitOptions, check_options
+from pabal.tables.options import Condition, WaitOptions, check_options
 from pabal.tables.row import Row, Rows
 from pabal.waits.groups import Commits
 from pabal.waits.loop import NotYet, Wait
@@ -57,9 +57,9 @@ class Arrivals:
             )
         self._function = where if callable(where) else None
         key = options.get("key")
-        self._sieve = sieve_for(None if callable(where) else where, ReadOptions(**options))
+        self._sieve = sieve_for(None if callable(where) else where, options)
         self._noun = "record" if where is None and key is None else "matching record"
-        self._decoder = RowDecoder(ReadOptions(**options))
+        self._decoder = RowDecoder(options)
         self._matches: dict[TopicPartition, list[Row]] = {}
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
         self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last mismatches.

@@ -15,7 +15,7 @@ from pabal.rows.json_values import from_json
 from pabal.search.decoding import Decoder, Encoded, Part, framed
 from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
 from pabal.tables.field_types import IS_TEXT
-from pabal.tables.options import ReadOptions
+from pabal.tables.options import ReadOptions, WaitOptions
 from pabal.tables.row import Row
 
 _JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
@@ -53,7 +53,7 @@ class Misfits:
 class RowDecoder:
     """Decodes records with the caller's deserializers, by their schemas, or as JSON or text."""
 
-    def __init__(self, options: ReadOptions) -> None:
+    def __init__(self, options: ReadOptions | WaitOptions) -> None:
         self.misfits = Misfits(options.get("on_error", "raise"))
         self._chosen = {
             "key": deserializer_of(options.get("key_deserializer"), "key_deserializer"),

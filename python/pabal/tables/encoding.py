@@ -39,7 +39,7 @@ def as_data(value: Any, *, keeps_nan: bool = False) -> Any:
 def _content(value: Any) -> Any:
     if type(value).__name__ == "datetime64" and not is_missing(value):
         return str(value)
-    if isinstance(value, timedelta) and getattr(value, "nanoseconds", 0):
+    if isinstance(value, timedelta) and getattr(value, "nanoseconds", None):
         raise ValueError(f"the nanoseconds of {value} can only be written as a part of a frame")
     if isinstance(value, Enum):
         return value.value

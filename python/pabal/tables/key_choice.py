@@ -14,13 +14,15 @@ from pabal.search.filtering import Sieve, Sifted
 from pabal.search.number_keys import forms_of, number_in
 from pabal.tables.decoding import RowDecoder, parsed
 from pabal.tables.encoding import as_data, key_bytes
-from pabal.tables.options import ReadOptions
+from pabal.tables.options import ReadOptions, WaitOptions
 
 if TYPE_CHECKING:
     from pabal.streams import Expr
 
 
-def sieve_for(where: str | Expr | None, options: ReadOptions, times: range = ALL_TIMES) -> Sieve:
+def sieve_for(
+    where: str | Expr | None, options: ReadOptions | WaitOptions, times: range = ALL_TIMES
+) -> Sieve:
     """Return the sieve for a filter and the options. The core compares the keys if it can."""
     key, registry = as_data(options.get("key")), options.get("registry")
     is_decoded = registry or options.get("key_deserializer") or isinstance(key, dict | list)

@@ -36,6 +36,8 @@ def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Ite
     is_row = isinstance(data, Mapping) or hasattr(data, "model_dump") or hasattr(data, "_asdict")
     if is_row or isinstance(data, bytes | bytearray | memoryview) or not isinstance(data, Iterable):
         data = [data]
+    elif hasattr(data, "isna"):  # pandas stores None as NaN in a column of text.
+        data = column_items(data, "data", keeps_nan=True)
     chunks = chunks_of_values(data, recipe)
     return list(chunks) if isinstance(data, Sized) else chunks  # A bad row then writes nothing.
 
