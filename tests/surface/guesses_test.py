@@ -15,6 +15,7 @@ import pytest
 import pabal
 from pabal._base.guesses import guiding
 from pabal._base.habits import LINES
+from pabal.command.parser import CommandParser
 
 GUESSES = {
     "pabal.KafkaProducer": "did you mean Producer?",
@@ -42,6 +43,27 @@ GUESSES = {
     "topic.search(start='1h')": "since='1h'",
     "topic.search(partition=0)": "did you mean partitions?",
     "group.reset_offsets": 'group.reset(to="earliest")',
+    "group.lag()": "write group.lag without parentheses",
+    "cluster.brokers()": "write cluster.brokers without parentheses",
+    "topic.read().values()": "write rows.values without parentheses",
+    "pabal.connect(cluster)": 'pabal.Topic("orders", "host:9092")',
+    "cluster['orders']": 'cluster.topic("orders")',
+    "'orders' in cluster": '"orders" in cluster.topics()',
+    "iter(cluster)": "not iterable",
+    "cluster.get_topic": "did you mean topic?",
+    "cluster.schema_registry": "cluster.registry().url",
+    "group.wait_for_lag": "group.wait_until_committed()",
+    "topic[-5:]": "topic.read()[",
+    "topic.read()['cups']": "row['cups'] for row in rows",
+    "topic.read({'cups': 2})": 'topic.read("amount > 100")',
+    "topic.write([1], mode='overwrite')": "topic.clear()",
+    "topic.aio.write": "cluster.aio.producer()",
+    "topic.partitions = 6": "topic.add_partitions(total=6)",
+    # Python would accept these, with a misleading result.
+    "topic.retention_ms = 5": 'topic.config["retention.ms"]',
+    "group.offset = 0": "group.reset(",
+    "{'cups': 2} not in topic": "in topic.read().values",
+    "'tea' not in topic.read()": "in topic.read().values",
 }
 
 
@@ -53,13 +75,15 @@ def names() -> Iterator[dict[str, Any]]:
         cluster.consumer() as consumer,
         cluster.admin() as admin,
     ):
+        topic = cluster.create_topic("orders")
+        cluster.group("kitchen").reset(topic, to="earliest")
         yield {
             "pabal": pabal,
             "cluster": cluster,
             "producer": producer,
             "consumer": consumer,
             "admin": admin,
-            "topic": cluster.create_topic("orders"),
+            "topic": topic,
             "group": cluster.group("kitchen"),
             "program": cluster.streams("shop"),
         }
@@ -68,7 +92,33 @@ def names() -> Iterator[dict[str, Any]]:
 @pytest.mark.parametrize("guess", GUESSES)
 def test_the_error_shows_the_way(names: dict[str, Any], guess: str) -> None:
     with pytest.raises((AttributeError, TypeError), match=re.escape(GUESSES[guess])):
-        eval(guess, names)
+        exec(guess, names)
+
+
+def test_the_hints_leave_right_code_alone(names: dict[str, Any]) -> None:
+    topic = names["cluster"].create_topic("cups")
+    topic.write(["tea"])
+    topic.note = "mine"
+    (row,) = rows = topic.read()
+    assert row in rows
+    assert row in topic
+    for _ in range(100):  # Python specializes the instructions that it repeats.
+        found = (type(names["group"].lag), topic.name.upper(), len(rows.values), topic.note)
+        assert found == (int, "CUPS", 1, "mine")
+
+
+def test_too_few_partitions_are_explained_as_a_total(names: dict[str, Any]) -> None:
+    topic = names["cluster"].create_topic("wide", partitions=3)
+    with pytest.raises(pabal.errors.InvalidPartitionsError, match=r"add_partitions\(total=5\)"):
+        topic.add_partitions(2)
+
+
+def test_an_option_of_kafkas_tools_gets_ours(capsys: pytest.CaptureFixture[str]) -> None:
+    parser = CommandParser()
+    parser.add_argument("--since")
+    with pytest.raises(SystemExit):
+        parser.parse_args(["--from-beginning"])
+    assert "; write --since earliest" in capsys.readouterr().err
 
 
 def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
@@ -79,6 +129,7 @@ def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
     with pytest.raises((AttributeError, TypeError), match=r"cluster\.aio\.producer|__aexit__"):
         asyncio.run(guess())
     assert not hasattr(names["producer"], "__aenter__")
+    assert "__aenter__" not in dir(names["producer"])
 
 
 def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
@@ -86,6 +137,8 @@ def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
         for node in ast.walk(ast.parse(line)):
             if isinstance(node, ast.Call) and re.fullmatch(r"[\w.]+", ast.unparse(node.func)):
                 owner, _, name = ast.unparse(node.func).rpartition(".")
+                if owner in ("", "duckdb"):  # Not a part of pabal's classes.
+                    continue
                 found = eval(owner, names)
                 # The instance of a producer has a native `send`, without a signature.
                 function = getattr(found if found is pabal else type(found), name)
@@ -106,6 +159,17 @@ def test_a_guiding_class_stays_an_ordinary_one() -> None:
     double.poll(timeout=1)
     with pytest.raises(TypeError):
         double.poll(timeout_ms=1)
+
+
+def test_a_mixin_still_supplies_attributes(names: dict[str, Any]) -> None:
+    class Echo:
+        def __getattr__(self, name: str) -> str:
+            return name
+
+    class Mine(pabal.Group, Echo):
+        pass
+
+    assert Mine("kitchen", names["cluster"]).tea == "tea"
 
 
 def test_dir_shows_only_public_names() -> None:

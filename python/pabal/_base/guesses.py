@@ -4,14 +4,20 @@ from __future__ import annotations
 
 import functools
 import inspect
+import sys
 from collections.abc import Callable, Collection, Iterable
+from importlib import import_module
+from types import ModuleType
 from typing import Any, NoReturn, TypeVar
 
+from pabal._base.call_sites import is_calling
 from pabal._base.habits import LINES, SYNONYMS
 
-__all__ = ["did_you_mean", "guiding", "hint", "nearest", "refuse_keyword"]
+__all__ = ["GuidingModule", "did_you_mean", "guiding", "hint", "nearest", "refuse_keyword"]
 
 C = TypeVar("C", bound=type)
+
+_OPERATORS = {"__getitem__": "is not subscriptable", "__contains__": "does not support 'in'"}
 
 
 def nearest(name: str, known: Iterable[str], likeness: float = 0.6) -> str | None:
@@ -49,12 +55,13 @@ def hint(owner: str, name: str, known: Collection[str]) -> str:
     >>> hint("Topic.read", "offset", ["since", "until"])
     '; did you mean since?'
     """
-    for line, guesses in LINES.get(owner, {}).items():
-        if name in guesses.split():
-            return f"; write {line}"
+    if way := _line(owner, name):
+        return way
     for right, guesses in SYNONYMS.items():
         if right in known and name in guesses.split():
             return f"; did you mean {right}?"
+    if name.startswith("get_") and (plain := name.removeprefix("get_")) in known:
+        return f"; did you mean {plain}?"
     return did_you_mean(name, set(known) - {name})
 
 
@@ -77,6 +84,7 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
 
     Type checkers do not see the ``__getattr__`` that it adds, so they still report both mistakes.
     The ``unwrapped`` methods run once per record, and keep the error of Python for a keyword.
+    It also explains a call of a property, and the operators and assignments that `habits` lists.
 
     Examples
     --------
@@ -86,14 +94,24 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
     """
 
     def decorate(kind: C) -> C:
-        added: dict[str, object] = {"__getattr__": _missing_attribute}
+        added: dict[str, object] = {"__getattr__": _explaining_attributes(kind)}
         for name, member in vars(kind).items():
             is_public = name == "__init__" or not name.startswith("_")
             if is_public and name not in unwrapped and _can_be_wrapped(member):
                 added[name] = _checking_keywords(member)
-        if not hasattr(kind, "__aenter__") and hint(kind.__name__, "__aenter__", ()):
+            elif is_public and isinstance(member, property) and member.fget:
+                added[name] = member.getter(_refusing_calls(name, member.fget))
+        for name, complaint in _OPERATORS.items():
+            if way := _line(kind.__name__, name):
+                added[name] = _refusing(f"{kind.__name__!r} object {complaint}{way}")
+        if "__getitem__" in added and not hasattr(kind, "__iter__"):
+            added["__iter__"] = None  # Otherwise Python would iterate by index.
+        if f"{kind.__name__}.__setattr__" in LINES:
+            added["__setattr__"] = _checking_assignments(kind)
+        if not hasattr(kind, "__aenter__") and _line(kind.__name__, "__aenter__"):
             # `async with` does not call __getattr__.
             added["__aenter__"] = property(lambda self: _refuse_attribute(self, "__aenter__"))
+            added["__dir__"] = _readable_names
         for name, member in added.items():
             setattr(kind, name, member)
         return kind
@@ -101,17 +119,78 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
     return decorate
 
 
-def _missing_attribute(self: object, name: str) -> object:
-    __tracebackhide__ = True
-    if name.startswith("_") or hasattr(type(self), name):
-        return object.__getattribute__(self, name)  # Raises Python's error, or a property's own.
-    return _refuse_attribute(self, name)
+class GuidingModule(ModuleType):
+    """The class of a module whose name reads like a function. Calling it gets a `hint`."""
+
+    def __call__(self, *_arguments: object, **_keywords: object) -> NoReturn:
+        """Raise a `TypeError` with the right line."""
+        __tracebackhide__ = True
+        way = _line(self.__name__, "__call__")
+        raise TypeError(f"{self.__name__} is a module, not a function{way}")
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return import_module, (self.__name__,)  # As cloudpickle sends plain modules.
+
+
+def _refusing(message: str) -> Callable[[object, object], NoReturn]:
+    def refuse(_self: object, _operand: object) -> NoReturn:
+        __tracebackhide__ = True
+        raise TypeError(message)
+
+    return refuse
+
+
+def _refusing_calls(name: str, getter: Callable[[Any], object]) -> Callable[[Any], object]:
+    @functools.wraps(getter)
+    def get(self: object) -> object:
+        __tracebackhide__ = True
+        value = getter(self)
+        if not callable(value) and is_calling(sys._getframe(1), name):
+            line = f"{type(self).__name__.lower()}.{name}"
+            raise TypeError(f"{name} is a property, not a method; write {line} without parentheses")
+        return value
+
+    return get
+
+
+def _checking_assignments(kind: Any) -> Callable[[Any, str, object], None]:
+    def assign(self: Any, name: str, value: object) -> None:
+        __tracebackhide__ = True
+        owner = self.__class__.__name__
+        if way := _line(f"{owner}.__setattr__", name):
+            raise AttributeError(f"cannot assign to {name!r} of a {owner}{way}")
+        super(kind, self).__setattr__(name, value)
+
+    return assign
+
+
+def _line(owner: str, name: str) -> str:
+    for line, guesses in LINES.get(owner, {}).items():
+        if name in guesses.split():
+            return f"; write {line}"
+    return ""
+
+
+def _explaining_attributes(kind: Any) -> Callable[[Any, str], object]:
+    def missing(self: Any, name: str) -> object:
+        __tracebackhide__ = True
+        if inherited := getattr(super(kind, self), "__getattr__", None):  # From a user's mixin.
+            return inherited(name)
+        if name.startswith("_") or hasattr(self.__class__, name):
+            return object.__getattribute__(self, name)  # Raises Python's error, or a property's.
+        return _refuse_attribute(self, name)
+
+    return missing
+
+
+def _readable_names(self: object) -> list[str]:
+    return [name for name in object.__dir__(self) if name != "__aenter__" or hasattr(self, name)]
 
 
 def _refuse_attribute(self: object, name: str) -> NoReturn:
     __tracebackhide__ = True
     owner = type(self).__name__
-    way = hint(owner, name, [one for one in dir(self) if not one.startswith("_")])
+    way = hint(owner, name, [one for one in object.__dir__(self) if not one.startswith("_")])
     # Without `obj`, Python appends no second suggestion of its own.
     raise AttributeError(f"{owner!r} object has no attribute {name!r}{way}", name=name)
 

@@ -5,7 +5,7 @@ These are hints for error messages, not aliases. A test checks each line against
 
 from __future__ import annotations
 
-__all__ = ["LINES", "SYNONYMS"]
+__all__ = ["LINES", "OPTIONS", "SYNONYMS"]
 
 # A name of pabal, and other words for it. They apply wherever that name exists.
 SYNONYMS = {
@@ -22,7 +22,9 @@ SYNONYMS = {
     "delete": "drop remove",
     "exist_ok": "if_not_exists",
     "group": "group_id consumer_group",
+    "is_running": "alive is_alive is_up running",
     "key": "by partition_by key_column",
+    "kill": "crash terminate",
     "limit": "n n_rows nrows count max_records",
     "max_records": "num_messages max_messages limit",
     "partitions": "num_partitions n_partitions partition_count",
@@ -36,6 +38,16 @@ SYNONYMS = {
     "where": "filter query predicate",
 }
 
+# An option of the command line, and what Kafka's tools and kcat call it.
+OPTIONS = {
+    "--bootstrap-server HOST:PORT": "--broker --brokers --broker-list --server --servers",
+    "--since earliest": "--from-beginning --beginning --earliest",
+    "--since POSITION": "--offset --start",
+    "--where FILTER": "--filter --grep",
+    "-n COUNT": "--max-messages --limit --count",
+}
+
+_ELSEWHERE = 'pabal.Topic("orders", "host:9092") or pabal.Admin("host:9092")'
 _SEND = 'producer.send("orders", b"tea", key="table-7")'
 _CALLBACK = 'producer.send("orders", b"tea").add_done_callback(print)'
 
@@ -47,11 +59,15 @@ LINES = {
         "pabal.aio.Consumer": "AIOKafkaConsumer AsyncConsumer",
         "pabal.aio.Producer": "AIOKafkaProducer AsyncProducer",
         "pabal.errors.KafkaError": "KafkaError KafkaException",
+        _ELSEWHERE: "Client KafkaClient RemoteCluster open",
+        "cluster.registry().url": "Registry SchemaRegistry",
+        "from pabal.streams import col": "col",
     },
+    "pabal.connect": {_ELSEWHERE: "__call__"},
     "Cluster": {
         'cluster.topic("orders").write([{"id": 1}])': "send produce publish write",
         'cluster.topic("orders").read()': "consume read records messages",
-        'cluster.topic("orders").add_partitions(6)': "add_partitions create_partitions",
+        'cluster.topic("orders").add_partitions(total=6)': "add_partitions create_partitions",
         "cluster.topics()": "list_topics",
         "cluster.groups()": "list_groups consumer_groups list_consumer_groups",
         'cluster.group("kitchen").lag': "lag",
@@ -61,10 +77,27 @@ LINES = {
         "cluster.broker(0).stop()": "stop_broker",
         "cluster.broker(0).restart()": "restart restart_broker start_broker",
         "cluster.partition([0], [1, 2])": "cut isolate split",
+        'cluster.topic("orders")': "__getitem__",
+        '"orders" in cluster.topics()': "__contains__ has_topic topic_exists",
+        'cluster.topic("orders").describe()': "describe_topic",
+        'cluster.topic("orders").wait_for(3)': "wait_for wait_for_messages wait_for_records",
+        'cluster.group("kitchen").delete()': "delete_group",
+        'cluster.group("kitchen").summary()': "describe_group",
+        'cluster.group("kitchen").reset(to="earliest")': "reset_offsets reset_group",
+        "cluster.admin().describe_cluster()": "describe info metadata status",
+        'cluster.admin().describe_configs("broker", 0)': "config settings",
+        "cluster.broker(0).address": "host port",
+        "cluster.registry().url": "schema_registry schema_registry_url registry_url",
+        'def test_app(pabal_application): pabal_application(["python", "app.py"])': "run spawn",
     },
     "Cluster.__init__": {
         'pabal.Topic("orders", "host:9092")': "bootstrap_servers servers address",
         'pabal.Cluster(config={"num.partitions": 3})': "partitions num_partitions",
+        'cluster.create_topic("orders", partitions=3)': "topics",
+        "cluster.registry().url": "registry schema_registry",
+    },
+    "Cluster.topic": {
+        'cluster.create_topic("orders", partitions=3, exist_ok=True)': "partitions create config",
     },
     "Cluster.create_topic": {
         'cluster.create_topic("orders", config={"retention.ms": "7d"})': "retention retention_ms",
@@ -83,7 +116,7 @@ LINES = {
         ),
         "topic.read()": "consume poll records messages rows to_list to_dicts iter_rows",
         'topic.read("amount > 100")': "filter where query find",
-        "topic.read(latest=True)": "latest compact to_dict",
+        "{row.key: row.value for row in topic.read(latest=True)}": "latest compact to_dict",
         "topic.to_polars()": (
             "df pl to_df to_frame to_dataframe collect lazy select group_by sort columns schema"
         ),
@@ -93,15 +126,59 @@ LINES = {
         "topic.tail(5)": "last show peek",
         "topic.clear()": "empty truncate purge delete_records",
         'topic.config["retention.ms"] = "7d"': "alter alter_config set_config configure retention",
-        "topic.add_partitions(6)": "resize repartition set_partitions create_partitions",
-        "topic.offsets()": "end_offsets beginning_offsets watermarks",
+        "topic.add_partitions(total=6)": "resize repartition set_partitions create_partitions",
+        "topic.offsets()": "watermarks",
+        "[start for start, end in topic.offsets()]": "beginning_offsets start_offsets",
+        "[end for start, end in topic.offsets()]": "end_offsets high_watermarks",
+        "len(topic.partition(0).replicas)": "replication_factor",
+        "topic.partition(0).replicas": "replicas",
+        "[partition.leader for partition in topic.describe()]": "leaders",
+        'topic.to_polars()["partition"].value_counts()': "skew counts distribution partition_sizes",
+        'topic.to_polars().write_ndjson("orders.jsonl")': "to_json to_jsonl write_ndjson",
+        'topic.write("orders.csv")': "from_csv from_parquet read_csv read_parquet write_file",
+        'cluster.topic("copy").write(topic)': "copy copy_to",
+        'topic.read()[0] or topic.tail(5) or topic.to_polars()["amount"]': "__getitem__",
+        "topic.read().keys": "keys",
+        "topic.read().values": "values",
+        'duckdb.sql("select * from topic")': "sql",
+        '"orders" in cluster.topics()': "exists",
+        'cluster.group("kitchen").lag': "lag",
+        "topic.count() == 0": "is_empty",
+        "topic.assert_count(0)": "assert_empty assert_no_messages assert_no_records",
+        'topic.wait_for(where="amount > 100")': "assert_contains expect wait_until",
         "topic.partition(0).isr": "isr",
         "cluster.consumer(topic)": "consumer subscribe follow",
     },
-    "ReadOptions": {"topic.read(partition=0, since=3)": "offset start"},
+    "Topic.__setattr__": {
+        'topic.config["retention.ms"] = "7d"': "config retention retention_ms",
+        'topic.config["cleanup.policy"] = "compact"': "cleanup_policy compact compacted",
+        "topic.add_partitions(total=6)": "partitions num_partitions",
+        'cluster.balance(replication_factors={"orders": 3})': "replication_factor",
+    },
+    "AsyncioClients": {'await cluster.topic("orders").aio.wait_for(3)': "topic"},
+    "AsyncTopicWaits": {
+        "async with cluster.aio.producer() as producer: ...": "write send",
+        "async with cluster.aio.consumer(topic) as consumer: ...": "read tail to_polars",
+    },
+    "ReadOptions": {
+        "topic.read(partition=0, since=3)": "offset start",
+        'cluster.consumer(topic, group="kitchen", since="earliest")': "group group_id follow",
+    },
+    "Group.__setattr__": {'group.reset(to="earliest")': "offset offsets position"},
     "Group": {
         'group.reset(to="earliest")': "reset_offsets rewind seek seek_to_beginning",
         "group.partitions()": "offsets committed lags assignment assignments describe",
+        "{(one.topic, one.partition): one.lag for one in group.partitions()}": (
+            "lag_by_partition lag_per_partition partition_lag to_polars to_pandas"
+        ),
+        "group.lag": "total_lag",
+        'group.reset(to="latest")': "seek_to_end skip",
+        "group.wait_until_committed()": (
+            "wait wait_for wait_for_lag wait_for_commit wait_until_caught_up wait_caught_up"
+        ),
+        "group.wait_until_listening(members=2)": (
+            "wait_for_members wait_for_assignment wait_until_stable wait_until_ready"
+        ),
     },
     "Producer": {
         _SEND: "produce publish write",
@@ -111,10 +188,17 @@ LINES = {
         "producer.flush()": "poll",
         "with producer.transaction(): ...": "init_transactions",
         "producer.send_offsets(consumer)": "send_offsets_to_transaction",
+        # Topic.write passes the keywords that it does not know to its producer.
+        'topic.write(rows, key="id")': "by partition_by key_column",
+        "topic.clear(); topic.write(rows)": "overwrite",
+        "topic.write(rows)  # It appends; topic.clear() deletes the earlier records.": "mode",
         "admin.list_topics()": "list_topics",
         "async with cluster.aio.producer() as producer: ...": "__aenter__ start",
     },
     "Producer.send": {_CALLBACK: "callback on_delivery"},
+    "Producer.send_many": {
+        'producer.send_many("orders", values, keys=keys) or topic.write(frame, key="id")': "key",
+    },
     "Consumer": {
         'consumer.poll("1s", max_records=100)': "consume getmany getone fetch",
         "for record in consumer.read(): ...": "consumer_timeout_ms enable_partition_eof read_all",

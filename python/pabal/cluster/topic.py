@@ -18,6 +18,7 @@ from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
+from pabal.errors import InvalidPartitionsError, PabalError
 from pabal.group import Group, group_of
 from pabal.waits.awaited import awaited
 from pabal.waits.loop import Wait
@@ -446,11 +447,9 @@ class Topic(TopicHandle):
         return scan.rows()
 
     def __contains__(self, row: object) -> bool:
-        from pabal.tables import Row
+        from pabal.tables.row import has_row
 
-        if not isinstance(row, Row):  # No key or value would ever be found.
-            raise TypeError("a topic holds rows: use x in topic.read().values, or count(key=x)")
-        return row in iter(self)
+        return has_row(self, row)
 
     def __len__(self) -> int:
         return self.count()
@@ -668,7 +667,14 @@ class Topic(TopicHandle):
             If the topic has that many partitions already.
         """
         admin = self._admin().within(seconds(timeout, "timeout"))
-        _requests.topics.add_partitions(admin, self._name, whole(total, "total", -INT32, INT32))
+        total = whole(total, "total", -INT32, INT32)
+        try:
+            _requests.topics.add_partitions(admin, self._name, total)
+        except InvalidPartitionsError as error:
+            if not 0 < total <= (count := self.partitions):
+                raise
+            way = f"To add {total} more, write topic.add_partitions(total={count + total})"
+            raise InvalidPartitionsError(f"{error} {way}") from None
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
         """Delete the topic with all its records."""
@@ -678,8 +684,6 @@ class Topic(TopicHandle):
         return f"<pabal.Topic {self._name!r} id={self._id}>"
 
     def _repr_html_(self) -> str:
-        from pabal.errors import PabalError
-
         try:
             partitions = zip(self.describe(timeout=1), self.offsets(timeout=1), strict=True)
         except (PabalError, RuntimeError) as error:  # A topic can be shown while brokers are down.
@@ -694,6 +698,7 @@ class Topic(TopicHandle):
         )
 
 
+@guiding()
 class AsyncTopicWaits:
     """The waits of a `Topic` with the same arguments. They do not block the event loop."""
 

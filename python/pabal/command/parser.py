@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pabal._base.duration import duration_in
 from pabal._base.guesses import did_you_mean
+from pabal._base.habits import OPTIONS
 from pabal._base.notices import warn
 
 __all__ = [
@@ -107,11 +108,17 @@ class CommandParser(argparse.ArgumentParser):
         """
         options, left = super().parse_known_args(args, namespace or argparse.Namespace())
         if left and not self._add_to_last_positional(options, left):
-            known = [name for name in self._option_string_actions if name.startswith("--")]
             names = [word.partition("=")[0] for word in left if word.startswith("--")]
-            hint = next(filter(None, (did_you_mean(name, known) for name in names)), "")
+            hint = next(filter(None, map(self._hint, names)), "")
             self.error(f"unrecognized arguments: {' '.join(left)}{hint}")
         return options, []
+
+    def _hint(self, name: str) -> str:
+        known = self._option_string_actions
+        for line, guesses in OPTIONS.items():
+            if name in guesses.split() and line.split()[0] in known:
+                return f"; write {line}"
+        return did_you_mean(name, [one for one in known if one.startswith("--")])
 
     def _add_to_last_positional(self, options: argparse.Namespace, words: list[str]) -> bool:
         """Take words after an option, as in ``produce orders -K : FILE``; argparse leaves them."""

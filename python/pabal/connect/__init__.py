@@ -3,8 +3,10 @@
 A `Worker` runs them. Write one of your own as a `Source` or a `Sink`.
 """
 
+import sys
 from typing import TYPE_CHECKING
 
+from pabal._base.guesses import GuidingModule
 from pabal.connect.api import (
     ConfigError,
     Context,
@@ -83,6 +85,8 @@ __all__ = [
     "configured",
     "secret",
 ]
+
+sys.modules[__name__].__class__ = GuidingModule  # Users of databases try pabal.connect(address).
 
 
 def __getattr__(name: str) -> object:

@@ -37,7 +37,12 @@ def translate(expression: object) -> Term:
     """Return the condition, or raise a `FilterError` that names a part that needs types."""
     if not isinstance(expression, Expr):
         kind = type(expression).__name__
-        raise TypeError(f"where must be a str like 'amount > 100' or an expression, not {kind}")
+        line = 'topic.read("amount > 100")'
+        if type(expression).__module__.startswith("polars."):
+            kind, line = "one of Polars", f"{line} or topic.to_polars().filter(expression)"
+        raise TypeError(
+            f"where must be a str or an expression of pabal.streams, not {kind}; write {line}"
+        )
     _core.expression_text(expression)  # Checks the depth and the size.
     return _term(tree_of(expression))
 

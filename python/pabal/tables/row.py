@@ -12,7 +12,7 @@ from pabal.display import html_table, text_table
 from pabal.records import time_text
 from pabal.rows.json_values import to_json
 
-__all__ = ["METADATA", "Row", "Rows", "name_beside"]
+__all__ = ["METADATA", "Row", "Rows", "has_row", "name_beside"]
 
 METADATA = ("partition", "offset", "timestamp", "key")
 
@@ -90,7 +90,12 @@ class Rows(list[Row]):
     def __getitem__(self, index: SupportsIndex | slice, /) -> Row | Rows:
         if isinstance(index, slice):
             return Rows(super().__getitem__(index))
+        if not hasattr(index, "__index__"):
+            raise TypeError(f"rows are a list; for a field, write [row[{index!r}] for row in rows]")
         return super().__getitem__(index)
+
+    def __contains__(self, row: object, /) -> bool:
+        return has_row(self, row)
 
     def __repr__(self) -> str:
         table = text_table(*self._cells(), capitals=False)
@@ -114,6 +119,20 @@ class Rows(list[Row]):
         if is_cut:
             lines.insert(_ROWS_AT_EACH_END, ["…"] * len(headings))
         return headings, lines
+
+
+def has_row(rows: Iterable[Row], row: object) -> bool:
+    """Whether ``row`` is among the rows. It refuses a bare value, which no row would equal.
+
+    Examples
+    --------
+    >>> has_row([], "tea")
+    Traceback (most recent call last):
+    TypeError: a topic holds rows: use x in topic.read().values, or count(key=x)
+    """
+    if not isinstance(row, Row):
+        raise TypeError("a topic holds rows: use x in topic.read().values, or count(key=x)")
+    return row in iter(rows)
 
 
 def name_beside(name: str, fields: Iterable[str]) -> str:
