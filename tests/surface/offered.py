@@ -187,7 +187,7 @@ def python_names() -> Iterator[str]:
         for public in module.__all__:
             value = getattr(module, public)
             path = f"{name}.{public}"
-            if not callable(value) or name == "pabal.pytest_plugin":
+            if inspect.ismodule(value) or not callable(value) or name == "pabal.pytest_plugin":
                 yield f"python {path}"  # pytest calls fixtures, users do not.
             elif value in described:
                 yield f"python {path} is {described[value]}"
