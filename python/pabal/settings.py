@@ -494,8 +494,10 @@ class QueueArguments(QueueSettings, total=False):
     dead_letters : bool or str
         Whether jobs that are rejected or have used up their tries go to the topic ``dlq.GROUP``, or
         to the topic with this name. Otherwise they are dropped, with an error in the log.
-    since, auto_offset_reset : {"earliest", "latest"}
+    since : {"earliest", "latest"}
         Where the group starts in a partition. A new group starts at the earliest job.
+    auto_offset_reset : {"earliest", "latest"}
+        Kafka's name for ``since``.
     isolation_level : {"read_uncommitted", "read_committed"}
         Whether the group also gets the jobs of open and aborted transactions, which is the default.
     job_timeout : timedelta or float or None

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import sysconfig
 from pathlib import Path
+from typing import get_origin
 
 import pytest
 
@@ -57,6 +58,7 @@ def test_every_public_name_is_documented(name: str) -> None:
         public
         for public in getattr(module, "__all__", ())
         if callable(getattr(module, public)) and not getattr(module, public).__doc__
+        if get_origin(getattr(module, public)) is None  # A type alias cannot have a docstring.
     ]
     assert undocumented == []
 
