@@ -43,9 +43,6 @@ GUESSES = {
     "topic.search(start='1h')": "since='1h'",
     "topic.search(partition=0)": "did you mean partitions?",
     "group.reset_offsets": 'group.reset(to="earliest")',
-    "group.lag()": "write group.lag without parentheses",
-    "cluster.brokers()": "write cluster.brokers without parentheses",
-    "topic.read().values()": "write rows.values without parentheses",
     "pabal.connect(cluster)": 'pabal.Topic("orders", "host:9092")',
     "cluster['orders']": 'cluster.topic("orders")',
     "'orders' in cluster": '"orders" in cluster.topics()',
@@ -102,9 +99,8 @@ def test_the_hints_leave_right_code_alone(names: dict[str, Any]) -> None:
     (row,) = rows = topic.read()
     assert row in rows
     assert row in topic
-    for _ in range(100):  # Python specializes the instructions that it repeats.
-        found = (type(names["group"].lag), topic.name.upper(), len(rows.values), topic.note)
-        assert found == (int, "CUPS", 1, "mine")
+    found = (type(names["group"].lag), topic.name.upper(), len(rows.values), topic.note)
+    assert found == (int, "CUPS", 1, "mine")
 
 
 def test_too_few_partitions_are_explained_as_a_total(names: dict[str, Any]) -> None:

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import functools
 import inspect
-import sys
 from collections.abc import Callable, Collection, Iterable
 from importlib import import_module
 from types import ModuleType
 from typing import Any, NoReturn, TypeVar
 
-from pabal._base.call_sites import is_calling
 from pabal._base.habits import LINES, SYNONYMS
 
 __all__ = ["GuidingModule", "did_you_mean", "guiding", "hint", "nearest", "refuse_keyword"]
@@ -84,7 +82,7 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
 
     Type checkers do not see the ``__getattr__`` that it adds, so they still report both mistakes.
     The ``unwrapped`` methods run once per record, and keep the error of Python for a keyword.
-    It also explains a call of a property, and the operators and assignments that `habits` lists.
+    It also explains the operators and assignments that `habits` lists.
 
     Examples
     --------
@@ -99,8 +97,6 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
             is_public = name == "__init__" or not name.startswith("_")
             if is_public and name not in unwrapped and _can_be_wrapped(member):
                 added[name] = _checking_keywords(member)
-            elif is_public and isinstance(member, property) and member.fget:
-                added[name] = member.getter(_refusing_calls(name, member.fget))
         for name, complaint in _OPERATORS.items():
             if way := _line(kind.__name__, name):
                 added[name] = _refusing(f"{kind.__name__!r} object {complaint}{way}")
@@ -138,19 +134,6 @@ def _refusing(message: str) -> Callable[[object, object], NoReturn]:
         raise TypeError(message)
 
     return refuse
-
-
-def _refusing_calls(name: str, getter: Callable[[Any], object]) -> Callable[[Any], object]:
-    @functools.wraps(getter)
-    def get(self: object) -> object:
-        __tracebackhide__ = True
-        value = getter(self)
-        if not callable(value) and is_calling(sys._getframe(1), name):
-            line = f"{type(self).__name__.lower()}.{name}"
-            raise TypeError(f"{name} is a property, not a method; write {line} without parentheses")
-        return value
-
-    return get
 
 
 def _checking_assignments(kind: Any) -> Callable[[Any, str, object], None]:
