@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from pabal.faults import scenarios
 from pabal.faults.scenarios import Mishap
 from pabal.faults.search import plans, search
 from pabal.faults.steps import step
@@ -30,21 +31,23 @@ def publish(cluster, topic, idempotent=False):
 
 @pytest.fixture
 def run(pytester, monkeypatch):
-    """Runs tests, without the slow mishaps."""
-    from pabal.faults import scenarios
-
+    """Runs tests with the mishaps that ``only`` accepts; by default without the slow ones."""
     every = scenarios.mishaps_of
-    monkeypatch.setattr(
-        scenarios,
-        "mishaps_of",
-        lambda *a, **b: [one for one in every(*a, **b) if one.rank != "slow"],
-    )
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setattr(fault_verdict, "_SHORTENING_SECONDS", 1e6)
 
-    def running(source, *arguments):
+    def running(source, *arguments, only=lambda mishap: mishap.rank != "slow"):
+        monkeypatch.setattr(
+            scenarios, "mishaps_of", lambda *a, **b: [*filter(only, every(*a, **b))]
+        )
         pytester.makepyfile(PRELUDE + re.sub(r"(?m)^ {8}", "", source))
-        return pytester.runpytest_inprocess("-p", "no:asyncio", *arguments)
+        return pytester.runpytest_inprocess("-p", "pabal", *arguments)
 
     return running
+
+
+def having(word):
+    return lambda mishap: word in str(mishap.steps)
 
 
 def pasted(result):
@@ -441,3 +444,68 @@ def test_an_assertion_within_a_client_is_a_stop_and_no_wrong_result(run):
         """)
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["  the application stops under *EndTxn*"])
+
+
+def test_an_abort_without_a_retry_is_found_in_kafka_python(run):
+    source = """
+        import contextlib, kafka
+
+        @pytest.mark.pabal_faults(rounds=1)
+        @pytest.mark.parametrize("attempts", [1, 2])
+        def test_it(pabal_cluster, pabal_topic, attempts):
+            servers = pabal_cluster.bootstrap_servers
+            producer = kafka.KafkaProducer(bootstrap_servers=servers, transactional_id="bill")
+            with contextlib.closing(producer):
+                producer.init_transactions()
+                for _ in range(attempts):
+                    producer.begin_transaction()
+                    try:
+                        producer.send(pabal_topic.name, b"tea").get()
+                        producer.commit_transaction()
+                        break
+                    except kafka.errors.KafkaError:
+                        producer.abort_transaction()
+                else:
+                    pytest.fail("the bill is lost")
+            assert pabal_topic.wait_for(1).values == ["tea"]
+        """
+    result = run(source, only=having("TransactionAbortable"))
+    result.assert_outcomes(failed=1, passed=1)
+    result.stdout.fnmatch_lines(["The test fails under 1 fault*", "FAILED *test_it[[]1[]]*"])
+
+
+@pytest.mark.parametrize(
+    ("call", "outcome"),
+    [
+        ("bill()", "failed"),
+        ("asyncio.run(main())", "failed"),
+        ("asyncio.run(asyncio.to_thread(bill))", "passed"),
+        ("asyncio.run(beside())", "passed"),
+    ],
+)
+def test_a_wait_in_vain_is_a_stop_only_if_the_test_cannot_see_one(run, monkeypatch, call, outcome):
+    monkeypatch.setattr(fault_verdict, "_WAITING_SECONDS", -1e6)  # Every round counts as a wait.
+    source = f"""
+        import asyncio, contextlib
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster):
+            done = []
+
+            def bill():
+                with contextlib.suppress(pabal.errors.PabalError):
+                    with pabal_cluster.producer(transactional_id="bill") as producer:
+                        with producer.transaction():
+                            producer.send("bills", b"3.50")
+                    done.append(True)
+
+            async def main():
+                bill()
+
+            async def beside():
+                await asyncio.wait([asyncio.create_task(main())])
+
+            {call}
+            assert done
+        """
+    run(source, only=having("time_out_transaction")).assert_outcomes(**{outcome: 1})

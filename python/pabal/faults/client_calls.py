@@ -5,9 +5,11 @@ To the brokers, a test that checks a producer looks like one that feeds a consum
 
 from __future__ import annotations
 
+import asyncio
 import re
 import sys
 import threading
+import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -24,7 +26,7 @@ _WRITES = {"produce", "send", "send_and_wait", "send_many", "send_batch", "produ
 _READS = {"poll", "consume", "read", "getone", "getmany", "__iter__", "__next__", "__anext__"}
 # These also reveal a caller that leaves the other calls to a task or an executor.
 _BEGINNINGS = {"start", "__aenter__", "subscribe", "assign"}
-_METHODS = _COMMITS | _WRITES | _READS | _BEGINNINGS
+_METHODS = _COMMITS | _WRITES | _READS | _BEGINNINGS | {"commit_transaction"}
 _TEST_MODULE = re.compile(
     r"(^|_)(conftest|test\w*|helpers?|support|fixtures|harness|utils?|common)($|_)"
 )
@@ -62,6 +64,13 @@ class Calls:
         self.writers: dict[tuple[str, int], Caller] = {}
         self.readers: dict[tuple[str, int], Caller] = {}
         self.commits = self.listens = False
+        self._test_thread = threading.get_ident()
+        self._in_foreground: list[bool] = []  # For each commit of a transaction.
+
+    @property
+    def transacts_in_foreground(self) -> bool:
+        """Whether only the test's thread or task commits transactions, and gets their errors."""
+        return bool(self._in_foreground) and all(self._in_foreground)
 
     @contextmanager
     def watching(self) -> Iterator[None]:
@@ -89,6 +98,10 @@ class Calls:
             self.listens = True
 
     def _note(self, client: str, method: str, frame: FrameType) -> None:
+        if method == "commit_transaction":
+            is_test_thread = threading.get_ident() == self._test_thread
+            self._in_foreground.append(is_test_thread and not _is_in_side_task(frame))
+            return
         if method not in _METHODS or _is_of_library(frame):
             return
         # pabal's `send` is a function of C that is bound to a capsule.
@@ -123,6 +136,18 @@ class Calls:
         )
         has_usual_name = is_near and bool(_TEST_FUNCTION.fullmatch(frame.f_code.co_name))
         return closeness + 3 * has_cluster + has_usual_name
+
+
+def _is_in_side_task(frame: FrameType) -> bool:
+    """Whether a frame runs in an event loop, but not in the task for which the loop was started."""
+    try:
+        task = asyncio.current_task()
+    except RuntimeError:  # No loop runs.
+        return False
+    return not any(
+        one.f_code.co_name == "run_until_complete" and one.f_locals.get("future") is task
+        for one, _ in traceback.walk_stack(frame)
+    )
 
 
 def _is_decorator(frame: FrameType, client: object) -> bool:

@@ -9,6 +9,7 @@ from functools import partial
 from itertools import dropwhile
 from typing import Literal, NamedTuple
 
+from pabal.errors import TransactionAbortableError
 from pabal.faults.requests import Request
 from pabal.faults.steps import Step, step
 from pabal.faults.traffic import Traffic
@@ -24,6 +25,7 @@ _LATE_SECONDS = 3.5
 _OUTAGE_SECONDS = 5.5
 _FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
 _ABORTING = "InvalidProducerIdMapping"  # Most clients can go on after they have aborted.
+_ABORTABLE = "TransactionAbortable"  # For a write. kafka-python and aiokafka can go on, too.
 
 
 class Mishap(NamedTuple):
@@ -108,11 +110,14 @@ def is_refusal(fault: Step) -> bool:
 
 def has_given_up(steps: Sequence[Step], requests: Sequence[Request]) -> bool:
     """Whether the application has committed nothing after a fault has ended its transaction."""
-    ends = [one for one in requests if one.name == "EndTxn"]
+    ends = [
+        one for one in requests if one.name == "EndTxn" or one.error is TransactionAbortableError
+    ]
     since_failure = list(dropwhile(lambda one: one.error is None, ends))
     has_committed = any(one.error is None and not one.aborts for one in since_failure)
     is_ended = any(
-        _action(one) == "time_out_transaction" or one.option("error") == _ABORTING for one in steps
+        _action(one) == "time_out_transaction" or one.option("error") in (_ABORTING, _ABORTABLE)
+        for one in steps
     )
     return is_ended and bool(since_failure) and not has_committed
 
@@ -183,6 +188,9 @@ class _Application:
         outage = step("cut_clients", end_after=_OUTAGE_SECONDS)
         yield Mishap("telling", count, [before(do=self._crash)])
         yield Mishap("telling", count, [aim.step("lose_response")])
+        if aim.requests[0].transactional_id:
+            # Unless it is carried out, some clients leave a gap in their sequence numbers.
+            yield Mishap("telling", count, [fail(error=_ABORTABLE, times=1, carried_out=True)])
         yield Mishap("slow", count, [before(do=step("crash_leader", topic, partition))], 0)
         yield Mishap("telling", count, overtaken, 0)
         yield Mishap("telling", count, [fail(error="TopicAuthorizationFailed", times=1)])
