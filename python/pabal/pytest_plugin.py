@@ -268,9 +268,11 @@ def pytest_runtest_makereport(
         if clusters:
             from pabal.cluster.autopsy import autopsy
             from pabal.fixtures.failure_pages import save_pictures
+            from pabal.fixtures.fault_runs import is_unreported
 
             texts = [autopsy(cluster, own=used.topics) for cluster in clusters]
-            report.sections.append(("pabal", "\n\n".join(texts + save_pictures(item, clusters))))
+            pictures = [] if is_unreported(item) else save_pictures(item, clusters)
+            report.sections.append(("pabal", "\n\n".join(texts + pictures)))
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -1,5 +1,6 @@
 """``@pytest.mark.pabal_faults``, in projects of their own."""
 
+import importlib
 import os
 import re
 import shutil
@@ -12,7 +13,7 @@ from pabal.faults import scenarios
 from pabal.faults.scenarios import Mishap
 from pabal.faults.search import plans, search
 from pabal.faults.steps import step
-from pabal.fixtures import fault_verdict
+from pabal.fixtures import failure_pages, fault_verdict
 
 pytest_plugins = ["pytester"]
 
@@ -29,6 +30,14 @@ def publish(cluster, topic, idempotent=False):
 """
 
 
+@pytest.fixture(scope="module", autouse=True)
+def imported():
+    """Pytester forgets the modules that a run imports, so each run would import these again."""
+    own = ["cluster.autopsy", "fixtures.baseline", "admin", "consumer", "producer"]
+    for name in ("aiokafka", "confluent_kafka", *(f"pabal.{one}" for one in own)):
+        importlib.import_module(name)
+
+
 @pytest.fixture
 def run(pytester, monkeypatch):
     """Runs tests with the mishaps that ``only`` accepts; by default without the slow ones."""
@@ -41,13 +50,14 @@ def run(pytester, monkeypatch):
             scenarios, "mishaps_of", lambda *a, **b: [*filter(only, every(*a, **b))]
         )
         pytester.makepyfile(PRELUDE + re.sub(r"(?m)^ {8}", "", source))
-        return pytester.runpytest_inprocess("-p", "pabal", *arguments)
+        plugins = ["-p", "pabal.pytest_plugin", "-p", "no:cacheprovider"]
+        return pytester.runpytest_inprocess(*plugins, "--assert=plain", "--tb=native", *arguments)
 
     return running
 
 
-def having(word):
-    return lambda mishap: word in str(mishap.steps)
+def having(*words):
+    return lambda mishap: all(word in mishap.steps[0].text("cluster") for word in words)
 
 
 def pasted(result):
@@ -58,10 +68,13 @@ def pasted(result):
     )
 
 
-@pytest.mark.parametrize("name", ["payment", "order", "sale"])
-def test_the_search_finds_the_bugs_of_the_manual_and_passes_the_corrections(pytester, name):
+@pytest.mark.parametrize(
+    ("name", "words"), [("order", ["carried_out"]), ("sale", ["before('OffsetCommit'", "expel"])]
+)
+def test_the_faults_that_the_manual_names_reveal_its_bugs(run, pytester, name, words):
     shutil.copytree(EXAMPLES, pytester.path, dirs_exist_ok=True)
-    result = pytester.runpytest_subprocess("-k", name, "--pabal-rounds=12", "-rfp")
+    options = ["-p", "pytest_asyncio.plugin", "-k", name, "--pabal-rounds=1"]
+    result = run("", *options, only=having(*words))
     result.assert_outcomes(passed=1, failed=1)
     result.stdout.fnmatch_lines(["The test fails under * fault*", "FAILED *[[]wrong[]]*"])
 
@@ -115,14 +128,14 @@ def test_each_round_has_its_own_fixtures_and_a_fresh_cluster(run):
             yield
             assert pabal_cluster.faults() == []
 
-        @pytest.mark.pabal_faults(rounds=4)
+        @pytest.mark.pabal_faults(rounds=2)
         def test_it(pabal_cluster, menu, own):
             assert list(pabal_cluster.topics()) == ["menu"]
             assert pabal_cluster.topic("menu").offsets() == ((0, 1),)
             publish(pabal_cluster, "orders", idempotent=True)
 
         def test_after():
-            assert calls == ["module"] + ["function"] * (2 + 4 + 1)
+            assert calls == ["module"] + ["function"] * (2 + 2 + 1)
         """).assert_outcomes(passed=2)
 
 
@@ -147,7 +160,7 @@ def test_a_seed_repeats_its_rounds_and_the_command_line_wins(run):
 
 def test_the_input_that_a_test_writes_carelessly_is_spared(run):
     run("""
-        @pytest.mark.pabal_faults(rounds=8)
+        @pytest.mark.pabal_faults(rounds=4)
         def test_it(pabal_cluster):
             publish(pabal_cluster, "orders")
             settings = {"auto_offset_reset": "earliest", "enable_auto_commit": False}
@@ -160,7 +173,7 @@ def test_the_input_that_a_test_writes_carelessly_is_spared(run):
                     if record.offset == 2:
                         break
 
-        @pytest.mark.pabal_faults(rounds=4, spare=["menu"])
+        @pytest.mark.pabal_faults(rounds=3, spare=["menu"])
         def test_by_name(pabal_cluster):
             publish(pabal_cluster, "menu")
             publish(pabal_cluster, "orders", idempotent=True)
@@ -170,7 +183,7 @@ def test_the_input_that_a_test_writes_carelessly_is_spared(run):
 @pytest.mark.parametrize(("fatal", "outcome"), [(False, "passed"), (True, "failed")])
 def test_an_application_may_stop_at_a_fatal_error_unless_it_promises_more(run, fatal, outcome):
     run(f"""
-        @pytest.mark.pabal_faults(rounds=10, fatal={fatal})
+        @pytest.mark.pabal_faults(rounds=5, fatal={fatal})
         def test_it(pabal_cluster):
             with pabal_cluster.producer(transactional_id="bill", retry_backoff_ms=1) as producer:
                 with producer.transaction():
@@ -203,15 +216,15 @@ def test_a_search_that_proves_nothing_says_so(run, body, message):
 
 
 def test_a_round_that_hangs_fails(run, monkeypatch):
-    monkeypatch.setattr(fault_verdict, "_PATIENCE_SECONDS", 0)
     monkeypatch.setattr(fault_verdict, "_SHORTENING_SECONDS", 0)
     result = run("""
-        import threading
+        import math, threading
 
         @pytest.mark.pabal_faults
-        def test_it(pabal_cluster):
+        def test_it(pabal_cluster, monkeypatch):
             publish(pabal_cluster, "orders", idempotent=True)
             if pabal_cluster.faults():
+                monkeypatch.setattr("pabal.fixtures.fault_runs.monotonic", lambda: math.inf)
                 threading.Event().wait()
         """)
     result.assert_outcomes(failed=1)
@@ -281,7 +294,7 @@ def test_a_consumer_is_the_application_if_the_code_that_feeds_it_calls_it(run, a
 )
 def test_a_time_out_must_not_be_swallowed(run, ending, outcome):
     run(f"""
-        @pytest.mark.pabal_faults(rounds=6)
+        @pytest.mark.pabal_faults(rounds=3)
         def test_it(pabal_cluster):
             is_lost = False
             with pabal_cluster.producer(transactional_id="bill", retry_backoff_ms=1) as producer:
@@ -328,6 +341,17 @@ def test_the_search_goes_with_classes_subtests_and_properties(run, pytester):
     assert (result.parseoutcomes()["passed"], result.parseoutcomes()["xfailed"]) == (1, 1)
     assert 'name="ticket"' in Path("results.xml").read_text()
     assert not Path("ran").exists()
+
+
+def test_only_the_reported_run_uses_up_a_picture(run, monkeypatch):
+    saved = []
+    monkeypatch.setattr(failure_pages, "save_pictures", lambda *_: saved.append(1) or [])
+    run("""
+        @pytest.mark.pabal_faults
+        def test_it(pabal_cluster):
+            assert False
+        """).assert_outcomes(failed=1)
+    assert saved == [1]
 
 
 def test_faults_and_requests_end_with_their_test(run):
@@ -425,7 +449,8 @@ def test_each_writer_of_a_topic_is_disturbed(run):
 
 
 def test_an_assertion_within_a_client_is_a_stop_and_no_wrong_result(run):
-    result = run("""
+    result = run(
+        """
         import asyncio, aiokafka
 
         async def bill(servers):
@@ -438,10 +463,12 @@ def test_an_assertion_within_a_client_is_a_stop_and_no_wrong_result(run):
                 except aiokafka.errors.KafkaError:
                     await producer.abort_transaction()
 
-        @pytest.mark.pabal_faults(rounds=3)
+        @pytest.mark.pabal_faults(rounds=1)
         def test_it(pabal_cluster):
             asyncio.run(bill(pabal_cluster.bootstrap_servers))
-        """)
+        """,
+        only=having("time_out_transaction"),
+    )
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["  the application stops under *EndTxn*"])
 

@@ -49,6 +49,13 @@ class Application(Connected):
     ----------
     starts : int
         How often it was started, including the first time.
+
+    Examples
+    --------
+    >>> def test_it_gets_the_address(pabal_cluster, pabal_application):
+    ...     application = pabal_application("printenv KAFKA_BOOTSTRAP_SERVERS")
+    ...     application.wait()
+    ...     assert application.output.strip() == pabal_cluster.bootstrap_servers
     """
 
     def __init__(self, target: FaultTarget, program: Program, restarts: int = 0) -> None:

@@ -64,6 +64,7 @@ def take_out(servers, until_last=False):
     confluent.ignored_delivery_errors,
     confluent.abort_without_retry,
     kafka_python.retry_by_hand,
+    kafka_python.aborted_and_forgotten,
     aiokafka.resending_after_a_time_out,
 )
 def test_writes_once(servers, application, wrong):

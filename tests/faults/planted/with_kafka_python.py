@@ -20,6 +20,22 @@ def retry_by_hand(servers, values, wrong):
                     break
 
 
+def aborted_and_forgotten(servers, values, wrong):
+    with closing(KafkaProducer(bootstrap_servers=servers, transactional_id="app")) as producer:
+        producer.init_transactions()
+        for value in values:
+            while True:
+                producer.begin_transaction()
+                try:
+                    producer.send("out", value)
+                    producer.commit_transaction()
+                    break
+                except KafkaError:
+                    producer.abort_transaction()
+                    if wrong:
+                        break
+
+
 def too_few_retries(servers, values, wrong):
     settings = {"enable_idempotence": False, "retries": 5} if wrong else {}
     settings["max_in_flight_requests_per_connection"] = 1
