@@ -1,6 +1,6 @@
 """Values that clients and clusters return: partitions, topics, groups, settings and the cluster.
 
-Every module of the package may import this one, as it depends on none of them but `display`.
+Every module of the package may import this one, as it depends only on `_base` and `display`.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
 
+from pabal._base.guesses import guiding
 from pabal.display import html_table
 
 __all__ = [
@@ -67,6 +68,7 @@ class OffsetAndMetadata(NamedTuple):
     leader_epoch: int = -1
 
 
+@guiding(unwrapped=["__init__"])
 @dataclass(frozen=True)
 class PartitionState:
     """The leader and the replicas of one partition, from the cluster's metadata.

@@ -12,6 +12,7 @@ from pabal._base.arguments import INT32, Connected, TopicName, flag, items, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
+from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
@@ -142,6 +143,7 @@ class Group(Connected):
         In a partition without a committed offset, all records count. Transaction markers, aborted
         records and deleted ones do not. It is an upper bound while a transaction is open, for a
         very large lag, and for a user who may not read the topic; `partitions` then says so.
+        An offset that is committed beyond the end of its partition causes a `RuntimeWarning`.
 
         Raises
         ------
@@ -157,6 +159,13 @@ class Group(Connected):
                 f"the lag of group {self._id} is unknown: it has no committed offset, and no "
                 "member has a partition; check that its consumers commit before they close"
             )
+        for one in partitions:
+            if one.committed is not None and one.committed > one.end:
+                warn(
+                    f"group {self._id} has committed offset {one.committed} of "
+                    f"{one.topic}-{one.partition}, beyond its end at {one.end}, so the lag there "
+                    "is unknown and counts as 0: group.reset(to=...) corrects the offset"
+                )
         return sum(one.lag or 0 for one in partitions)
 
     def wait_until_listening(

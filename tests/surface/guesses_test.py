@@ -54,7 +54,12 @@ GUESSES = {
     "topic.read()['cups']": "row['cups'] for row in rows",
     "topic.read({'cups': 2})": 'topic.read("amount > 100")',
     "topic.write([1], mode='overwrite')": "topic.clear()",
-    "topic.aio.write": "cluster.aio.producer()",
+    "topic.delete_key": "topic.write([None], keys=",
+    "topic.scan_polars": "topic.to_polars().lazy()",
+    "topic.partition(0).to_polars": "topic.to_polars(partition=0)",
+    "group.reset(topic='orders', to=0)": 'group.reset("orders", ',
+    "consumer.read(6)": "islice(consumer.read(), 6)",
+    "topic.aio.send": "cluster.aio.producer()",
     "topic.partitions = 6": "topic.add_partitions(total=6)",
     # Python would accept these, with a misleading result.
     "topic.retention_ms = 5": 'topic.config["retention.ms"]',

@@ -60,3 +60,34 @@ def test_a_topic_is_replaced_only_by_a_valid_one(cluster: Cluster, topic: Topic)
         cluster.create_topic(topic.name, replication_factor=2, replace=True)
     assert len(topic) == 1
     assert cluster.create_topic(topic.name, 2, replace=True).offsets() == ((0, 0), (0, 0))
+
+
+def test_a_commit_beyond_the_end_is_a_warning(cluster: Cluster, topic: Topic) -> None:
+    topic.write(["tea"])
+    with cluster.consumer(group=topic.name) as consumer:
+        consumer.assign([(topic.name, 0)])
+        consumer.commit({(topic.name, 0): 9})
+        with pytest.warns(RuntimeWarning, match=r"offset 9 .* beyond its end at 1"):
+            assert cluster.group(topic.name).lag == 0
+
+
+@pytest.mark.parametrize("group", [None, "readers"])
+def test_a_read_refuses_a_deleted_topic(cluster: Cluster, topic: Topic, group: str | None) -> None:
+    topic.write(["tea"])
+    with cluster.consumer(topic, group=group) as consumer:
+        assert len(list(consumer.read())) == 1
+        topic.delete()
+        for ranges in [None] if group else [None, {(topic.name, 0): range(1)}]:
+            with pytest.raises(errors.UnknownTopicOrPartitionError, match="was deleted"):
+                consumer.read(ranges)
+        assert topic.name not in cluster.topics()
+
+
+def test_a_read_tells_of_a_position_in_an_empty_log(
+    cluster: Cluster, topic: Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    with cluster.consumer(topic) as consumer:
+        consumer.pause((topic.name, 0))  # A fetch would reset the position.
+        consumer.seek((topic.name, 0), 3)
+        assert not list(consumer.read())
+    assert "may have deleted the topic" in caplog.text

@@ -66,7 +66,11 @@ def test_a_failure_shows_what_was_there(pabal_topic: Topic) -> None:
         pabal_topic.wait_for(where="drnk == 'tea'", timeout=0)
     with pytest.raises(AssertionError, match=r"(?s)should have 0 matching records.*mate"):
         pabal_topic.assert_count(0, key="bob", timeout=HOUR)
-    with pytest.warns(RuntimeWarning, match="did you mean 'drink'"):
+    with pytest.warns(RuntimeWarning, match="has the field 'failure'"):
+        pabal_topic.assert_count(0, "failure == 'late'")
+    with pytest.raises(ValueError, match="did you mean 'drink'"):
+        pabal_topic.assert_count(0, "drnk == 'tea'", key="ann", key_deserializer=bytes.decode)
+    with pytest.raises(ValueError, match="did you mean 'drink'"):
         pabal_topic.assert_count(0, "drnk == 'tea'")
 
 

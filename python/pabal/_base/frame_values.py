@@ -60,11 +60,22 @@ def python_value(value: Any) -> Any:
     (7, [0.5])
     """
     if _is_instance(value, "numpy", "generic") or _is_instance(value, "numpy", "ndarray"):
+        if value.dtype.names and value.ndim:
+            return list(map(python_value, value))
+        if value.dtype.names:
+            return {name: _field_value(value[name]) for name in value.dtype.names}
         if value.dtype.kind not in "mM":
             return value.tolist()
         # NumPy would turn a time in nanoseconds into an integer.
         return list(value) if value.ndim else value[()]
     return value.as_py() if _is_instance(value, "pyarrow", "Scalar") else value
+
+
+def _field_value(field: Any) -> Any:
+    """Return a field of a NumPy record. A time becomes Python's, unless it has nanoseconds."""
+    value = python_value(field)
+    is_exact = _is_instance(value, "numpy", "generic") and not isinstance(value.item(), int)
+    return value.item() if is_exact else value
 
 
 def is_missing(value: Any) -> bool:

@@ -106,8 +106,8 @@ LINES = {
         ),
     },
     "Rows": {
-        "topic.to_polars()": "to_polars to_frame pl",
-        "topic.to_pandas()": "to_pandas df",
+        "topic.read().to_polars()": "to_frame to_df pl",
+        "topic.read().to_pandas()": "df",
         "topic.read().values": "to_dicts to_list",
     },
     "Topic": {
@@ -118,8 +118,11 @@ LINES = {
         'topic.read("amount > 100")': "filter where query find",
         "{row.key: row.value for row in topic.read(latest=True)}": "latest compact to_dict",
         "topic.to_polars()": (
-            "df pl to_df to_frame to_dataframe collect lazy select group_by sort columns schema"
+            "df pl to_df to_frame to_dataframe collect select group_by sort columns"
         ),
+        "topic.to_polars().lazy()": "lazy scan scan_polars",
+        "topic.to_polars().schema": "schema dtypes",
+        'topic.write([None], keys=["ann"])': "delete_key delete_keys remove_key tombstone",
         'topic.to_polars().write_parquet("orders.parquet")': "to_parquet write_parquet export",
         'topic.to_polars().write_csv("orders.csv")': "to_csv write_csv",
         "topic.count()": "size height shape num_records",
@@ -155,15 +158,22 @@ LINES = {
         "topic.add_partitions(total=6)": "partitions num_partitions",
         'cluster.balance(replication_factors={"orders": 3})': "replication_factor",
     },
-    "AsyncioClients": {'await cluster.topic("orders").aio.wait_for(3)': "topic"},
-    "AsyncTopicWaits": {
-        "async with cluster.aio.producer() as producer: ...": "write send",
-        "async with cluster.aio.consumer(topic) as consumer: ...": "read tail to_polars",
+    "AsyncioClients": {'await cluster.topic("orders").aio.read()': "topic"},
+    "PartitionState": {
+        "topic.read(partition=0)": "read records messages head tail",
+        "topic.to_polars(partition=0)": "to_polars to_pandas to_arrow",
+        "topic.count(partition=0)": "count size",
+        "start, end = topic.offsets()[0]": "offsets start end start_offset end_offset",
+    },
+    "AsyncTopic": {
+        "async with cluster.aio.producer() as producer: ...": "send produce",
+        "async with cluster.aio.consumer(topic) as consumer: ...": "poll consume",
     },
     "ReadOptions": {
         "topic.read(partition=0, since=3)": "offset start",
         'cluster.consumer(topic, group="kitchen", since="earliest")': "group group_id follow",
     },
+    "Group.reset": {'group.reset("orders", to="earliest")': "topic topics"},
     "Group.__setattr__": {'group.reset(to="earliest")': "offset offsets position"},
     "Group": {
         'group.reset(to="earliest")': "reset_offsets rewind seek seek_to_beginning",

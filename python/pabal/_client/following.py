@@ -39,6 +39,8 @@ class ConsumerFollower:
         The changes that are not applied yet.
     awaited : set of (str, int)
         New partitions that the group may be about to assign to this member.
+    deleted : set of str
+        The topics that were deleted, and are not known to exist again.
     """
 
     def __init__(
@@ -51,6 +53,7 @@ class ConsumerFollower:
     ) -> None:
         self.pending: deque[TopicChange] = deque()
         self.awaited: set[tuple[str, int]] = set()
+        self.deleted: set[str] = set()
         self._core = core
         self._subscription = subscription
         self._commits = commits
@@ -71,7 +74,10 @@ class ConsumerFollower:
         """Apply the pending changes. This sends no request."""
         while self.pending:
             change = self.pending.popleft()
+            if isinstance(change, Deleted):
+                self.deleted.add(change.topic)
             if isinstance(change, Grown):
+                self.deleted.discard(change.topic)
                 self._grow(change)
             elif not self._may_reset:
                 continue  # The core reports the lost position.

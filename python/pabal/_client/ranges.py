@@ -47,7 +47,9 @@ class RangeReader:
         poller.end_iteration()
         if ranges is not None:
             self._assign(_checked(ranges))
-        elif not (poller.subscription.joins_group or self._core.assignment()):
+        elif poller.subscription.joins_group or self._core.assignment():
+            self._refuse_deleted(poller.subscription.named_topics())
+        else:
             raise ValueError("the consumer has no partitions: give it topics, or read() ranges")
         poller.subscription.recount(self._request_seconds)
         poller.await_new_partitions()
@@ -97,12 +99,23 @@ class RangeReader:
         if self._poller.reached is self._reached:
             self._poller.is_reading = False
 
+    def _refuse_deleted(self, topics: set[str]) -> None:
+        """Asking for the partitions of a deleted topic would create it again, without records."""
+        deleted = self._poller.follower.deleted
+        if topics & deleted:
+            deleted.difference_update(self._core.topics())
+        if gone := topics & deleted:
+            raise errors.UnknownTopicOrPartitionError(
+                f"cannot read {min(gone)}: the topic was deleted"
+            )
+
     def _assign(self, ranges: dict[Partition, range]) -> None:
         if self._poller.subscription.joins_group:
             raise ValueError(
                 f"group {self._poller.group} chooses the partitions of this consumer: "
                 "read ranges with a consumer that has not subscribed in a group"
             )
+        self._refuse_deleted({topic for topic, _ in ranges})
         starts, ends = self._extents(list(ranges))
         beyond = [one for one in ranges if ranges[one].stop > ends[one]]
         if beyond and self._poller.reads_committed:
@@ -132,6 +145,12 @@ class RangeReader:
         for one in new:
             position = self._core.state(one)[0]
             self._reached[one] = position if position >= 0 else starts.get(one, 0)
+            if position > 0 and ends.get(one) == 0:
+                logging.getLogger("pabal").warning(
+                    "%s-%d has nothing to read, although the consumer is at offset %d: another "
+                    "client may have deleted the topic, which was then created again",
+                    *(*one, position),
+                )
 
     def _extents(
         self, partitions: list[Partition]
@@ -220,7 +239,12 @@ class RangeReader:
         return late
 
 
-def _checked(ranges: Mapping[Any, range]) -> dict[Partition, range]:
+def _checked(ranges: Mapping[Any, range] | int) -> dict[Partition, range]:
+    if isinstance(ranges, int):
+        raise TypeError(
+            "expected a mapping of ranges by partition, not int; for a number of records, "
+            f"write list(itertools.islice(consumer.read(), {ranges}))"
+        )
     for wanted in mapping_of(ranges, "ranges by partition").values():
         if not isinstance(wanted, range):
             raise TypeError(f"offsets must be a range, such as range(5, 10), not {wanted!r}")

@@ -34,6 +34,12 @@ class Subscription:
         """Whether the consumer is a member of its group, or is becoming one."""
         return self._has_group and bool(self._names or self._pattern)
 
+    def named_topics(self) -> set[str]:
+        """Return the topics that the user has subscribed to or assigned by name."""
+        if self._pattern is not None:
+            return set()
+        return set(self._names) or {topic for topic, _ in self._core.assignment()}
+
     def replace(self, names: list[str], pattern: str | re.Pattern[str] | None) -> None:
         """Subscribe to these topics or to this pattern."""
         if self._has_group and not self._is_classic:

@@ -536,6 +536,8 @@ class Topic(TopicHandle):
             If there are more records. The message shows them.
         TimeoutError
             If there are too few in time, or the group does not commit.
+        ValueError
+            If ``count`` is 0 and the filter names a field that the records spell differently.
 
         Examples
         --------
@@ -555,9 +557,9 @@ class Topic(TopicHandle):
             return arrivals.exactly(count, wait, after)
 
     @property
-    def aio(self) -> AsyncTopicWaits:
-        """The waits as coroutines: ``await topic.aio.wait_for(3)``."""
-        return AsyncTopicWaits(self)
+    def aio(self) -> AsyncTopic:
+        """Reads, writes and waits as coroutines: ``await topic.aio.wait_for(3)``."""
+        return AsyncTopic(self)
 
     def _arrivals(self, where: Condition, options: WaitOptions) -> Arrivals:
         from pabal.tables.arrivals import Arrivals
@@ -699,10 +701,21 @@ class Topic(TopicHandle):
 
 
 @guiding()
-class AsyncTopicWaits:
-    """The waits of a `Topic` with the same arguments. They do not block the event loop."""
+class AsyncTopic:
+    """Methods of a `Topic` with the same arguments. They do not block the event loop.
+
+    Cancelling ends a wait, but a read or write that has begun runs to its end.
+    """
 
     def __init__(self, topic: Topic) -> None:
+        self.write = awaited(topic.write)
+        self.read = awaited(topic.read)
+        self.head = awaited(topic.head)
+        self.tail = awaited(topic.tail)
+        self.count = awaited(topic.count)
+        self.to_polars = awaited(topic.to_polars)
+        self.to_pandas = awaited(topic.to_pandas)
+        self.to_arrow = awaited(topic.to_arrow)
         self.wait_for = awaited(topic.wait_for)
         self.assert_count = awaited(topic.assert_count)
 

@@ -108,7 +108,7 @@ class Sieve:
         """Return the numbers of undecoded and incomparable records, and sentences about them."""
         if self._filter is None:
             return 0, 0, []
-        incomparable_count, undecoded_count, unseen = self._filter.findings()
+        incomparable_count, undecoded_count, _ = self._filter.findings()
         notes = []
         if undecoded_count:
             hint = "" if self._decoder else " Avro and Protobuf need a schema registry."
@@ -121,14 +121,24 @@ class Sieve:
                 f"Skipped {_records(incomparable_count)} in which the filter met an unexpected "
                 "type, such as text where it needs a number."
             )
-        for is_header, name, others in unseen:
+        return undecoded_count, incomparable_count, [*notes, *self._unseen()]
+
+    def misspellings(self) -> list[str]:
+        """Return the findings about names that no record has, though some have a similar one."""
+        return [note for note, has_similar in self._unseen().items() if has_similar]
+
+    def _unseen(self) -> dict[str, bool]:
+        if self._filter is None:
+            return {}
+        notes = {}
+        for is_header, name, others in self._filter.findings()[2]:
             sought = name.decode(errors="replace")
             known = {one.decode(errors="replace").lower(): one for one in others}
             near = nearest(sought.lower(), known)
             hint = f"; did you mean {known[near].decode(errors='replace')!r}?" if near else "."
             kind = "header" if is_header else "field"
-            notes.append(f"No record that was read has the {kind} {sought!r}{hint}")
-        return undecoded_count, incomparable_count, list(dict.fromkeys(notes))
+            notes[f"No record that was read has the {kind} {sought!r}{hint}"] = bool(near)
+        return notes
 
 
 def _records(count: int) -> str:

@@ -1,10 +1,12 @@
 """A topic as a table: the parts with which `pabal.Topic` writes and reads rows and frames."""
 
-from pabal.tables.options import FileOptions, FrameOptions, ReadOptions, WaitOptions
-from pabal.tables.row import Row, Rows
+from pabal.tables.options import ColumnOptions, FileOptions, FrameOptions, ReadOptions, WaitOptions
+from pabal.tables.row import Row
+from pabal.tables.row_list import Rows
 from pabal.tables.topic_config import TopicConfig
 
 __all__ = [
+    "ColumnOptions",
     "FileOptions",
     "FrameOptions",
     "ReadOptions",

@@ -23,7 +23,8 @@ from pabal.records import Record
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.key_choice import sieve_for
 from pabal.tables.options import Condition, WaitOptions, check_options
-from pabal.tables.row import Row, Rows
+from pabal.tables.row import Row
+from pabal.tables.row_list import Rows
 from pabal.waits.groups import Commits
 from pabal.waits.loop import NotYet, Wait
 
@@ -113,6 +114,11 @@ class Arrivals:
                 premature = commits
             if before < count or self._open:  # Later records may stem from later input.
                 raise NotYet(self)
+            if not count and (doubts := self._sieve.misspellings()):
+                raise ValueError(
+                    f"the filter for {self._topic} seems misspelled. {doubts[0]} "
+                    "If the name is right, pass a function of a row as where="
+                )
             if commits and commits == premature:
                 warn(
                     f"{self._topic} got records after the group's last commit, so more may follow: "

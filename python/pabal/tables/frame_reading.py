@@ -21,6 +21,7 @@ from pabal.tables.arrow_types import chosen_types, pa, pc
 from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import declared_types, distinct_headers, pandas_notes
 from pabal.tables.decoding import RowDecoder
+from pabal.tables.held_rows import HeldRows
 from pabal.tables.json_columns import JsonColumns, mask_of
 from pabal.tables.pandas_frames import to_pandas
 from pabal.tables.part_columns import PartColumns
@@ -39,7 +40,7 @@ class FrameReader:
 
     def __init__(
         self,
-        scan: Scan,
+        scan: Scan | HeldRows,
         written: Headers = (),
         columns: Sequence[str] | None = None,
         schema: Any = None,
@@ -58,7 +59,7 @@ class FrameReader:
         self._needs_keys = "key" in [name.lstrip("_") for name in names]
 
     def to_arrow(self) -> Any:
-        """Return the rows in order of partition and offset."""
+        """Return the rows of a scan in order of partition and offset, and held ones as they are."""
         return pa.Table.from_batches(self._runs(lambda batch: batch))
 
     def to_polars(self) -> Any:
@@ -109,7 +110,10 @@ class FrameReader:
                 knowledge = knowledge or self._knowledge()
                 if knowledge == self._knowledge():
                     converted = convert(_compact(rows))
-                    runs += [(partition, converted[at]) for partition, at in runs_of(partitions)]
+                    if isinstance(self._scan, HeldRows):
+                        runs.append((0, converted))
+                    else:
+                        runs += [(one, converted[at]) for one, at in runs_of(partitions)]
             self._complete_types(self._scan)
             knowledge = knowledge or self._knowledge()
         self._decoder.misfits.report()
@@ -118,10 +122,15 @@ class FrameReader:
     def _knowledge(self) -> object:
         return self._keys.knowledge, self._values.knowledge
 
-    def _decode(self, scan: Scan) -> Generator[tuple[Any, Any], None, None]:
+    def _decode(self, scan: Scan | HeldRows) -> Generator[tuple[Any, Any], None, None]:
         """Yield the partitions and the rows of the records that fit, batch by batch."""
         self._decoder.misfits.clear()
-        with closing(batches_of(scan, self._decoder)) as batches:
+        kept = 0
+        if isinstance(scan, HeldRows):
+            batches = scan.batches()
+        else:
+            batches = batches_of(scan, self._decoder, lambda: kept)
+        with closing(batches):
             for batch in batches:
                 headers, partitions = distinct_headers(batch), batch["partition"]
                 self._notes = pandas_notes(headers) or self._notes
@@ -136,11 +145,12 @@ class FrameReader:
                 if reasons:
                     fits = pc.invert(mask_of(reasons, len(rows)))
                     partitions, rows = partitions.filter(fits), rows.filter(fits)
+                kept += len(partitions)
                 yield partitions, rows
 
-    def _complete_types(self, scan: Scan) -> None:
+    def _complete_types(self, scan: Scan | HeldRows) -> None:
         """Add the columns that no chosen record has, so that queries work on an empty range."""
-        if not self._values.types:
+        if not self._values.types and isinstance(scan, Scan):
             sample = batch_of(scan.newest(_SAMPLE_RECORDS))
             self._values.read(sample, distinct_headers(sample))
         if not self._values.types:

@@ -58,6 +58,9 @@ class _KeySieve(Sieve):
             notes.append(f"Cannot decode {keys}; the first: {self._failure}")
         return undecoded_count, incomparable_count, notes
 
+    def misspellings(self) -> list[str]:
+        return self._rest.misspellings()
+
     def _shows_key(self, record: Record) -> bool:
         try:
             shown = as_data(self._rows.decode(record, "key"))

@@ -15,7 +15,14 @@ if TYPE_CHECKING:
     from pabal.streams import Expr
     from pabal.tables.row import Row
 
-__all__ = ["FileOptions", "FrameOptions", "ReadOptions", "WaitOptions", "check_options"]
+__all__ = [
+    "ColumnOptions",
+    "FileOptions",
+    "FrameOptions",
+    "ReadOptions",
+    "WaitOptions",
+    "check_options",
+]
 
 Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
 
@@ -98,6 +105,22 @@ class FrameOptions(ReadOptions, total=False):
     metadata: bool
     columns: Sequence[str] | None
     schema: Any
+
+
+class ColumnOptions(TypedDict, total=False):
+    """Those of the `FrameOptions` that `Rows.to_polars` takes.
+
+    Examples
+    --------
+    >>> _ = cluster.create_topic("orders").write([{"cups": 2}])
+    >>> cluster.topic("orders").tail().to_arrow(columns=["offset", "cups"]).to_pydict()
+    {'offset': [0], 'cups': [2]}
+    """
+
+    metadata: bool
+    columns: Sequence[str] | None
+    schema: Any
+    on_error: Literal["raise", "skip"]
 
 
 class WaitOptions(TypedDict, total=False):

@@ -7,6 +7,7 @@ from typing import Any
 
 from pabal._base.frame_values import is_missing, python_value
 from pabal._base.libraries import library
+from pabal._base.notices import warn
 from pabal.tables.arrow_types import pa
 
 _NULLABLE_DTYPES = (
@@ -27,6 +28,11 @@ def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
         if not is_repeated:
             frame = frame.reset_index()
             notes["index"] = dict(zip(map(str, frame.columns), labels, strict=False))
+    elif not frame.index.equals(library("pandas", "pandas").RangeIndex(len(frame))):
+        warn(
+            "the frame's index is not written, since it has integers and no name: keep it with "
+            'frame.rename_axis("id"), or drop it with frame.reset_index(drop=True)'
+        )
     columns = [_array(str(name), column) for name, column in frame.items()]
     dtypes = {str(name): _noted_dtype(column) for name, column in frame.items()}
     if noted := {name: dtype for name, dtype in dtypes.items() if dtype}:

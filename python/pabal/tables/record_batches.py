@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing
 from itertools import islice
 from operator import attrgetter
@@ -13,6 +13,7 @@ from pabal.records import Record
 from pabal.tables.arrow_types import pa, pc
 from pabal.tables.chunks import CHUNK_ROWS
 from pabal.tables.decoding import RowDecoder
+from pabal.tables.row import Row
 from pabal.tables.scan import Scan
 
 _BYTES = pa.large_binary()
@@ -28,11 +29,20 @@ _SCHEMA = pa.schema(
 )
 
 
-def batches_of(scan: Scan, decoder: RowDecoder) -> Generator[Any, None, None]:
-    """Yield exactly the chosen records, those of each partition in order."""
+def batches_of(
+    scan: Scan, decoder: RowDecoder, kept: Callable[[], int]
+) -> Generator[Any, None, None]:
+    """Yield exactly the chosen records, those of each partition in order.
+
+    ``kept`` tells how many of them have become rows so far: only these count towards the limit.
+    """
+
+    def room() -> int:
+        return CHUNK_ROWS if scan.limit is None else min(CHUNK_ROWS, scan.limit - kept())
+
     if scan.needs_records:
         with closing(scan.records(decoder)) as records:
-            while some := list(islice(records, CHUNK_ROWS)):
+            while some := list(islice(records, room())):
                 yield batch_of(sorted(some, key=attrgetter("partition")))
         return
     stops = None
@@ -50,8 +60,8 @@ def batches_of(scan: Scan, decoder: RowDecoder) -> Generator[Any, None, None]:
                 yield batch.filter(is_chosen) if is_chosen.false_count else batch
 
 
-def batch_of(records: Sequence[Record]) -> Any:
-    """Return records as a batch."""
+def batch_of(records: Sequence[Record | Row]) -> Any:
+    """Return records, or rows whose keys and values are bytes, as a batch."""
     columns = {name: list(map(attrgetter(name), records)) for name in _SCHEMA.names}
     columns["timestamp"] = [None if one == -1 else one for one in columns["timestamp"]]
     return pa.record_batch(columns, schema=_SCHEMA)

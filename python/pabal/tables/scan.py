@@ -42,6 +42,8 @@ class Scan:
         The offsets in each partition.
     times : range
         The timestamps. Within a partition, they need not be in order.
+    limit : int or None
+        The most rows. Skipped records do not count.
     needs_records : bool
         Whether the options ask for more than `ranges` and `times`.
     """
@@ -63,7 +65,7 @@ class Scan:
         self._is_latest = flag(options.get("latest", False), "latest")
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
         limit = options.get("limit")
-        self._limit = None if limit is None else whole(limit, "limit")
+        self.limit = None if limit is None else whole(limit, "limit")
         since, until = bounds(options.get("since"), options.get("until"))
         self._since: Bound = "earliest" if since is None else since
         self._until: Bound = "latest" if until is None else until
@@ -75,13 +77,12 @@ class Scan:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
         decoder = RowDecoder(self.options)
         with closing(self._records(decoder, backwards)) as records:
-            yield from islice(decoder.rows(records), self._limit)
+            yield from islice(decoder.rows(records), self.limit)
         decoder.misfits.report()
 
     def records(self, decoder: RowDecoder | None = None) -> Generator[Record, None, None]:
-        """Yield the same records without decoding them."""
-        with closing(self._records(decoder or RowDecoder(self.options), False)) as records:
-            yield from islice(records, self._limit)
+        """Yield the records undecoded, and beyond `limit`, since the caller may skip some."""
+        return self._records(decoder or RowDecoder(self.options), False)
 
     def newest(self, count: int) -> list[Record]:
         """Return the last records of the whole topic, whatever the options choose."""
@@ -91,7 +92,7 @@ class Scan:
 
     def count(self) -> int:
         """Return the number of records. Offsets cannot tell it, since some have no record."""
-        if self._is_latest or self._test or self._limit is not None:
+        if self._is_latest or self._test or self.limit is not None:
             return sum(1 for _ in self.rows())
         return sum(len(run.records) for runs in self._polls(self._sieve()) for run in runs)
 

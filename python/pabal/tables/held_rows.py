@@ -1,0 +1,48 @@
+"""Rows in memory as the source of a frame, so that they get the same types as a topic's records."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from dataclasses import replace
+from typing import Any, Literal
+
+from pabal.serializers import Deserializer
+from pabal.tables.chunks import CHUNK_ROWS
+from pabal.tables.encoding import encoded
+from pabal.tables.options import ReadOptions
+from pabal.tables.record_batches import batch_of
+from pabal.tables.row import Row
+
+
+class HeldRows:
+    """Takes the place of a scan: it has record batches, and the ``options`` that decode them."""
+
+    def __init__(self, rows: Sequence[Row], on_error: Literal["raise", "skip"]) -> None:
+        self.topic = " or ".join(sorted({row.topic for row in rows}))
+        keys, of_key = _packed([row.key for row in rows])
+        values, of_value = _packed([row.value for row in rows])
+        self.options = ReadOptions(
+            key_deserializer=of_key, value_deserializer=of_value, on_error=on_error
+        )
+        self._records = [
+            replace(row, key=key, value=value)
+            for row, key, value in zip(rows, keys, values, strict=True)
+        ]
+
+    def batches(self) -> Generator[Any, None, None]:
+        """Yield the rows in their order."""
+        for start in range(0, len(self._records), CHUNK_ROWS):
+            yield batch_of(self._records[start : start + CHUNK_ROWS])
+
+
+def _packed(items: list[Any]) -> tuple[list[bytes | None], Deserializer | None]:
+    """Return bytes for each item, and their deserializer.
+
+    The bytes are the item's index, which loses nothing. Text or bytes among other types are
+    encoded instead, because a topic's column takes such a mixture as text or bytes.
+    """
+    kinds = {type(item) for item in items if item is not None}
+    if not kinds or (len(kinds) > 1 and kinds & {str, bytes}):
+        return [encoded(item)[0] for item in items], None
+    indexes = [None if item is None else b"%d" % index for index, item in enumerate(items)]
+    return indexes, lambda index: items[int(index)]
