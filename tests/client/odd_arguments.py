@@ -37,6 +37,8 @@ UNCHECKED = ("incompatible function arguments", "Unable to cast Python instance"
 PRIVATE = {"murmur2", "crc32c", "inflate", "RecordMetadata", "DeliveryFuture", "Record"}
 # Errors that always mean a bug in the package.
 FAULTS = (SystemError, AssertionError, NameError, RecursionError, MemoryError)
+# Assertions for users' tests, whose job is to raise an AssertionError.
+ASSERTIONS = ("Topic.wait_for", "Topic.assert_count", "Group.wait_until_")
 
 
 class Awkward:
@@ -123,6 +125,8 @@ class Caller:
             self.ends["taken"] += 1
             return result
         except FAULTS as error:
+            if isinstance(error, AssertionError) and what.startswith(ASSERTIONS):
+                return None
             raise SystemExit(f"{what}: {type(error).__name__}: {error}") from error
         except Exception as error:
             if what.split()[0] not in PRIVATE and any(words in str(error) for words in UNCHECKED):
