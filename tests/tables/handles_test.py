@@ -91,3 +91,9 @@ def test_a_read_tells_of_a_position_in_an_empty_log(
         consumer.seek((topic.name, 0), 3)
         assert not list(consumer.read())
     assert "may have deleted the topic" in caplog.text
+
+
+def test_a_topic_knows_its_replication_factor() -> None:
+    with pabal.Cluster(brokers=2) as cluster:
+        topics = [cluster.create_topic(f"t{n}", 3, replication_factor=n) for n in (1, 2)]
+        assert [topic.replication_factor for topic in topics] == [1, 2]

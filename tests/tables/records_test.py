@@ -227,3 +227,17 @@ def test_in_does_not_overlook_a_value(topic: Topic) -> None:
     assert topic.head()[0] in topic
     with pytest.raises(TypeError, match=r"in topic.read\(\).values"):
         assert "tea" not in topic
+
+
+def test_headers_are_pairs_that_can_be_looked_up(topic: pabal.Topic) -> None:
+    pairs = [("a", b"1"), ("b", None), ("a", b"2")]
+    topic.write(["tea"], headers=pairs)
+    topic.write(topic.read())
+    rows = topic.wait_for(2)
+    headers = rows[1].headers
+    assert (headers, headers[0], headers[1:]) == (pairs, pairs[0], pairs[1:])
+    assert (headers["a"], headers.get("b", 0), headers.get("c", 0)) == (b"2", None, 0)
+    assert [one in headers for one in ("a", "c", pairs[0])] == [True, False, True]
+    assert rows.to_polars(columns=["headers"]).equals(topic.to_polars(columns=["headers"]))
+    with pytest.raises(KeyError, match="headers: a, b"):
+        headers["c"]

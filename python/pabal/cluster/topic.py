@@ -24,6 +24,8 @@ from pabal.waits.awaited import awaited
 from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
+    from os import PathLike
+
     import polars
     from typing_extensions import Unpack
 
@@ -41,7 +43,7 @@ if TYPE_CHECKING:
     from pabal.tables.arrivals import Arrivals
     from pabal.tables.chunks import Key
     from pabal.tables.frame_reading import FrameReader
-    from pabal.tables.options import Condition
+    from pabal.tables.options import Condition, Filter
     from pabal.tables.partitioner_check import PartitionerCheck
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
@@ -121,6 +123,24 @@ class Topic(TopicHandle):
     def partitions(self) -> int:
         """The current number of partitions."""
         return len(self.describe())
+
+    @property
+    def replication_factor(self) -> int:
+        """The number of replicas of each partition; the smallest if they differ."""
+        return min(len(state.replicas) for state in self.describe())
+
+    @property
+    def schema(self) -> polars.Schema:
+        """The columns of `to_polars` and their types. It reads all records, but keeps none.
+
+        Examples
+        --------
+        >>> _ = cluster.create_topic("orders").write([{"cups": 2}])
+        >>> cluster.topic("orders").schema["cups"]
+        Int64
+        """
+        empty: polars.DataFrame = self._frame_reader(None, {}).to_polars(lambda rows: rows.clear())
+        return empty.schema
 
     def partition(self, index: int) -> PartitionState:
         """The current state of partition ``index``.
@@ -298,7 +318,7 @@ class Topic(TopicHandle):
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
         return count
 
-    def read(self, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
+    def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """The records up to the present end, decoded, as a list that displays as a table.
 
         They are in order of offset within a partition, and of timestamp between partitions.
@@ -306,7 +326,7 @@ class Topic(TopicHandle):
         Parameters
         ----------
         where : str, Expr or callable, optional
-            A filter as for `search`, or a function of a `pabal.tables.Row`.
+            A filter as for `search`, a Polars expression, or a function of a `pabal.tables.Row`.
         **options
             ``partition``, ``since``, ``until``, ``latest``...: see `pabal.tables.ReadOptions`.
 
@@ -329,7 +349,7 @@ class Topic(TopicHandle):
 
         return Rows(self._scan(where, options).rows())
 
-    def head(self, n: int = 5, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
+    def head(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """The first ``n`` records of `read`.
 
         Examples
@@ -342,7 +362,7 @@ class Topic(TopicHandle):
         options.setdefault("limit", whole(n, "n"))
         return self.read(where, **options)
 
-    def tail(self, n: int = 5, where: Condition = None, **options: Unpack[ReadOptions]) -> Rows:
+    def tail(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """The last ``n`` records, the newest at the end. It reads the partitions backwards.
 
         Records with the same timestamp, such as those of one `write`, are in order of partition.
@@ -359,7 +379,7 @@ class Topic(TopicHandle):
         options.setdefault("limit", whole(n, "n"))
         return Rows(self._scan(where, options).rows(backwards=True))[::-1]
 
-    def count(self, where: Condition = None, **options: Unpack[ReadOptions]) -> int:
+    def count(self, where: Filter = None, **options: Unpack[ReadOptions]) -> int:
         """The number of records that `read` would return; ``len(topic)`` counts all.
 
         It fetches the records, because compaction and transactions leave offsets without one.
@@ -373,9 +393,7 @@ class Topic(TopicHandle):
         """
         return self._scan(where, options).count()
 
-    def to_polars(
-        self, where: Condition = None, **options: Unpack[FrameOptions]
-    ) -> polars.DataFrame:
+    def to_polars(self, where: Filter = None, **options: Unpack[FrameOptions]) -> polars.DataFrame:
         """The records as a frame: partition, offset, timestamp, key and a column for each field.
 
         The rows are in order of partition and offset. It needs pyarrow.
@@ -383,7 +401,7 @@ class Topic(TopicHandle):
         Parameters
         ----------
         where : str, Expr or callable, optional
-            A filter as for `search`, or a function of a `pabal.tables.Row`.
+            A filter as for `search`, a Polars expression, or a function of a `pabal.tables.Row`.
         **options
             Those of `read`, and ``metadata``, ``columns`` and ``schema``: see
             `pabal.tables.FrameOptions`.
@@ -408,7 +426,7 @@ class Topic(TopicHandle):
         frame: polars.DataFrame = self._frame_reader(where, options).to_polars()
         return frame
 
-    def to_pandas(self, where: Condition = None, **options: Unpack[FrameOptions]) -> Any:
+    def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pandas.DataFrame``.
 
         Examples
@@ -420,7 +438,7 @@ class Topic(TopicHandle):
         """
         return self._frame_reader(where, options).to_pandas()
 
-    def to_arrow(self, where: Condition = None, **options: Unpack[FrameOptions]) -> Any:
+    def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pyarrow.Table``.
 
         Examples
@@ -430,6 +448,45 @@ class Topic(TopicHandle):
         cups: int64
         """
         return self._frame_reader(where, options).to_arrow()
+
+    def to_parquet(
+        self, path: str | PathLike[str], where: Filter = None, **options: Unpack[FrameOptions]
+    ) -> None:
+        """Save the table of `to_arrow` as a Parquet file, without holding it in memory.
+
+        An existing file is replaced only when the new one is complete.
+
+        Examples
+        --------
+        >>> import tempfile
+        >>> _ = cluster.create_topic("orders").write([{"cups": 2}])
+        >>> with tempfile.TemporaryDirectory() as folder:
+        ...     cluster.topic("orders").to_parquet(f"{folder}/orders.parquet", since="1h")
+        """
+        from pabal.tables.exporting import export, write_parquet
+
+        export(self._frame_reader(where, options), path, write_parquet)
+
+    def to_csv(
+        self, path: str | PathLike[str], where: Filter = None, **options: Unpack[FrameOptions]
+    ) -> None:
+        """Like `to_parquet`, as a CSV file in UTF-8 with a header line.
+
+        Raises
+        ------
+        ValueError
+            If a column has lists, objects, bytes or durations.
+
+        Examples
+        --------
+        >>> import tempfile
+        >>> _ = cluster.create_topic("orders").write([{"cups": 2}])
+        >>> with tempfile.TemporaryDirectory() as folder:
+        ...     cluster.topic("orders").to_csv(f"{folder}/orders.csv", metadata=False)
+        """
+        from pabal.tables.exporting import export, write_csv
+
+        export(self._frame_reader(where, options), path, write_csv)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Stream the columns of `to_arrow`, so that DuckDB can query the topic by its variable."""
@@ -457,9 +514,16 @@ class Topic(TopicHandle):
     def __bool__(self) -> bool:
         return True  # Also without records.
 
-    def _scan(self, where: Condition, options: ReadOptions) -> Scan:
+    def _scan(self, where: Filter, options: ReadOptions) -> Scan:
+        from pabal.tables.options import is_of_polars
         from pabal.tables.scan import Scan
 
+        if is_of_polars(where):
+            from pabal.tables.polars_filter import narrow  # It needs pyarrow.
+
+            scan = self._scan(None, options)
+            narrow(scan, where)
+            return scan
         self._complete(options)
         return Scan(self._name, self._login({}), where, options)
 
@@ -582,14 +646,19 @@ class Topic(TopicHandle):
             if isinstance(place, timedelta):
                 options[name] = place - ahead
 
-    def _frame_reader(self, where: Condition, options: FrameOptions) -> FrameReader:
+    def _frame_reader(self, where: Filter, options: FrameOptions) -> FrameReader:
         from pabal.tables.frame_reading import FrameReader
-        from pabal.tables.options import FrameOptions, check_options
+        from pabal.tables.options import FrameOptions, check_options, is_of_polars
+        from pabal.tables.polars_filter import narrow
 
         check_options(options, FrameOptions)
         columns, schema = options.pop("columns", None), options.pop("schema", None)
         metadata = options.pop("metadata", True)
-        return FrameReader(self._scan(where, options), self._written, columns, schema, metadata)
+        scan = self._scan(None if is_of_polars(where) else where, options)
+        reader = FrameReader(scan, self._written, columns, schema, metadata)
+        if is_of_polars(where):  # As in a filtered frame, the columns are those of all records.
+            reader.learn(narrow(scan, where, columns, schema, metadata))
+        return reader
 
     def search(
         self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
@@ -716,6 +785,8 @@ class AsyncTopic:
         self.to_polars = awaited(topic.to_polars)
         self.to_pandas = awaited(topic.to_pandas)
         self.to_arrow = awaited(topic.to_arrow)
+        self.to_parquet = awaited(topic.to_parquet)
+        self.to_csv = awaited(topic.to_csv)
         self.wait_for = awaited(topic.wait_for)
         self.assert_count = awaited(topic.assert_count)
 

@@ -39,7 +39,7 @@ def translate(expression: object) -> Term:
         kind = type(expression).__name__
         line = 'topic.read("amount > 100")'
         if type(expression).__module__.startswith("polars."):
-            kind, line = "one of Polars", f"{line} or topic.to_polars().filter(expression)"
+            kind, line = "one of Polars", 'where="amount > 100" or topic.read(expression)'
         raise TypeError(
             f"where must be a str or an expression of pabal.streams, not {kind}; write {line}"
         )

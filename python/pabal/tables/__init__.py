@@ -2,6 +2,7 @@
 
 from pabal.tables.options import ColumnOptions, FileOptions, FrameOptions, ReadOptions, WaitOptions
 from pabal.tables.row import Row
+from pabal.tables.row_headers import RowHeaders
 from pabal.tables.row_list import Rows
 from pabal.tables.topic_config import TopicConfig
 
@@ -11,6 +12,7 @@ __all__ = [
     "FrameOptions",
     "ReadOptions",
     "Row",
+    "RowHeaders",
     "Rows",
     "TopicConfig",
     "WaitOptions",

@@ -17,6 +17,7 @@ from pabal.serializers import RegistryUnavailableError, SerializationError, dese
 from pabal.tables.field_types import IS_TEXT
 from pabal.tables.options import ReadOptions, WaitOptions
 from pabal.tables.row import Row
+from pabal.tables.row_headers import RowHeaders
 
 _JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
 
@@ -81,7 +82,7 @@ class RowDecoder:
         except ValueError as error:
             self.misfits.add(*place, part, f"cannot be deserialized: {error}")
             return None
-        return Row(*place, record.timestamp, key, value, record.headers)
+        return Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
 
     def decode(self, record: Encoded, part: Part) -> object:
         """Return a key or value, or raise a `ValueError` if the record is to blame."""

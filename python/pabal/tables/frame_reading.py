@@ -32,6 +32,10 @@ from pabal.tables.scan import Scan
 _SAMPLE_RECORDS = 16
 
 
+def _same(rows: Any) -> Any:
+    return rows
+
+
 class FrameReader:
     """Learns the columns of a topic while it reads. The options are those of `FrameOptions`.
 
@@ -60,10 +64,14 @@ class FrameReader:
 
     def to_arrow(self) -> Any:
         """Return the rows of a scan in order of partition and offset, and held ones as they are."""
-        return pa.Table.from_batches(self._runs(lambda batch: batch))
+        return pa.Table.from_batches(self._runs())
 
-    def to_polars(self) -> Any:
-        """Return the same as a frame of Polars."""
+    def stored(self, store: Callable[[Any], int]) -> list[int]:
+        """Hand each batch to ``store``, and return its results for the batches of `to_arrow`."""
+        return self._runs(keep=store)
+
+    def to_polars(self, keep: Callable[[Any], Any] = _same) -> Any:
+        """Return a frame of Polars, made of what ``keep`` returns for each piece of it."""
         polars = library("polars", "polars")
 
         def converted(batch: Any) -> Any:
@@ -71,7 +79,7 @@ class FrameReader:
             part.columns = batch.schema.names  # Polars replaces an empty name.
             return part
 
-        frame = polars.concat(self._runs(converted), rechunk=False)
+        frame = polars.concat(self._runs(converted, keep), rechunk=False)
         for name, kind in self._values.types.items():
             match kind:
                 case ["category", "string", True, listed] if name in frame:
@@ -100,7 +108,9 @@ class FrameReader:
         """Return a record batch with the columns that are known, and no rows."""
         return self._assembled(batch_of([]), {}, {})
 
-    def _runs(self, convert: Callable[[Any], Any]) -> list[Any]:
+    def _runs(
+        self, convert: Callable[[Any], Any] = _same, keep: Callable[[Any], Any] = _same
+    ) -> list[Any]:
         """Return the rows in pieces. Each is converted at once, so that none is kept twice."""
         runs: list[tuple[int, Any]] = []
         knowledge: object = None
@@ -111,13 +121,14 @@ class FrameReader:
                 if knowledge == self._knowledge():
                     converted = convert(_compact(rows))
                     if isinstance(self._scan, HeldRows):
-                        runs.append((0, converted))
+                        runs.append((0, keep(converted)))
                     else:
-                        runs += [(one, converted[at]) for one, at in runs_of(partitions)]
+                        runs += [(one, keep(converted[at])) for one, at in runs_of(partitions)]
             self._complete_types(self._scan)
             knowledge = knowledge or self._knowledge()
         self._decoder.misfits.report()
-        return [rows for _, rows in sorted(runs, key=itemgetter(0))] or [convert(self.empty())]
+        runs.sort(key=itemgetter(0))
+        return [rows for _, rows in runs] or [keep(convert(self.empty()))]
 
     def _knowledge(self) -> object:
         return self._keys.knowledge, self._values.knowledge

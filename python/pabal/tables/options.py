@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
 from pabal._base.guesses import hint
 
 if TYPE_CHECKING:
+    import polars
+    from typing_extensions import TypeIs
+
     from pabal._base.duration import Duration
     from pabal._base.positions import Position
     from pabal.registry_client import RegistryClient
@@ -22,9 +26,11 @@ __all__ = [
     "ReadOptions",
     "WaitOptions",
     "check_options",
+    "is_of_polars",
 ]
 
 Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
+Filter: TypeAlias = "Condition | polars.Expr"
 
 
 class ReadOptions(TypedDict, total=False):
@@ -163,6 +169,11 @@ class FileOptions(TypedDict, total=False):
     decimal: Literal[".", ","]
     date_order: Literal["dmy", "mdy"]
     types: Mapping[str, str]
+
+
+def is_of_polars(where: object) -> TypeIs[polars.Expr]:
+    """Return whether a filter is an expression of Polars, without importing Polars."""
+    return isinstance(where, getattr(sys.modules.get("polars"), "Expr", ()))
 
 
 def check_options(given: Iterable[str], kind: type) -> None:

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+from pabal.tables.row_headers import RowHeaders
+
 __all__ = ["METADATA", "Row", "has_row", "name_beside"]
 
 METADATA = ("partition", "offset", "timestamp", "key")
@@ -17,12 +19,14 @@ class Row:
 
     Attributes
     ----------
-    topic, partition, offset, timestamp, headers
+    topic, partition, offset, timestamp
         As in `pabal.Record`.
     key : object
         Text if it is text, and otherwise bytes or None.
     value : object
         Parsed if it is JSON or has a schema, and otherwise like the key. None is a tombstone.
+    headers : RowHeaders
+        The (name, value) pairs. ``row.headers["name"]`` is the value of one.
 
     Examples
     --------
@@ -37,7 +41,7 @@ class Row:
     timestamp: int
     key: Any
     value: Any
-    headers: list[tuple[str, bytes | None]] = field(default_factory=list, repr=False)
+    headers: RowHeaders = field(default_factory=RowHeaders, repr=False)
 
     def __getitem__(self, name: str) -> Any:
         if not isinstance(name, str):

@@ -61,6 +61,7 @@ class Scan:
         self._login = login
         self._where = None if callable(where) else where
         self._test = where if callable(where) else None
+        self._places: set[tuple[int, int]] | None = None
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
@@ -72,6 +73,10 @@ class Scan:
         self.times = times_between(since, until)
         choices = (where, options.get("key"), limit)
         self.needs_records = self._is_latest or any(one is not None for one in choices)
+
+    def restrict(self, places: set[tuple[int, int]]) -> None:
+        """Keep only some of the chosen records, given as pairs of partition and offset."""
+        self._places, self.needs_records = places, True
 
     def rows(self, *, backwards: bool = False) -> Generator[Row, None, None]:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
@@ -92,6 +97,8 @@ class Scan:
 
     def count(self) -> int:
         """Return the number of records. Offsets cannot tell it, since some have no record."""
+        if self._places is not None and self.limit is None:
+            return len(self._places)
         if self._is_latest or self._test or self.limit is not None:
             return sum(1 for _ in self.rows())
         return sum(len(run.records) for runs in self._polls(self._sieve()) for run in runs)
@@ -112,6 +119,9 @@ class Scan:
     def _records(self, decoder: RowDecoder, backwards: bool) -> Generator[Record, None, None]:
         with closing(self._sifted(decoder, backwards)) as records:
             for record in records:
+                place = record.partition, record.offset
+                if self._places is not None and place not in self._places:
+                    continue
                 if self._test is None or ((row := decoder.row(record)) and self._test(row)):
                     yield record
 

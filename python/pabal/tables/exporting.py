@@ -1,0 +1,71 @@
+"""Saves the rows of a topic as a Parquet or CSV file, which appears only when it is complete.
+
+The rows wait in a temporary file until their columns and their order are known.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterable, Iterator
+from os import PathLike
+from pathlib import Path
+from tempfile import TemporaryDirectory, TemporaryFile
+from typing import Any
+
+from pabal._base.libraries import library
+from pabal.tables.arrow_types import pa
+from pabal.tables.frame_reading import FrameReader
+
+Writer = Callable[[Path, Any, Iterable[Any]], None]
+
+
+def export(reader: FrameReader, path: str | PathLike[str], write: Writer) -> None:
+    """Create or replace a file with `write_parquet` or `write_csv`."""
+    target = Path(path).expanduser().resolve()
+    if not target.parent.is_dir():
+        raise FileNotFoundError(f"cannot write {path}: there is no directory {target.parent}")
+    if target.exists() and not target.is_file():
+        raise ValueError(f"cannot write {path}: it is not a regular file")
+    with (
+        TemporaryDirectory(prefix=".pabal-", dir=target.parent) as folder,
+        TemporaryFile(dir=folder) as spool,
+    ):
+
+        def store(batch: Any) -> int:
+            position = spool.tell()
+            with pa.ipc.new_stream(spool, batch.schema) as stream:
+                stream.write_batch(batch)
+            return position
+
+        def load(positions: list[int]) -> Iterator[Any]:
+            for position in positions:
+                spool.seek(position)
+                yield pa.ipc.open_stream(spool).read_all()
+
+        draft, stored = Path(folder, target.name), reader.stored(store)
+        write(draft, next(load(stored)).schema, load(stored))
+        if target.exists():
+            shutil.copymode(target, draft)
+        draft.replace(target)
+
+
+def write_parquet(path: Path, schema: Any, tables: Iterable[Any]) -> None:
+    """Write a row group for each table."""
+    with library("pyarrow.parquet", "pyarrow").ParquetWriter(path, schema) as writer:
+        for table in tables:
+            writer.write_table(table)
+
+
+def write_csv(path: Path, schema: Any, tables: Iterable[Any]) -> None:
+    """Write a header line and the rows, compressed if the name ends in ``.gz``, for example."""
+    unfit = pa.types.is_nested, pa.types.is_binary, pa.types.is_large_binary, pa.types.is_duration
+    for column in schema:
+        if any(test(column.type) for test in unfit):
+            raise ValueError(
+                f"CSV cannot hold the column {column.name!r} of type {column.type}: use "
+                "to_parquet(), choose columns=[...], or make a field text with schema={name: str}"
+            )
+    csv = library("pyarrow.csv", "pyarrow")
+    with pa.output_stream(path) as file, csv.CSVWriter(file, schema) as writer:
+        for table in tables:
+            writer.write_table(table)

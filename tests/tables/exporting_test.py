@@ -1,0 +1,50 @@
+"""A saved file has the rows of the topic's frame, or is not written at all."""
+
+from datetime import date
+from pathlib import Path
+
+import polars as pl
+import pytest
+from polars.testing import assert_frame_equal
+
+import pabal
+
+
+def test_the_files_and_the_schema_equal_the_frame(wide: pabal.Topic, tmp_path: Path) -> None:
+    wide.write(pl.DataFrame({"n": range(40_000)}), key="n")
+    wide.write({"text": '녹차, "hot"\n', "day": date(2013, 1, 1)}, partition=3)
+    assert wide.schema == wide.to_polars().schema
+    for where in (None, pl.col("n") < 9, "n < 0"):
+        expected = wide.to_polars(where)
+        wide.to_parquet(tmp_path / "a.parquet", where)
+        wide.to_csv(tmp_path / "a.csv", where)
+        assert_frame_equal(pl.read_parquet(tmp_path / "a.parquet"), expected)
+        assert_frame_equal(pl.read_csv(tmp_path / "a.csv", schema=expected.schema), expected)
+
+
+def test_categories_and_nulls_are_saved(topic: pabal.Topic, tmp_path: Path) -> None:
+    topic.to_csv(tmp_path / "a.csv")
+    assert pl.read_csv(tmp_path / "a.csv").shape == (0, 4)
+    topic.write(pl.DataFrame({"item": pl.Series(["tea"], dtype=pl.Enum(["tea"])), "no": [None]}))
+    assert topic.schema == topic.to_polars().schema
+    topic.to_csv(tmp_path / "a.csv", metadata=False)
+    topic.to_parquet(tmp_path / "a.parquet", metadata=False)
+    assert pl.read_csv(tmp_path / "a.csv").rows() == [("tea", None)]
+    assert pl.read_parquet(tmp_path / "a.parquet").rows() == [("tea", None)]
+
+
+def test_a_failure_leaves_the_old_file(topic: pabal.Topic, tmp_path: Path) -> None:
+    path = tmp_path / "old"
+    path.write_text("old")
+    topic.write([{"sizes": [1]}, {"sizes": "many"}])
+    with pytest.raises(pabal.serializers.SerializationError):
+        topic.to_parquet(path)
+    with pytest.raises(ValueError, match="CSV cannot hold the column 'sizes'"):
+        topic.to_csv(path, limit=1)
+    with pytest.raises(ValueError, match="not a regular file"):
+        topic.to_csv(tmp_path)
+    with pytest.raises(FileNotFoundError, match="no directory"):
+        topic.to_csv(tmp_path / "missing" / "a.csv")
+    assert [one.read_text() for one in tmp_path.iterdir()] == ["old"]
+    topic.to_csv(path, schema={"sizes": str})
+    assert pl.read_csv(path)["sizes"].to_list() == ["[1]", "many"]
