@@ -148,7 +148,7 @@ def roles_of(
     for group, topics in flow.groups.items():
         of_topics = [roles.get(Activity("reading", topic), "application") for topic in topics]
         ranked: list[Role] = ["application", "unclear", "test"]
-        derived = next((one for one in ranked if one in of_topics), ranked[0])
+        derived: Role = min(ranked, key=lambda one: one not in of_topics)
         roles[Activity("the group", group)] = given(group) or derived
     return roles
 

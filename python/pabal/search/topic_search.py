@@ -16,7 +16,7 @@ from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, top
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import hint
 from pabal._base.local_clusters import Address
-from pabal._base.positions import Position, bounds, moment, offsets_at, times_between
+from pabal._base.positions import Bound, Position, bounds, moment, offsets_at, times_between
 from pabal._base.real_time import monotonic
 from pabal.records import Record
 from pabal.search.filtering import Sieve
@@ -131,6 +131,8 @@ class Search:
         self._topic = topic_name(topic)
         self._order = order
         self._start = _checked_start(start)
+        self._since: Bound | None
+        self._until: Bound | None
         self._since, self._until = bounds(since, until)
         if order == "live" and until is not None:
             raise ValueError("a live search has no end: leave out until, or use order='oldest'")

@@ -13,7 +13,7 @@ from pabal import _requests, errors
 from pabal._base.arguments import INT32, LOG_END, LOG_START, timestamp, whole
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._base.positions import bound, offsets_at
+from pabal._base.positions import Bound, bound, offsets_at
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.consumer import Consumer, poller_of
@@ -50,7 +50,7 @@ class Arrivals:
         self._topic_id = ""
         partition, since = options.get("partition"), options.get("since")
         self._partition = None if partition is None else whole(partition, "partition", 0, INT32)
-        self._since = bound("earliest" if since is None else since, "since")
+        self._since: Bound = bound("earliest" if since is None else since, "since")
         if self._since == "latest":
             raise ValueError(
                 'since="latest" would miss a record that arrives just before the wait: '

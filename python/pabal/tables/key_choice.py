@@ -28,7 +28,8 @@ def sieve_for(
     is_decoded = registry or options.get("key_deserializer") or isinstance(key, dict | list)
     if key is not None and (is_decoded or not hasattr(_core, "FilteringSieve")):
         return _KeySieve(key, RowDecoder(options), Sieve(where, None, registry), times)
-    return Sieve(where, key if type(key) in (int, UUID) else key_bytes(key), registry, times=times)
+    wanted: Any = key if type(key) in (int, UUID) else key_bytes(key)
+    return Sieve(where, wanted, registry, times=times)
 
 
 class _KeySieve(Sieve):

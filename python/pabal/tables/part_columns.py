@@ -87,8 +87,9 @@ class PartColumns:
         failures = {}
         for row, fields in enumerate(batch.select([self._part, "headers"]).to_pylist()):
             fields["headers"] = [(one["key"], one["value"]) for one in fields["headers"]]
+            record: Any = SimpleNamespace(**fields)
             try:
-                decoded = self._decoder.decode(SimpleNamespace(**fields), self._part)
+                decoded = self._decoder.decode(record, self._part)
                 if (data := as_data(decoded, keeps_nan=True)) is None:
                     continue
                 if self._part == "key" or not isinstance(data, dict):

@@ -85,7 +85,7 @@ def send(
     headers: Headers | None,
 ) -> tuple[int, changes.Headers]:
     """Wait for the brokers. Return the number of records, and the headers of the last chunk."""
-    common = list(headers.items() if isinstance(headers, Mapping) else headers or ())
+    common: list[Any] = list(headers.items() if isinstance(headers, Mapping) else headers or ())
     pending: deque[BulkDelivery] = deque()
     count = 0
     own: changes.Headers = ()
