@@ -239,7 +239,7 @@ def test_a_bad_row_is_rejected_with_its_line(path: Path) -> None:
         (b"<html>\n<table>\n", "HTML"),
         (b'id,a\n1,"open\n' + b"2,b\n" * 100, "line 2: a quote is not closed"),
         (b"id,a\n1," + b"x" * 200, "more than 100 bytes"),
-        (gzip.compress(b"id,a\n")[:-9], "ended before"),
+        (gzip.compress(b"id,a\n", mtime=0)[:-9], "ended before"),
     ],
 )
 def test_a_bad_file_stops_only_itself(tmp_path: Path, content: bytes, cause: str) -> None:
