@@ -132,7 +132,7 @@ def test_a_wheel_from_debian_12_runs_on_glibc_2_34(wheel: Path) -> None:
 
 def test_the_wheel_contains_the_licences_of_bundled_libraries(wheel: Path) -> None:
     with zipfile.ZipFile(wheel) as archive:
-        names = archive.namelist()
+        names = [name for name in archive.namelist() if not name.endswith("/")]
         (metadata,) = (name for name in names if name.endswith(".dist-info/METADATA"))
         head = email.message_from_bytes(archive.read(metadata))
         folder = metadata.removesuffix("METADATA") + "licenses/"
