@@ -83,7 +83,7 @@ sanitize check-compilers: export ASAN_OPTIONS = $(SYMBOLIZER)
 sanitize: sanitize-build
 	$(CTEST) build/sanitize -L short
 
-sanitize-build: build/.system-clang build/.system-streams
+sanitize-build: build/.system-clang
 	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
@@ -103,7 +103,7 @@ check-seeds: $(VENV)/.test build/.tests
 
 # All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
-check-compilers: build/.system-clang build/.system-streams
+check-compilers: build/.system-clang
 	for compiler in g++ clang++-19; do \
 	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
 	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON && \
@@ -156,6 +156,7 @@ build/.system: cmake/system_packages.sh cmake/packages.txt
 build/.system-streams: PACKAGES = streams simulator tests benchmarks
 build/.system-clang: PACKAGES = --packages clang-19 libclang-rt-19-dev
 build/.system-lint: PACKAGES = --packages clang-19 clang-format-19 clang-tidy-19 node-typescript
+build/.system-clang build/.system-lint: build/.system-streams
 build/.system-streams build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
