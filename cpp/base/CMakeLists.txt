@@ -1,2 +1,6 @@
 pabal_folder(base USES fmt::fmt)
 pabal_generated_sources(pabal_base base)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+    # The instructions for CRC-32C, which only the very first of these processors lack.
+    target_compile_options(pabal_base PRIVATE -march=armv8-a+crc)
+endif()

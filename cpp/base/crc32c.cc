@@ -6,11 +6,8 @@
 #if defined(__x86_64__)
 #include <nmmintrin.h>
 #include <wmmintrin.h>
-#elif defined(__aarch64__)
+#elif defined(__ARM_FEATURE_CRC32)
 #include <arm_acle.h>
-#ifndef __ARM_FEATURE_CRC32
-#include <sys/auxv.h>
-#endif
 #endif
 
 namespace pabal {
@@ -112,9 +109,9 @@ __attribute__((target("sse4.2,pclmul"))) std::uint32_t crc32c_by_instruction(std
     return ~result;
 }
 
-#elif defined(__aarch64__)
+#elif defined(__ARM_FEATURE_CRC32)
 
-[[gnu::target("+crc")]] std::uint32_t crc32c_by_instruction(std::uint32_t crc, ByteView bytes) {
+std::uint32_t crc32c_by_instruction(std::uint32_t crc, ByteView bytes) {
     const std::uint8_t* at = bytes.data();
     std::size_t left = bytes.size();
     std::uint32_t result = ~crc;
@@ -156,9 +153,6 @@ std::uint32_t crc32c(std::uint32_t crc, ByteView bytes) {
     return has_instruction ? crc32c_by_instruction(crc, bytes) : crc32c_by_table(crc, bytes);
 #elif defined(__ARM_FEATURE_CRC32)
     return crc32c_by_instruction(crc, bytes);
-#elif defined(__aarch64__)
-    static const bool has_instruction = getauxval(AT_HWCAP) & HWCAP_CRC32;
-    return has_instruction ? crc32c_by_instruction(crc, bytes) : crc32c_by_table(crc, bytes);
 #else
     return crc32c_by_table(crc, bytes);
 #endif
