@@ -480,7 +480,7 @@ def test_the_copy_goes_on_in_a_new_leader_epoch(move: Move) -> None:
 
 def test_kafka_opens_the_directory_of_a_copy(kafka: KafkaReference, move: Move) -> None:
     move.create()
-    producer = producer_for(move.old, transactional_id=move.topic)
+    producer = producer_for(move.old, transactional_id=move.topic, transaction_timeout_ms=600_000)
     transact(producer, move.topic, [b"committed"])
     producer.begin_transaction()
     send(producer, move.topic, [b"open"])
