@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <array>
 
+#include "base/big_endian.h"
+#include "base/bytes.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"
 
@@ -16,13 +18,6 @@ constexpr std::int64_t zone_horizon = 1LL << 44;  // Seconds; no timestamp is th
 constexpr std::size_t zone_header_bytes = 44;
 constexpr std::size_t zone_type_bytes = 6;
 
-// Reads a signed big-endian number.
-std::int64_t zone_number(std::string_view bytes) {
-    std::uint64_t number = (bytes[0] & 0x80) != 0 ? UINT64_MAX : 0;
-    for (const char byte : bytes) number = number << 8 | static_cast<std::uint8_t>(byte);
-    return static_cast<std::int64_t>(number);
-}
-
 struct ZoneTables {
     std::string_view starts, type_indexes, types, abbreviations;
 };
@@ -32,7 +27,7 @@ std::optional<ZoneTables> take_zone_tables(std::string_view* rest, std::size_t t
     if (rest->size() < zone_header_bytes || !rest->starts_with("TZif")) return std::nullopt;
     std::array<std::size_t, 6> counts{};
     for (std::size_t at = 0; at < counts.size(); ++at) {
-        counts[at] = static_cast<std::uint32_t>(zone_number(rest->substr(20 + 4 * at, 4)));
+        counts[at] = load_big_endian<std::uint32_t>(&as_bytes(*rest)[20 + 4 * at]);
     }
     const auto [universal, standard, leaps, changes, types, letters] = counts;
     bool is_whole = true;
@@ -65,7 +60,8 @@ bool add_listed_period(ZoneHistory* history, const ZoneTables& tables, std::int6
     const auto first_letter = static_cast<std::uint8_t>(type.back());
     if (first_letter >= tables.abbreviations.size()) return false;
     const std::string_view letters = tables.abbreviations.substr(first_letter);
-    add_period(history, {std::max(start, -zone_horizon), zone_number(type.substr(0, 4)),
+    add_period(history, {std::max(start, -zone_horizon),
+                         load_big_endian<std::int32_t>(as_bytes(type).data()),
                          std::string(letters.substr(0, letters.find('\0')))});
     return true;
 }
@@ -136,7 +132,7 @@ std::optional<ZoneHistory> read_zone_file(std::string_view content) {
     ZoneHistory history;
     if (!tables || !add_listed_period(&history, *tables, INT64_MIN, 0)) return std::nullopt;
     for (std::size_t at = 0; at < tables->type_indexes.size(); ++at) {
-        const std::int64_t start = zone_number(tables->starts.substr(8 * at, 8));
+        const auto start = load_big_endian<std::int64_t>(&as_bytes(tables->starts)[8 * at]);
         const auto index = static_cast<std::uint8_t>(tables->type_indexes[at]);
         if (!add_listed_period(&history, *tables, start, index)) return std::nullopt;
     }
