@@ -50,7 +50,7 @@ def main() -> None:
             *("pip", "wheel", "--quiet", "--no-build-isolation", "--no-deps", "."),
             *(f"-Cbuild-dir={BUILD}", "--wheel-dir", str(work / "built")),
         )
-        (built,) = (work / "built").glob("*.whl")
+        built = only_wheel(work / "built")
         compile_extensions(others)
         DIST.mkdir(exist_ok=True)
         for old in DIST.glob("pabal-*.whl"):
@@ -79,8 +79,7 @@ def with_extension_for(python: Python, wheel: Path, work: Path) -> Path:
     run("wheel", "pack", "--dest-dir", str(work), str(unpacked))
     tags = (f"--python-tag={python.tag}", f"--abi-tag={python.tag}")
     run("wheel", "tags", "--remove", *tags, str(work / wheel.name))
-    (tagged,) = work.glob("*.whl")
-    return tagged
+    return only_wheel(work)
 
 
 def finish(built: Path, work: Path) -> None:
