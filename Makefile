@@ -91,7 +91,7 @@ check-all: demo lint wheel test sanitize check-seeds check-wheels check-database
     check-compilers check-faults
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
-check-faults: $(VENV)/.test
+check-faults: $(VENV)/.test $(VENV)/.installed
 	PABAL_ALL_BUGS=1 $(PYTEST) -n 4 --dist load tests/faults/planted_test.py
 
 # The tests that take their seed from PABAL_SEED, with a new one unless it is set.
