@@ -89,6 +89,13 @@ void tell_ready(int descriptor, const pabal::embedded::Broker& broker) {
     if (descriptor > 2) close(descriptor);
 }
 
+// Returns whether a blocked SIGTERM or SIGINT has arrived. macOS has no sigtimedwait.
+bool is_ending_pending() {
+    sigset_t pending;
+    sigpending(&pending);
+    return sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1;
+}
+
 int refuse(const std::string& why) {
     std::fprintf(stderr, "pabal-server: %s\n", why.c_str());
     return exit_usage;
@@ -200,9 +207,8 @@ int main(int argument_count, char** arguments) try {
     // The start can take forever without a majority of the voters, so it must be possible to end
     // it.
     auto starting = broker->start();
-    const timespec look_again{0, 1'000'000};
-    while (starting.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-        if (sigtimedwait(&endings, nullptr, &look_again) < 0) continue;
+    while (starting.wait_for(std::chrono::milliseconds(1)) != std::future_status::ready) {
+        if (!is_ending_pending()) continue;
         log.info("stopping before the start has finished");
         broker->kill();
         return 0;
