@@ -4,12 +4,19 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/double_text.h"
+
 namespace pabal::columns {
 namespace {
 
+std::string_view without_plus_sign(std::string_view text) {
+    if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
+    return text;
+}
+
 template <class Number>
 std::optional<Number> parse_number(std::string_view text) {
-    if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
+    text = without_plus_sign(text);
     Number value{};
     const char* end = text.data() + text.size();
     const auto [rest, error] = std::from_chars(text.data(), end, value);
@@ -24,7 +31,7 @@ std::optional<std::int64_t> parse_integer(std::string_view text) {
 }
 
 std::optional<double> parse_real(std::string_view text) {
-    return parse_number<double>(text);
+    return parse_double(without_plus_sign(text));
 }
 
 std::optional<Scaled> parse_scaled(std::string_view text, int decimals) {

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <string>
+
+#include "base/double_text.h"
 
 namespace pabal::metadata {
 
@@ -23,10 +24,9 @@ std::optional<Duration> parse_start_age(std::string_view value) {
     const auto take = [&](char unit, double unit_seconds) {
         const std::size_t size = rest.find_first_not_of(unit == 'S' ? "0123456789." : "0123456789");
         if (size == std::string_view::npos || rest[size] != unit) return false;
-        double count = 0;
-        const auto [end, error] = std::from_chars(rest.data(), rest.data() + size, count);
-        if (error != std::errc() || end != rest.data() + size) return false;
-        seconds += count * unit_seconds;
+        const auto count = parse_double(rest.substr(0, size));
+        if (!count) return false;
+        seconds += *count * unit_seconds;
         rest.remove_prefix(size + 1);
         return true;
     };

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/double_text.h"
 #include "base/edit_distance.h"
 #include "wire/config_table.h"
 
@@ -145,11 +146,9 @@ Result<ConfigValue> parse_config(const ConfigRow& row, std::string_view text) {
         case ConfigType::int32:
         case ConfigType::int64: return parse_number(row, text);
         case ConfigType::float64: {
-            double value = 0;
-            const auto [end, error] =
-                std::from_chars(text.data(), text.data() + text.size(), value);
-            if (error != std::errc() || end != text.data() + text.size())
-                return invalid(row, text, "expected a number");
+            const auto parsed = parse_double(text);
+            if (!parsed) return invalid(row, text, "expected a number");
+            const double value = *parsed;
             const bool inside = (!row.min || value >= static_cast<double>(*row.min)) &&
                                 (!row.max || value <= static_cast<double>(*row.max));
             if (!inside) return invalid(row, text, "expected a number " + bounds(row));
