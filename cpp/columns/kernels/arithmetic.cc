@@ -103,22 +103,36 @@ ColumnPtr negate_integers(Call& call) {
     });
 }
 
+// Multiplies or divides without rounding, and drops the fraction. The magnitude of the result must
+// be about 1 to 2^64. A long double would not do: on Apple's processors it is a double.
+__int128_t scaled_exactly(std::int64_t value, double factor, bool divides) {
+    int exponent = 0;
+    const auto mantissa = static_cast<std::int64_t>(std::frexp(factor, &exponent) * 0x1p53);
+    exponent -= 53;
+    __int128_t numerator = value, denominator = 1;
+    (divides ? denominator : numerator) *= mantissa;
+    (divides == (exponent > 0) ? denominator : numerator) *= __int128_t{1} << std::abs(exponent);
+    return numerator / denominator;
+}
+
 // Multiplies or divides a duration by a real. As in Polars, parts of a microsecond are dropped.
-template <auto function>
+template <bool divides>
 ColumnPtr scale_durations(Call& call) {
     const std::size_t duration = call.argument(0).kind == Kind::duration ? 0 : 1;
     const auto durations = call.integers(duration);
     const auto factors = call.reals(1 - duration);
     return call.map([&](std::size_t row) -> std::int64_t {
         const auto length = static_cast<double>(durations[row]);
-        const double scaled = function(length, factors[row]);
+        const double scaled = divides ? length / factors[row] : length * factors[row];
         if (std::isnan(scaled)) return call.fail(row, "the result is not a number");
         if (std::abs(length) < 0x1p53 && std::abs(scaled) < 0x1p53)
             return static_cast<std::int64_t>(scaled);
+        if (std::abs(scaled) < 0.5) return 0;
+        if (std::abs(scaled) > 0x1p64) return call.overflow(row);
         // A double would lose microseconds.
-        const long double wide = function(static_cast<long double>(durations[row]), factors[row]);
-        if (std::abs(wide) >= 0x1p63L) return call.overflow(row);
-        return static_cast<std::int64_t>(wide);
+        const __int128_t exact = scaled_exactly(durations[row], factors[row], divides);
+        if (exact > INT64_MAX || exact < -INT64_MAX) return call.overflow(row);
+        return static_cast<std::int64_t>(exact);
     });
 }
 
@@ -196,11 +210,11 @@ std::span<const Operation> arithmetic_operations() {
         {"multiply", {real, real}, real, on_reals<std::multiplies{}>},
         {"multiply", {duration, integer}, duration, on_integers<checked_multiply>},
         {"multiply", {integer, duration}, duration, on_integers<checked_multiply>},
-        {"multiply", {duration, real}, duration, scale_durations<std::multiplies{}>},
-        {"multiply", {real, duration}, duration, scale_durations<std::multiplies{}>},
+        {"multiply", {duration, real}, duration, scale_durations<false>},
+        {"multiply", {real, duration}, duration, scale_durations<false>},
         {"divide", {real, real}, real, on_reals<std::divides{}>},
         {"divide", {duration, integer}, duration, divide_integers},
-        {"divide", {duration, real}, duration, scale_durations<std::divides{}>},
+        {"divide", {duration, real}, duration, scale_durations<true>},
         {"divide", {duration, duration}, real, ratio_of_durations},
         {"floor_divide", {integer, integer}, integer, divide_integers},
         {"floor_divide", {real, real}, real, on_reals<real_floor_divide>},

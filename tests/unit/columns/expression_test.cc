@@ -175,6 +175,27 @@ TEST_F(Expressions, AResultKeepsWhatItsOperandsSayAboutTheirType) {
     EXPECT_EQ(type_of("coalesce", {column("date[]"), column("timestamptz[]")}), "timestamptz[]");
 }
 
+TEST_F(Expressions, ALongDurationIsScaledToTheMicrosecond) {
+    add_column(samples::integer, "[0]");
+    const auto scaled = [&](const char* function, std::int64_t length, double factor) {
+        const Expression real{"lit", {}, factor, samples::real};
+        return computed(applied(function, {constant(length, Kind::duration), real}));
+    };
+    const auto lasting = [&](std::int64_t length) {
+        return computed(constant(length, Kind::duration));
+    };
+    constexpr std::int64_t odd = (std::int64_t{1} << 60) + 3;
+    EXPECT_EQ(scaled("multiply", odd, 1.5), lasting(odd + odd / 2));
+    EXPECT_EQ(scaled("multiply", odd, -0.25), lasting(-odd / 4));
+    EXPECT_EQ(scaled("multiply", 3, 0x1p60), lasting(3 * (odd - 3)));
+    EXPECT_EQ(scaled("multiply", odd, 1e-300), lasting(0));
+    EXPECT_EQ(scaled("divide", odd, 7), lasting(odd / 7));
+    EXPECT_EQ(scaled("divide", odd, 0.25), lasting(odd * 4));
+    EXPECT_EQ(scaled("divide", odd, 0x1p58), lasting(4));
+    EXPECT_EQ(scaled("multiply", odd, 8), "[null]");
+    EXPECT_EQ(scaled("divide", odd, 1e-300), "[null]");
+}
+
 TEST_F(Expressions, AnItemThatCannotBeWidenedFailsItsRow) {
     const Expression days = add_column(samples::list_of(samples::date),
                                        R"([[],["1970-01-02"],[null,"+5000000-01-01"]])");
