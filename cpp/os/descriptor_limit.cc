@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <climits>
 
 namespace pabal::os {
 namespace {
@@ -24,14 +23,14 @@ int reserve_of(int limit) {
 void raise_descriptor_limit() {
     rlimit limit{};
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-    limit.rlim_cur = std::max(limit.rlim_cur, std::min(limit.rlim_max, highest_raised_limit));
-    setrlimit(RLIMIT_NOFILE, &limit);  // If it is refused, the broker works within the old limit.
+    const rlim_t present = limit.rlim_cur;
+    // macOS reports no hard limit, but refuses more than its kernel allows a process.
+    limit.rlim_cur = std::min(limit.rlim_max, highest_raised_limit);
+    while (limit.rlim_cur > present && setrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur /= 2;
 }
 
 int descriptor_limit() {
-    rlimit limit{};
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return 1024;
-    return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, INT_MAX));
+    return getdtablesize();  // On macOS, getrlimit may report more than the kernel grants.
 }
 
 bool is_too_high_for_connection(int descriptor) {

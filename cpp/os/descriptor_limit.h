@@ -6,7 +6,7 @@
 
 namespace pabal::os {
 
-// Raises the soft limit to the hard one, as the JVM does.
+// Raises the soft limit to the hard one, as the JVM does, or as far as the system allows.
 void raise_descriptor_limit();
 // Returns the soft limit.
 int descriptor_limit();
