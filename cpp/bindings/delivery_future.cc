@@ -53,21 +53,9 @@ Callbacks& callbacks() {
     return *all;
 }
 
-// The interpreter may end this thread within the callback; see released.h.
-PyObject* result_of(const Callback& callback) {
-#ifdef __GLIBCXX__
-    try {
-        return PyObject_CallOneArg(callback.action.ptr(), callback.future.ptr());
-    } catch (abi::__forced_unwind&) {
-        for (;;) pause();
-    }
-#else
-    return PyObject_CallOneArg(callback.action.ptr(), callback.future.ptr());
-#endif
-}
-
 void call(const Callback& callback) {
-    PyObject* result = result_of(callback);
+    PyObject* result = unless_interpreter_ends(
+        [&] { return PyObject_CallOneArg(callback.action.ptr(), callback.future.ptr()); });
     if (result == nullptr) {
         PyErr_WriteUnraisable(callback.action.ptr());
     } else {

@@ -1,29 +1,39 @@
 // Releases the interpreter lock for a scope. If the interpreter ends meanwhile, the thread blocks
 // forever instead of taking the lock again. Python 3.14 and later do this themselves; older
-// versions unwind the thread, which destructors do not survive.
+// versions end the thread. glibc then unwinds it, which destructors do not survive, and macOS frees
+// its stack without them.
 #pragma once
 
 #include <pybind11/pybind11.h>
+#include <pthread.h>
 #include <unistd.h>
 
-#ifdef __GLIBCXX__
-#include <cxxabi.h>
-#endif
+#include <type_traits>
 
 namespace pabal::bindings {
 
-// Runs `action`, which takes the interpreter lock or runs Python code.
+[[noreturn]] inline void block_forever(void*) {
+    for (;;) pause();
+}
+
+// Not inlined, because a destructor or another noexcept caller could lose the handler.
+template <class Action>
+[[gnu::noinline]] void block_if_thread_ends(Action action) {
+    pthread_cleanup_push(block_forever, nullptr);
+    action();
+    pthread_cleanup_pop(0);
+}
+
+// Runs `action`, which takes the interpreter lock or runs Python code. It must not throw.
 template <class Action>
 auto unless_interpreter_ends(Action action) {
-#ifdef __GLIBCXX__
-    try {
-        return action();
-    } catch (abi::__forced_unwind&) {
-        for (;;) pause();
+    if constexpr (std::is_void_v<decltype(action())>) {
+        block_if_thread_ends(action);
+    } else {
+        decltype(action()) result{};
+        block_if_thread_ends([&] { result = action(); });
+        return result;
     }
-#else
-    return action();
-#endif
 }
 
 class Released {
