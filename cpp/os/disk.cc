@@ -24,6 +24,7 @@
 #include "os/power.h"
 #include "os/shard.h"
 #include "os/system_error.h"
+#include "os/write_back.h"
 
 namespace pabal::os {
 namespace {
@@ -302,7 +303,7 @@ IoStatus Disk::sync_directory(const std::string& path) {
     if (power_->is_off()) return killed_error("cannot sync the directory " + path);
     const int descriptor = machine_->open_files.open_descriptor(path, O_RDONLY | O_DIRECTORY);
     if (descriptor < 0) return system_error(errno, "cannot open the directory " + path);
-    const int result = fsync(descriptor);
+    const int result = sync_to_medium(descriptor, true);
     const int error = errno;
     ::close(descriptor);
     if (result != 0) return sync_error(error, "cannot sync the directory " + path);

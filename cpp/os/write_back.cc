@@ -16,15 +16,17 @@ namespace {
 constexpr int most_mappings = 32'000;
 std::atomic<int> mapping_count{0};
 
-int sync_data(int descriptor) {
+}  // namespace
+
+int sync_to_medium(int descriptor, [[maybe_unused]] bool is_directory) {
 #ifdef __APPLE__
-    return fcntl(descriptor, F_FULLFSYNC);
+    // fsync leaves the data in the drive's cache, but network file systems offer nothing better.
+    if (fcntl(descriptor, F_FULLFSYNC) == 0) return 0;
+    return errno == ENOTSUP ? fsync(descriptor) : -1;
 #else
-    return fdatasync(descriptor);
+    return is_directory ? fsync(descriptor) : fdatasync(descriptor);
 #endif
 }
-
-}  // namespace
 
 // Writes a long appended stretch back, with at most two steps in the disk's queue. ext4 locks out a
 // file's appends while it allocates blocks. For that it may have to read a bitmap from the disk,
@@ -52,7 +54,7 @@ int WriteBack::sync(int descriptor) {
     const std::lock_guard lock(mutex_);
     unsynced_ = false;  // Cleared first, because the sync may miss concurrent writes.
     start_in_steps(descriptor);
-    if (sync_data(descriptor) != 0) error_ = errno;
+    if (sync_to_medium(descriptor, false) != 0) error_ = errno;
     unmap();
     return error_;
 }

@@ -13,6 +13,9 @@
 
 namespace pabal::os {
 
+// Lets a file's data or a directory's names survive a loss of power. Returns 0, or -1 with errno.
+int sync_to_medium(int descriptor, bool is_directory);
+
 class WriteBack {
 public:
     ~WriteBack() { unmap(); }
