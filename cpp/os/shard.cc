@@ -8,6 +8,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <system_error>
+#include <thread>
 
 #include "base/assert.h"
 #include "os/threads.h"
@@ -48,7 +49,7 @@ Shard::Shard(std::string name, std::shared_ptr<PolicyTime> policy_time)
     if (errno == ENOSPC) throw_refusal(ENOSPC, "epoll cannot watch the events of " + name_);
     auto thread = start_thread(name_, [this] { main(); });
     if (!thread.ok()) throw_refusal(thread.error().errno_value, "cannot start the thread " + name_);
-    thread_ = std::move(thread).value();
+    thread_ = *thread;
     policy_time_->join(this);
 }
 
@@ -57,7 +58,7 @@ Shard::~Shard() {
     policy_time_->leave(this);
     stopping_.store(true, std::memory_order_release);
     asio::post(loop_->context, [] {});
-    thread_.join();
+    pthread_join(thread_, nullptr);
     // A task may have run before its sender has returned from `post`.
     while (waking_count_ > 0) std::this_thread::yield();
     ASSERT(outstanding_.load(std::memory_order_acquire) == 0,

@@ -3,13 +3,14 @@
 // tick: an idle shard sleeps until its earliest timer, a readable socket or a posted task.
 #pragma once
 
+#include <pthread.h>
+
 #include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "base/bytes.h"
@@ -104,7 +105,7 @@ private:
     std::atomic<bool> stopping_{false};
     std::atomic<std::int64_t> outstanding_{0};
 
-    std::thread thread_;
+    pthread_t thread_{};
 };
 
 }  // namespace pabal::os

@@ -41,7 +41,7 @@ ThreadPool::~ThreadPool() {
         stopping_ = true;
     }
     ready_.notify_all();
-    for (auto& thread : threads_) thread.join();
+    for (const pthread_t thread : threads_) pthread_join(thread, nullptr);
 }
 
 IoStatus ThreadPool::start() {
@@ -50,8 +50,8 @@ IoStatus ThreadPool::start() {
 }
 
 IoStatus ThreadPool::add_thread() {
-    PABAL_TRY_ASSIGN(auto thread, start_thread(name_, [this] { main(); }));
-    threads_.push_back(std::move(thread));
+    PABAL_TRY_ASSIGN(const pthread_t thread, start_thread(name_, [this] { main(); }));
+    threads_.push_back(thread);
     return {};
 }
 

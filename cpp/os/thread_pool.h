@@ -4,11 +4,12 @@
 // limits.
 #pragma once
 
+#include <pthread.h>
+
 #include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
-#include <thread>
 #include <vector>
 
 #include "base/result.h"
@@ -43,7 +44,7 @@ private:
     std::mutex mutex_;
     std::condition_variable ready_;
     std::deque<std::function<void()>> queue_;
-    std::vector<std::thread> threads_;
+    std::vector<pthread_t> threads_;
     std::size_t idle_count_ = 0;
     bool stopping_ = false;
 };

@@ -2,14 +2,18 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <csignal>
-#include <system_error>
 #include <utility>
 
 #include "os/system_error.h"
 
 namespace pabal::os {
 namespace {
+
+// What Linux usually gives a thread. macOS gives 512 KiB, which is little for nested expressions
+// and for functions in Python.
+constexpr std::size_t least_stack_bytes = 8 << 20;
 
 // Blocks signals for a scope, also SIGPIPE, which sendfile can raise. New threads inherit that.
 class BlockedSignals {
@@ -29,22 +33,38 @@ private:
     sigset_t before_{};
 };
 
+struct ThreadStart {
+    std::string name;
+    std::function<void()> main;
+};
+
+void* run_thread(void* argument) {
+    const std::unique_ptr<ThreadStart> start(static_cast<ThreadStart*>(argument));
+#ifdef __linux__
+    pthread_setname_np(pthread_self(), start->name.c_str());
+#else
+    pthread_setname_np(start->name.c_str());
+#endif
+    start->main();
+    return nullptr;
+}
+
 }  // namespace
 
-IoResult<std::thread> start_thread(const std::string& name, std::function<void()> main) {
+IoResult<pthread_t> start_thread(const std::string& name, std::function<void()> main) {
     const BlockedSignals blocked;
-    try {
-        return std::thread([name, main = std::move(main)] {
-#ifdef __linux__
-            pthread_setname_np(pthread_self(), name.c_str());
-#else
-            pthread_setname_np(name.c_str());
-#endif
-            main();
-        });
-    } catch (const std::system_error& error) {
-        return system_error(error.code().value(), "cannot start the thread " + name);
-    }
+    pthread_attr_t attributes;
+    pthread_attr_init(&attributes);
+    std::size_t stack_bytes = 0;
+    pthread_attr_getstacksize(&attributes, &stack_bytes);
+    pthread_attr_setstacksize(&attributes, std::max(stack_bytes, least_stack_bytes));
+    auto* start = new ThreadStart{name, std::move(main)};
+    pthread_t thread{};
+    const int error = pthread_create(&thread, &attributes, run_thread, start);
+    pthread_attr_destroy(&attributes);
+    if (error == 0) return thread;
+    delete start;
+    return system_error(error, "cannot start the thread " + name);
 }
 
 }  // namespace pabal::os

@@ -1,24 +1,25 @@
 // Starts the threads of the core. They leave signals to the program's own threads.
 #pragma once
 
+#include <pthread.h>
+
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "base/result.h"
 
 namespace pabal::os {
 
-// `name` has at most 15 bytes, the kernel's limit.
-IoResult<std::thread> start_thread(const std::string& name, std::function<void()> main);
+// `name` has at most 15 bytes, the kernel's limit. The caller joins or detaches the thread.
+IoResult<pthread_t> start_thread(const std::string& name, std::function<void()> main);
 
 // Destroys an object whose destructor the caller cannot wait for. If the system refuses a thread
 // for that, the object stays until the process ends.
 template <class T>
 void destroy_in_background(std::unique_ptr<T> object) {
     auto thread = start_thread("pabal-cleanup", [left = object.release()] { delete left; });
-    if (thread.ok()) thread->detach();
+    if (thread.ok()) pthread_detach(*thread);
 }
 
 }  // namespace pabal::os
