@@ -8,9 +8,11 @@
 #include "base/plural.h"
 #include "controller/copies.h"
 #include "controller/placement.h"
+#include "controller/similar_topics.h"
 #include "controller/topic_name.h"
 #include "metadata/image_records.h"
 #include "metadata/links.h"
+#include "security/text.h"
 
 namespace pabal::controller {
 namespace {
@@ -28,25 +30,10 @@ std::set<std::string> duplicates(const Items& items) {
     return twice;
 }
 
-bool has_topic_with_prefix(const ClusterImage& image, std::string_view prefix) {
-    const auto first = image.topic_ids().lower_bound(prefix);
-    return first != image.topic_ids().end() && first->first.starts_with(prefix);
-}
-
-// Returns an existing topic whose name equals `name` except for '.' and '_' at or after position
-// `from`. Follows only the spellings with which some topic begins, so that the number of other
-// topics hardly matters.
-std::optional<std::string> colliding_topic(const ClusterImage& image, std::string name,
-                                           std::size_t from = 0) {
-    const std::size_t position = name.find_first_of("._", from);
-    if (position == std::string::npos)
-        return image.topic_ids().contains(name) ? std::optional(name) : std::nullopt;
-    for (char separator : {'.', '_'}) {
-        name[position] = separator;
-        if (!has_topic_with_prefix(image, std::string_view(name).substr(0, position + 1))) continue;
-        if (auto other = colliding_topic(image, name, position + 1)) return other;
-    }
-    return std::nullopt;
+Error shares_folders(const std::string& name, const std::string& other) {
+    return {ErrorCode::invalid_topic_exception,
+            "Topic '" + name + "' collides with topic '" + other +
+                "': the file system of the log directory ignores case."};
 }
 
 Status check_manual_replicas(const ClusterImage& image, const Replicas& replicas,
@@ -96,10 +83,12 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
     PABAL_TRY(check_topic_name(topic.name));
     if (image.topic_ids().contains(topic.name))
         return Error{ErrorCode::topic_already_exists, "Topic '" + topic.name + "' already exists."};
-    if (auto other = colliding_topic(image, topic.name))
+    if (auto other = topic_with_other_separators(image, topic.name))
         return Error{ErrorCode::invalid_topic_exception,
                      "Topic '" + topic.name + "' collides with topic '" + *other +
                          "': metric names do not distinguish '.' and '_'."};
+    if (auto other = ignores_case_ ? topic_with_other_case(image, topic.name) : std::nullopt)
+        return shares_folders(topic.name, *other);
 
     metadata::ConfigMap settings;
     for (const auto& config : topic.configs) {
@@ -197,6 +186,8 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
     std::set<std::string> answered;
     // Names in this request that could collide, by their collision_name.
     std::map<std::string, std::string> taken;
+    // The same by their lower case, if the file system ignores case.
+    std::map<std::string, std::string> folders;
     std::set<TopicId> ids;  // A link chooses them.
     bool too_many = false;
     for (const auto& topic : request.topics) {
@@ -220,6 +211,11 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
                         "' of the same request: metric names do not distinguish '.' and '_'."});
             continue;
         }
+        const std::string folder = security::to_lower(topic.name);
+        if (auto other = folders.find(folder); other != folders.end()) {
+            refuse(shares_folders(topic.name, other->second));
+            continue;
+        }
         auto planned = plan(topic, image);
         if (!planned.ok()) {
             refuse(planned.error());
@@ -239,6 +235,7 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
             continue;
         }
         taken.emplace(unified, topic.name);
+        if (ignores_case_) folders.emplace(folder, topic.name);
         std::move(planned->records.begin(), planned->records.end(),
                   std::back_inserter(outcome.records));
         outcome.response.topics.push_back(std::move(planned->result));

@@ -15,8 +15,10 @@ namespace pabal::controller {
 
 class Topics {
 public:
-    // `config` is that of the controller's own node and must outlive this object.
-    Topics(const metadata::BrokerConfig& config, Prng random) : config_(config), random_(random) {}
+    // `config` is that of the controller's own node and must outlive this object. With
+    // `ignores_case`, names that differ only in case collide.
+    Topics(const metadata::BrokerConfig& config, Prng random, bool ignores_case = false)
+        : config_(config), random_(random), ignores_case_(ignores_case) {}
 
     // Creates topics, each of which succeeds or fails on its own. A request that needs more than
     // max_records_per_request records fails as a whole with POLICY_VIOLATION.
@@ -43,6 +45,7 @@ private:
 
     const metadata::BrokerConfig& config_;
     Prng random_;
+    bool ignores_case_;
 };
 
 }  // namespace pabal::controller

@@ -46,6 +46,7 @@ struct Claimed {
     std::optional<MetaProperties> properties;
     std::unique_ptr<io::DirectoryLock> lock;
     std::string failure;  // If not empty, the disk failed for this reason.
+    bool ignores_case = false;
 };
 
 // Returns whether another process holds the lock, which is a different problem than a failed disk.
@@ -89,6 +90,9 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
     auto lock = disk.lock(path + "/.lock");
     if (!lock.ok()) return refuse(lock.error());
     claimed.lock = std::move(*lock);
+    auto ignores_case = disk.exists(path + "/.LOCK");
+    if (!ignores_case.ok()) return refuse(ignores_case.error());
+    claimed.ignores_case = *ignores_case;
 
     std::string file = path + "/" + std::string(metadata::meta_properties_file);
     auto exists = disk.exists(file);
@@ -327,8 +331,10 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
             runtime::LogDirectory directory;
             directory.path = claimed.path;
             directory.id = id;
+            directory.ignores_case = claimed.ignores_case;
             result.directories.push_back(std::move(directory));
         }
+        result.ignores_case |= claimed.ignores_case;
         result.locks.push_back(std::move(claimed.lock));
     }
     return result;

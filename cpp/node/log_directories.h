@@ -23,7 +23,8 @@ struct LogDirectories {
     std::vector<std::unique_ptr<io::DirectoryLock>> locks;
     DirectoryId metadata_directory;
     std::string cluster_id;
-    bool formatted = false;  // At least one directory was formatted.
+    bool formatted = false;     // At least one directory was formatted.
+    bool ignores_case = false;  // The file system of at least one does.
 };
 
 // Errors name the directory, the problem and the solution.

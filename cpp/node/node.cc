@@ -266,6 +266,7 @@ io::Task<Status> Node::Parts::start() {
     Prng incarnation_random = ports.random.fork("incarnation");
     controller_options.incarnation = incarnation = Uuid::random(incarnation_random);
     controller_options.metadata_directory = directories.metadata_directory;
+    controller_options.ignores_case = directories.ignores_case;
     controller_options.log = &log;
     std::vector<metadata::Endpoint> broker_endpoints;
     for (const Bound& each : bound) {

@@ -97,7 +97,8 @@ Controller::Controller(io::Ports ports, const metadata::BrokerConfig& config, Qu
       options_(std::move(options)),
       quorum_(quorum),
       publisher_(publisher),
-      state_(std::make_unique<State>(config, ports_.random.fork("controller"))) {
+      state_(std::make_unique<State>(config, ports_.random.fork("controller"),
+                                     options_.ignores_case)) {
     quorum_->on_leader_change([this](BrokerId leader, LeaderEpoch) { leader_changed(leader); });
     publisher_->on_publish([this] {
         wake_waiters();

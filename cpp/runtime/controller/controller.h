@@ -91,6 +91,7 @@ struct ControllerOptions {
     const Logger* log = nullptr;                           // Outlives the controller. May be null.
     // Follow the bootstrap records if this node is the first active controller of its cluster.
     std::vector<metadata::Record> first_records;
+    bool ignores_case = false;  // The file system of one of this node's directories does.
 };
 
 // The registration of this node's broker; `image` has the finalized features.

@@ -22,8 +22,8 @@ struct Controller::Waiter {
 };
 
 struct Controller::State {
-    State(const metadata::BrokerConfig& config, Prng chance)
-        : topics(config, chance.fork("topics")),
+    State(const metadata::BrokerConfig& config, Prng chance, bool ignores_case)
+        : topics(config, chance.fork("topics"), ignores_case),
           sessions(Duration::milliseconds(config.integer("broker.session.timeout.ms"))),
           random(chance.fork("reassignments")),
           tokens(config, chance.fork("tokens")),

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/probe.h"
+#include "controller/similar_topics.h"
 #include "metadata/broker_config.h"
 #include "metadata/cordon.h"
 #include "runtime/partitions/directory_moves.h"
@@ -16,6 +17,21 @@ namespace {
 
 bool has_replica(const metadata::PartitionImage& image, BrokerId broker) {
     return std::find(image.replicas.begin(), image.replicas.end(), broker) != image.replicas.end();
+}
+
+// Takes the directories offline in which `topic` could share a folder with another topic. A
+// controller allows such names if its own file system tells them apart.
+void prevent_shared_folders(LogDirectories* directories, const metadata::ClusterImage& image,
+                            const std::string& topic) {
+    for (const auto& directory : directories->all()) {
+        if (!directory->ignores_case) continue;
+        const auto other = controller::topic_with_other_case(image, topic);
+        if (!other) return;
+        directories->fail(directory.get(),
+                          "the file system of " + directory->path + " ignores case, so topics " +
+                              topic + " and " + *other +
+                              " would share folders; delete one, or use a case-sensitive volume");
+    }
 }
 
 }  // namespace
@@ -60,10 +76,13 @@ void Partitions::place(Update* update) {
             added.push_back(index);
             ++left_counts[image->replicas.front()];
         }
+        if (!added.empty())
+            prevent_shared_folders(&storage_.directories, *update->image, topic->name);
         for (const PartitionIndex index : added) {
             const TopicPartition id{topic_id, index};
             const auto* image = topic->partition(index);
             const NamedPartition name(topic->name, index.value());
+            last_run_.set_other_case_aside(name);
             const LogDirectory* found = last_run_.claim(name);
             if (!found) found = adopt_future(id, name, *image);
             Placement& placement = update->placements[id] = placer_.place(

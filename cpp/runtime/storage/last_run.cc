@@ -9,6 +9,7 @@
 #include "runtime/storage/boot_mark.h"
 #include "runtime/storage/partition_directory.h"
 #include "runtime/storage/storage.h"
+#include "security/text.h"
 
 namespace pabal::runtime {
 
@@ -188,6 +189,32 @@ io::Task<void> LastRun::replay_journals(std::vector<Contents>* all) {
 }
 
 // --- what the first metadata asks for
+
+void LastRun::set_other_case_aside(const NamedPartition& name) {
+    for (const auto& directory : storage_->directories.all()) {
+        if (!directory->ignores_case || !directory->online()) continue;
+        const auto own = found_.find(name);
+        if (own != found_.end() && own->second.directory == directory.get()) continue;
+        const auto stray = std::find_if(found_.begin(), found_.end(), [&](const auto& each) {
+            return each.second.directory == directory.get() && each.first.second == name.second &&
+                   security::to_lower(each.first.first) == security::to_lower(name.first);
+        });
+        if (stray == found_.end()) continue;
+        const auto folder =
+            partition_directory_name(stray->first.first, PartitionIndex(name.second));
+        found_.erase(stray);
+        const std::string from = directory->path + '/' + folder;
+        const std::string to =
+            directory->path + '/' +
+            set_aside_name(folder, Uuid::random(storage_->ports->random), "stray");
+        if (const auto renamed = storage_->ports->disk.rename(from, to); !renamed.ok()) {
+            storage_->directories.fail(directory.get(), renamed.error().message);
+            continue;
+        }
+        storage_->log->warning("set aside the directory of another topic",
+                               {{"directory", from}, {"now", to}});
+    }
+}
 
 LogDirectory* LastRun::claim(const NamedPartition& name) {
     const auto found = found_.find(name);

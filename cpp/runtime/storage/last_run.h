@@ -33,6 +33,9 @@ public:
 
     // -1 unless the run ended with a clean shutdown of every log directory.
     BrokerEpoch broker_epoch() const { return broker_epoch_; }
+    // Where the file system ignores case, renames the folder that a deleted topic has left under
+    // the partition's name to `-stray`. Blocks, which is harmless before partitions are served.
+    void set_other_case_aside(const NamedPartition& name);
     // The directory that holds the partition, for its first caller; null if there is none.
     LogDirectory* claim(const NamedPartition& name);
     // The same for a future folder of the partition in a directory that `accepts` returns true for.

@@ -36,6 +36,7 @@ struct LogDirectory {
     bool machine_stayed_up = false;  // Since the last run opened its logs.
     bool all_opened = true;          // Every partition in it could be opened at the start.
     bool failing = false;            // Goes offline in the next turn.
+    bool ignores_case = false;       // Its file system takes `Orders-0` for `orders-0`.
 
     bool online() const { return failure.empty(); }
 };

@@ -56,6 +56,7 @@ public:
         LogDirectory directory;
         directory.path = "/data";
         directory.id = data_id;
+        directory.ignores_case = data_ignores_case;
         options.log_directories.push_back(std::move(directory));
         for (const LogDirectory& another : more_directories) {
             if (another.online()) {
@@ -215,6 +216,7 @@ public:
     Logger log{sink};
     Partitions::Options limits;
     DirectoryId data_id{};                       // The directory id of /data.
+    bool data_ignores_case = false;              // What the broker is told about /data.
     std::vector<LogDirectory> more_directories;  // In addition to /data.
     std::vector<DirectoryId> failed;
     std::map<TopicPartition, DirectoryId> placed;

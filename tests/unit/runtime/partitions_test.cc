@@ -1,6 +1,7 @@
 // The lifecycle of partitions on a simulated machine: create, write, crash, reopen, delete.
 #include "runtime/partitions/partitions.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "tests/unit/runtime/data_world.h"
@@ -396,6 +397,37 @@ TEST(Partitions, a_directory_of_another_topic_of_that_name_is_set_aside) {
     EXPECT_EQ(world.values(world.partition("orders")), Values{});
     ASSERT_EQ(world.produce(world.partition("orders"), {"new"}), ErrorCode::none);
     EXPECT_EQ(world.values(world.partition("orders")), Values{"new"});
+}
+
+TEST(Partitions, where_case_is_ignored_a_deleted_topic_makes_way_before_a_log_is_opened) {
+    DataWorld world;
+    world.data_ignores_case = true;
+    ASSERT_TRUE(world.start().ok());
+    world.create_topic("Orders");
+    world.stop();
+    world.image = std::make_shared<metadata::ClusterImage>();
+    world.create_topic("orders");
+    ASSERT_TRUE(world.start().ok());
+    EXPECT_FALSE(world.exists("/data/Orders-0"));
+    EXPECT_EQ(world.produce(world.partition("orders"), {"new"}), ErrorCode::none);
+    // Other strays are set aside after the logs were opened, with another warning.
+    EXPECT_THAT(world.sink.lines(),
+                testing::Contains(testing::HasSubstr("set aside the directory of another topic")));
+}
+
+TEST(Partitions, a_directory_that_ignores_case_goes_offline_before_topics_share_a_folder) {
+    for (const std::string twin : {"oRDers", "__Cluster_Metadata"}) {
+        DataWorld world;
+        world.data_ignores_case = true;
+        ASSERT_TRUE(world.start().ok());
+        world.create_topic("orders");
+        world.create_topic("Orders2");
+        EXPECT_EQ(world.fatal, "");
+        world.create_topic(twin);
+        world.wait([&] { return !world.fatal.empty(); });
+        EXPECT_NE(world.fatal.find("ignores case, so topics " + twin), std::string::npos);
+        EXPECT_FALSE(world.exists("/data/" + twin + "-0"));
+    }
 }
 
 TEST(Partitions, changed_settings_take_effect_at_once) {
