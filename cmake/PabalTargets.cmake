@@ -29,11 +29,11 @@ endif()
 if(PABAL_SHARED)
     # Calls inside libpabal.so are direct and can be inlined, because no other library replaces its
     # functions. Unused functions are removed.
-    target_compile_options(pabal_flags INTERFACE
-        -fno-semantic-interposition -ffunction-sections -fdata-sections)
     if(APPLE)
         target_link_options(pabal_flags INTERFACE -Wl,-dead_strip)
     else()
+        target_compile_options(pabal_flags INTERFACE
+            -fno-semantic-interposition -ffunction-sections -fdata-sections)
         target_link_options(pabal_flags INTERFACE -Wl,--gc-sections)
     endif()
 endif()
