@@ -116,7 +116,7 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
                 if (timestamps) {
                     PyObject* time =
                         PyList_GET_ITEM(timestamps->ptr(), static_cast<Py_ssize_t>(index));
-                    record.timestamp = WallTime{integer_argument(time, "a timestamp")};
+                    record.timestamp = timestamp_argument(time, "a timestamp");
                 }
             } catch (const py::error_already_set& error) {
                 if (!error.matches(PyExc_TypeError)) throw;

@@ -9,6 +9,14 @@ namespace py = pybind11;
 
 namespace pabal::bindings {
 
+WallTime timestamp_argument(PyObject* given, const char* name) {
+    if (PyLong_CheckExact(given)) [[likely]]
+        return WallTime{integer_argument(given, name)};
+    return WallTime{py::module_::import("pabal._base.arguments")
+                        .attr("timestamp")(py::handle(given), name)
+                        .cast<std::int64_t>()};
+}
+
 void SendArguments::intern_names() {
     std::transform(std::begin(names_), std::end(names_), interned_names_,
                    PyUnicode_InternFromString);
@@ -70,7 +78,7 @@ void SendArguments::convert(const embedded::RecordAppender& appender) {
     record_.key = key_.view();
     record_.timestamp = given_[timestamp_at] == Py_None
                             ? appender.now()
-                            : WallTime{integer_argument(given_[timestamp_at], "timestamp")};
+                            : timestamp_argument(given_[timestamp_at], "timestamp");
     if (given_[partition_at] != Py_None) {
         partition_ = integer_argument(given_[partition_at], "partition");
     }

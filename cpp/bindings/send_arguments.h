@@ -16,6 +16,9 @@
 
 namespace pabal::bindings {
 
+// Accepts a datetime, or milliseconds since 1970. Raises TypeError or ValueError.
+WallTime timestamp_argument(PyObject* given, const char* name);
+
 class HeadersArgument {
 public:
     // Accepts pairs of a name and a value, or a dict. The result is valid as long as this object.

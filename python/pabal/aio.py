@@ -25,6 +25,7 @@ import re
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
+from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
 
@@ -196,7 +197,7 @@ class Producer(_Client[blocking_producer.Producer]):
         *,
         key: object = None,
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: datetime | int | None = None,
         headers: Headers | None = None,
     ) -> asyncio.Future[RecordMetadata]:
         """Send one record, and return a future of its delivery.
@@ -228,7 +229,7 @@ class Producer(_Client[blocking_producer.Producer]):
         *,
         key: object = None,
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: datetime | int | None = None,
         headers: Headers | None = None,
     ) -> RecordMetadata:
         """Send one record, and wait until it is delivered."""

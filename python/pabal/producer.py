@@ -7,6 +7,7 @@ import atexit
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Protocol
 
@@ -178,7 +179,7 @@ class Producer(Connected):
         *,
         key: object = None,
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: datetime | int | None = None,
         headers: Headers | None = None,
     ) -> DeliveryFuture:
         """Send one record, and return a future of its delivery.
@@ -194,8 +195,8 @@ class Producer(Connected):
             Or an object that the serializer accepts. A value of None is a tombstone.
         partition : int, optional
             Overrides the partitioner.
-        timestamp : int, optional
-            Milliseconds since 1970; by default the current time.
+        timestamp : datetime or int, optional
+            A time, which is local if it has no zone, or milliseconds since 1970; by default now.
         headers : mapping or pairs of a str and bytes, optional
             They keep their order.
 
@@ -239,7 +240,7 @@ class Producer(Connected):
         *,
         keys: Iterable[object] | None = None,
         partition: int | None = None,
-        timestamps: Iterable[int] | None = None,
+        timestamps: Iterable[datetime | int] | None = None,
         headers: Headers | None = None,
     ) -> BulkDelivery:
         """Send many records with one call, which is the fastest way.
@@ -255,8 +256,8 @@ class Producer(Connected):
             One key per record, in the same forms.
         partition : int, optional
             The partition of all records.
-        timestamps : iterable of int, optional
-            One per record, in milliseconds since 1970.
+        timestamps : iterable of datetime or int, optional
+            One per record, as `send` takes them.
         headers : mapping or pairs of a str and bytes, optional
             The headers of every record.
 

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import threading
 import time
-from datetime import timedelta
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import numpy
@@ -287,6 +287,20 @@ def test_many_records_with_one_call(servers: str) -> None:
     with pabal.Consumer(topic, bootstrap_servers=servers, auto_offset_reset="earliest") as reader:
         read_back = [(r.key, r.value, r.timestamp) for r in read(reader, 4)]
     assert read_back == [(b"1", b"a", 1), (None, b"b", 2), (b"3", None, 3), (b"4", b"d", 4)]
+
+
+def test_a_timestamp_can_be_a_datetime(cluster: pabal.Cluster) -> None:
+    topic = topic_for_old_records(cluster.bootstrap_servers)
+    aware = datetime(2026, 7, 1, 12, 0, 0, 1000, timezone.utc)
+    local = aware.astimezone().replace(tzinfo=None)
+    times = [aware, local, pandas.Timestamp(local), numpy.int64(1782907200001)]
+    with cluster.producer() as producer:
+        for one in times:
+            producer.send(topic, b"", timestamp=one)
+        producer.send_many(topic, [b""] * 4, timestamps=times)
+        producer.send_many(topic, [b""], timestamps=pandas.Series([aware]))
+        producer.send_many(topic, [b""], timestamps=pandas.Series([local]))
+    assert [row.timestamp for row in cluster.topic(topic)] == [1782907200001] * 10
 
 
 @pytest.mark.parametrize("partition", [0, None])

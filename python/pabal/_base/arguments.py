@@ -353,8 +353,10 @@ def timestamp(value: object, name: str = "a time") -> int:
     """
     if isinstance(value, datetime):
         try:
+            # pandas would take a time without a zone for UTC.
+            plain = datetime.combine(value, value.timetz())
             # The float times 1000 may lie just below the integer; microseconds are exact.
-            since = round(value.timestamp() * 1_000_000) // 1000
+            since = round(plain.timestamp() * 1_000_000) // 1000
         except (ValueError, OverflowError, OSError):  # Outside the range of local time.
             since = -1
         if since < 0:

@@ -100,9 +100,8 @@ def milliseconds(moment: object) -> int:
     """Return a record's timestamp for a time, a date, their text, or milliseconds since 1970."""
     if isinstance(moment, str):
         moment = parse_time(moment)
-    if isinstance(moment, date):
-        clock = moment.timetz() if isinstance(moment, datetime) else time()
-        moment = datetime.combine(moment, clock)  # pandas would take a time without a zone for UTC.
+    if isinstance(moment, date) and not isinstance(moment, datetime):
+        moment = datetime.combine(moment, time())
     return timestamp(moment, "a record's timestamp")
 
 
