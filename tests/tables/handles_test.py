@@ -97,3 +97,11 @@ def test_a_topic_knows_its_replication_factor() -> None:
     with pabal.Cluster(brokers=2) as cluster:
         topics = [cluster.create_topic(f"t{n}", 3, replication_factor=n) for n in (1, 2)]
         assert [topic.replication_factor for topic in topics] == [1, 2]
+
+
+def test_settings_take_sizes_with_units(topic: Topic) -> None:
+    topic.config.update({"max.message.bytes": "2MB", "retention.bytes": "1.5 GiB"})
+    assert topic.config["max.message.bytes"] == "2000000"
+    assert topic.config["retention.bytes"] == "1610612736"
+    with pytest.raises(errors.InvalidConfigError, match="2 lots"):
+        topic.config["retention.bytes"] = "2 lots"

@@ -10,6 +10,7 @@ from typing import TypeVar
 from pabal import _core
 from pabal._base.arguments import mapping_of, text
 from pabal._base.duration import duration_in
+from pabal._base.sizes import bytes_in
 
 __all__ = [
     "CONFIG_RESOURCES",
@@ -62,7 +63,7 @@ def property_text(name: str, value: object) -> str:
     """Return ``value`` as Kafka writes it in a property.
 
     A `timedelta` becomes milliseconds, as does a text such as ``"7d"`` if the name ends in ``.ms``.
-    The items of a list are joined by commas.
+    ``"2MB"`` becomes bytes if the name has that word. The items of a list are joined by commas.
 
     Raises
     ------
@@ -76,10 +77,14 @@ def property_text(name: str, value: object) -> str:
     'false'
     >>> property_text("retention.ms", timedelta(days=1))
     '86400000'
+    >>> property_text("max.message.bytes", "2MiB")
+    '2097152'
     """
     text(name, "a property's name")
     if isinstance(value, str) and name.endswith(".ms") and duration_in(value) is not None:
         value = duration_in(value)
+    if isinstance(value, str) and "bytes" in name.split(".") and value[-1:].isalpha():
+        value = bytes_in(value) or value
     if isinstance(value, str):
         return text(value, f"the value of {name}")
     if isinstance(value, bool):

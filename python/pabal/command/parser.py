@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import math
-import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NoReturn
 
@@ -12,6 +11,7 @@ from pabal._base.duration import duration_in
 from pabal._base.guesses import did_you_mean
 from pabal._base.habits import OPTIONS
 from pabal._base.notices import warn
+from pabal._base.sizes import bytes_in
 
 __all__ = [
     "CommandParser",
@@ -214,9 +214,8 @@ def byte_rate(text: str) -> int | None:
     """
     if text.lower() == "none":
         return None
-    units = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9, "ki": 2**10, "mi": 2**20, "gi": 2**30}
-    found = re.fullmatch(r"(\d{1,12}(?:\.\d{1,9})?) ?([kmg]i?|)b?(?:/s)?", text.lower(), re.ASCII)
-    if not found or not 1 <= (rate := round(float(found[1]) * units[found[2]])) < 2**63:
+    rate = bytes_in(text.lower().removesuffix("/s"))
+    if rate is None or not 1 <= rate < 2**63:
         raise argparse.ArgumentTypeError(
             f"invalid rate {text[:40]!r}: expected bytes per second such as 50MB or 1GiB, or none"
         )
