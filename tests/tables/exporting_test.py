@@ -48,3 +48,17 @@ def test_a_failure_leaves_the_old_file(topic: pabal.Topic, tmp_path: Path) -> No
     assert [one.read_text() for one in tmp_path.iterdir()] == ["old"]
     topic.to_csv(path, schema={"sizes": str})
     assert pl.read_csv(path)["sizes"].to_list() == ["[1]", "many"]
+
+
+def test_writing_an_export_back_names_its_added_columns(
+    topic: pabal.Topic, wide: pabal.Topic, tmp_path: Path
+) -> None:
+    topic.write([{"guest": "ann"}, {"guest": "bob"}], key="guest")
+    topic.to_csv(tmp_path / "a.csv")
+    topic.to_parquet(tmp_path / "a.parquet")
+    frame = topic.to_polars()
+    for rows in (frame, frame.to_dicts(), tmp_path / "a.csv", tmp_path / "a.parquet"):
+        with pytest.warns(RuntimeWarning, match="key are written as fields") as caught:
+            wide.write(rows)
+        assert len(caught) == 1
+    assert topic.write(wide.read()) == 8  # Records keep their keys, so they cause no warning.

@@ -136,7 +136,9 @@ LINES = {
         "topic.partition(0).replicas": "replicas",
         "[partition.leader for partition in topic.describe()]": "leaders",
         'topic.to_polars()["partition"].value_counts()': "skew counts distribution partition_sizes",
-        'topic.to_polars().write_ndjson("orders.jsonl")': "to_json to_jsonl write_ndjson",
+        'topic.to_polars(metadata=False).write_ndjson("orders.jsonl")': (
+            "to_json to_jsonl write_ndjson"
+        ),
         'topic.write("orders.csv")': "from_csv from_parquet read_csv read_parquet write_file",
         'cluster.topic("copy").write(topic)': "copy copy_to",
         'topic.read()[0] or topic.tail(5) or topic.to_polars()["amount"]': "__getitem__",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import date, datetime, time
 from itertools import groupby, islice
 from typing import Any, NamedTuple
@@ -14,7 +14,7 @@ from pabal.records import Record
 from pabal.rows.changes import Headers
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.tables.encoding import as_data, encoded, key_bytes
-from pabal.tables.row import Row
+from pabal.tables.row import METADATA, Row
 
 CHUNK_ROWS = 16_384
 
@@ -48,7 +48,7 @@ class Recipe:
         )
         self.key_serializer = serializer_of(key_serializer, "key_serializer")
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
-        self._has_warned = False
+        self._has_warned = self._has_seen_metadata = False
         self.key_fields: list[str] = []
         if key is not None and not callable(key):
             names = key if isinstance(key, list | tuple) else [key]
@@ -66,6 +66,16 @@ class Recipe:
                 raise ValueError(
                     f"there is no field {name!r} for the {use} (fields: {known}){hint}"
                 )
+
+    def check_metadata(self, names: Collection[str]) -> None:
+        """Warn of the first row that begins with the columns which reading a topic adds."""
+        if "offset" in names and not self._has_seen_metadata and tuple(names)[:4] == METADATA:
+            self._has_seen_metadata = True
+            warn(
+                f"{', '.join(METADATA)} are written as fields of each value in {self.topic}. If "
+                "these rows come from a topic, copy its records with write(topic.read()), or "
+                "read the rows with metadata=False and name their key=..."
+            )
 
     def check_nan(self, index: int, row: object, data: object) -> None:
         """Warn of the first NaN that `as_data` has replaced. Refuse one that is a whole value."""
@@ -121,11 +131,14 @@ def _record(
 ) -> tuple[bytes | None, bytes | None, int, Headers]:
     try:
         key, moment, own = None, -1, []
-        if isinstance(item, Row | Record):
+        if is_record := isinstance(item, Row | Record):
             key, moment, own = recipe.encode_key(item.key), item.timestamp, item.headers
             item = item.value
         data = as_data(item)
-        recipe.check_fields(data if isinstance(data, dict) else ())
+        fields = data if isinstance(data, dict) else ()
+        recipe.check_fields(fields)
+        if not is_record:
+            recipe.check_metadata(fields)
         if recipe.key is not None:
             key = recipe.key_of(item if callable(recipe.key) else data)
         if recipe.timestamp is not None:

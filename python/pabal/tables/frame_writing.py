@@ -30,6 +30,7 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     for batch in _batches(frame):
         types = _types(batch)
         recipe.check_fields(types)
+        recipe.check_metadata(types)
         hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
         headers = [*declaration(hidden), *([(PANDAS, to_json(notes).encode())] if notes else [])]
         times = None if recipe.timestamp is None else _timestamps(batch, recipe.timestamp)
