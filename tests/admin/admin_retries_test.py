@@ -26,7 +26,14 @@ def admin(cluster):
 
 
 @pytest.mark.parametrize(
-    "error", ["NotLeaderOrFollower", "UnknownTopicOrPartition", "OffsetNotAvailable"]
+    "error",
+    [
+        "NotLeaderOrFollower",
+        "UnknownTopicOrPartition",
+        "OffsetNotAvailable",
+        "LeaderNotAvailable",
+        "ReplicaNotAvailable",
+    ],
 )
 def test_offsets_are_asked_for_again_while_the_leader_changes(cluster, admin, error):
     cluster.fail("ListOffsets", error=error, times=3)

@@ -112,6 +112,8 @@ LEADER = Route(
         errors.FencedLeaderEpochError,
         errors.UnknownLeaderEpochError,
         errors.OffsetNotAvailableError,  # A new leader lacks the high watermark (KIP-207).
+        errors.LeaderNotAvailableError,  # The same, from brokers before Kafka 2.2.
+        errors.ReplicaNotAvailableError,  # The partition is moving away from this broker.
         errors.NetworkError,
     ),
 )
