@@ -103,3 +103,16 @@ def test_pages_of_partitions_are_followed(cluster, admin, monkeypatch):
     admin.create_topic("bills", 8)
     assert list(_requests.topics.eligible_leaders(client_of(admin), "bills")) == list(range(8))
     assert len(cluster.requests("DescribeTopicPartitions")) == 3
+
+
+@pytest.mark.parametrize("share", [False, True])
+def test_no_offset_is_stored_if_a_partition_does_not_exist(admin, share):
+    with pytest.raises(errors.UnknownTopicOrPartitionError, match="no partition orders-9"):
+        admin.alter_group_offsets("kitchen", {("orders", 0): 1, ("orders", 9): 1}, share=share)
+    assert admin.list_group_offsets("kitchen") == {}
+
+
+def test_offsets_that_cannot_be_deleted_are_named(admin):
+    admin.alter_group_offsets("kitchen", ENDS)
+    with pytest.raises(errors.UnknownTopicOrPartitionError, match="no partition ordres-0"):
+        admin.delete_group_offsets("kitchen", [("ordres", 0)])

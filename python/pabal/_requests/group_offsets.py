@@ -17,7 +17,7 @@ from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in
 from pabal._requests.routes import GROUP_COORDINATOR, by_topic, of_group, singly_before
 from pabal._requests.sending import Api, ask
-from pabal.descriptions import TopicPartition
+from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.errors import KafkaError
 
 __all__ = [
@@ -174,7 +174,7 @@ def commit(client: Client, group: str, offsets: Mapping[TopicPartition, int]) ->
         return
     client = client.within()
     parts = _parts_by_topic(offsets, "committedOffset", committedMetadata="")
-    described = topics.describe_each(client, parts).all()
+    described = _topics_of(client, offsets)
     names = {one.id: name for name, one in described.items()}
     listed = [{"name": t, "topicId": described[t].id, "partitions": p} for t, p in parts.items()]
     try:
@@ -227,10 +227,7 @@ def set_starts(client: Client, group: str, offsets: Mapping[TopicPartition, int]
         return
     client = client.within()
     parts = _parts_by_topic(offsets, "startOffset")
-    described = topics.describe_each(client, parts).all()
-    for topic, index in offsets:  # The coordinator would still change the other partitions.
-        if not 0 <= index < len(described[topic].partitions):
-            raise errors.UnknownTopicOrPartitionError(f"there is no partition {topic}-{index}")
+    _topics_of(client, offsets)
     listed = [{"topicName": name, "partitions": own} for name, own in parts.items()]
     try:
         _change(client, _SET_STARTS, group, listed, _topic_name)
@@ -241,6 +238,17 @@ def set_starts(client: Client, group: str, offsets: Mapping[TopicPartition, int]
 def delete_starts(client: Client, group: str, topic: str) -> None:
     """Delete the start offsets of a share group without members in all partitions of a topic."""
     _change(client, _DELETE_STARTS, group, [{"topicName": topic}], _topic_name)
+
+
+def _topics_of(
+    client: Client, partitions: Collection[TopicPartition]
+) -> dict[str, TopicDescription]:
+    """Raises if a partition does not exist: the coordinator would still change the others."""
+    described = topics.describe_each(client, by_topic(partitions)).all()
+    for topic, index in partitions:
+        if not 0 <= index < len(described[topic].partitions):
+            raise errors.UnknownTopicOrPartitionError(f"there is no partition {topic}-{index}")
+    return described
 
 
 def _all_of(names: list[str]) -> Message:
@@ -290,6 +298,10 @@ def _checked(group: Message, right: str, name_of: Callable[[Message], str]) -> M
         for part in topic.get("partitions", [topic]):
             if part["errorCode"] == errors.TopicAuthorizationFailedError.code:
                 return error_in(part, right, name_of(topic))
+            is_unknown = part["errorCode"] == errors.UnknownTopicOrPartitionError.code
+            if is_unknown and "errorMessage" not in part:
+                place = f"{name_of(topic)}-{part['partitionIndex']}"
+                return {**part, "errorMessage": f"there is no partition {place}"}
             if part["errorCode"]:
                 return dict(part)
     return group
