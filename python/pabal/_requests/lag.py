@@ -135,16 +135,28 @@ _NO_LAG = Lag(0)
 
 
 def of_group(
-    client: Client, group: GroupDescription, *, with_work: bool = True
+    client: Client,
+    group: GroupDescription,
+    *,
+    with_work: bool = True,
+    leaderless: set[TopicPartition] | None = None,
 ) -> tuple[GroupPartition, ...]:
-    """Return a group's position in each partition of its topics that it reads or has to read."""
+    """Return a group's position in each partition of its topics that it reads or has to read.
+
+    A partition without a leader is an error, or else is left out and added to ``leaderless``.
+    """
     client = client.within()
     read = group_offsets.starts if group.type == "share" else group_offsets.committed
     stored = read(client, group.id)
     gone = errors.UnknownTopicOrPartitionError  # Offsets and assignments outlast a topic.
     described = topics.describe_each(client, _topics(group, stored)).all(gone)
     unread = Unread(client, [group], {group.id: stored}, described)
-    unread.spans.all(gone)
+    if leaderless is None:
+        unread.spans.all(gone)
+    else:
+        unled = errors.LeaderNotAvailableError
+        unread.spans.all(gone, unled)
+        leaderless |= {one for one, why in unread.spans.errors.items() if isinstance(why, unled)}
     now = real_time.since_1970()
     tallies = count_thoroughly(client, unread.spans.brokers, unread.ranges(), now)
     positions = unread.positions(group, tallies, now)

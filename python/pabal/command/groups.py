@@ -16,8 +16,8 @@ from pabal.command.terminal import (
     print_table,
     printable,
 )
-from pabal.descriptions import GroupDescription, GroupPartition, SharePartition
-from pabal.errors import PabalError
+from pabal.descriptions import GroupDescription, GroupPartition, SharePartition, TopicPartition
+from pabal.errors import LeaderNotAvailableError, PabalError
 from pabal.group import SHARE_COLUMNS, group_of, lag_text, share_row
 from pabal.reset import parse_place
 
@@ -76,17 +76,23 @@ def _list(options: Namespace) -> int:
 
 def _describe(options: Namespace) -> int:
     described = []
+    # A program would take the JSON of some partitions for the whole lag.
+    leaderless: set[TopicPartition] | None = None if options.json else set()
     with connected(options) as admin:
         for name in options.names:
             with nearest_group(admin, name):
                 group = _requests.groups.describe(admin, name)
-            described.append((group, _requests.lag.of_group(admin, group)))
+            described.append((group, _requests.lag.of_group(admin, group, leaderless=leaderless)))
     if options.json:
         return print_json([_document(*one) for one in described])
     for number, one in enumerate(described):
         if number:
             print()
         _print_description(*one)
+    if leaderless:
+        topic, index = min(leaderless)
+        others = f" (and {len(leaderless) - 1} more)" if len(leaderless) > 1 else ""
+        raise LeaderNotAvailableError(f"{topic}-{index} has no leader{others}: its lag is missing")
     return 0
 
 

@@ -6,7 +6,6 @@ from argparse import Namespace
 from typing import Any
 
 from pabal import _requests
-from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.plurals import counted
 from pabal._base.properties import property_texts
 from pabal._requests import Client
@@ -19,7 +18,8 @@ from pabal.command.terminal import (
     print_json,
     print_table,
 )
-from pabal.errors import InvalidConfigError, TopicAlreadyExistsError
+from pabal.descriptions import TopicPartition
+from pabal.errors import InvalidConfigError, LeaderNotAvailableError, TopicAlreadyExistsError
 
 __all__ = ["add_options"]
 
@@ -118,8 +118,10 @@ def _description(admin: Client, name: str) -> dict[str, Any]:
     """A topic as ``--json`` prints it."""
     with nearest_topic(admin, name):
         topic = _requests.topics.describe(admin, name)
-    starts = _requests.offsets.of_topic(admin, name, LOG_START)
-    ends = _requests.offsets.of_topic(admin, name, LOG_END)
+    partitions = [TopicPartition(name, one.index) for one in topic.partitions]
+    spans = _requests.offsets.spans(admin, partitions).all(LeaderNotAvailableError)
+    starts = {index: span.start for (_, index), span in spans.items()}
+    ends = {index: span.end for (_, index), span in spans.items()}
     configs = _requests.configs.describe(admin, "topic", name)
     return {
         "name": name,
@@ -132,8 +134,8 @@ def _description(admin: Client, name: str) -> dict[str, Any]:
                 "leader_epoch": one.leader_epoch,
                 "replicas": one.replicas,
                 "isr": one.isr,
-                "log_start_offset": starts[one.index],
-                "log_end_offset": ends[one.index],
+                "log_start_offset": starts.get(one.index),
+                "log_end_offset": ends.get(one.index),
             }
             for one in topic.partitions
         ],
@@ -148,14 +150,14 @@ def _print_description(topic: dict[str, Any]) -> None:
     for partition in topic["partitions"]:
         has_leader = partition["leader"] >= 0
         is_in_sync = len(partition["isr"]) == len(partition["replicas"])
+        offsets = (partition["log_start_offset"], partition["log_end_offset"])
         rows.append(
             (
                 str(partition["partition"]),
                 str(partition["leader"]) if has_leader else "none",
                 ",".join(map(str, partition["replicas"])),
                 ",".join(map(str, partition["isr"])),
-                str(partition["log_start_offset"]),
-                str(partition["log_end_offset"]),
+                *("–" if offset is None else str(offset) for offset in offsets),
             )
         )
         colours.append(
