@@ -150,7 +150,7 @@ class Group(Connected):
         pabal.errors.PabalError
             If the group has neither an assignment nor an offset, so that its topics are unknown.
         """
-        client = self._admin().within(30.0)
+        client = self._admin().within()
         group = _requests.groups.describe(client, self._id)
         partitions = _requests.lag.of_group(client, group, with_work=False)
         is_known = partitions or group.state == "Stable" or group.type == "share"
@@ -338,7 +338,7 @@ class Group(Connected):
             lines.append(f"  {partition.topic}-{partition.partition}: {where}{who}")
         return "\n".join(lines)
 
-    def _description(self, timeout: float = 30.0) -> GroupDescription:
+    def _description(self, timeout: float | None = None) -> GroupDescription:
         return _requests.groups.describe(self._admin().within(timeout), self._id)
 
     def __repr__(self) -> str:

@@ -116,3 +116,12 @@ def test_offsets_that_cannot_be_deleted_are_named(admin):
     admin.alter_group_offsets("kitchen", ENDS)
     with pytest.raises(errors.UnknownTopicOrPartitionError, match="no partition ordres-0"):
         admin.delete_group_offsets("kitchen", [("ordres", 0)])
+
+
+@pytest.mark.parametrize("name", ["state", "lag"])
+def test_the_properties_of_a_group_have_the_clients_timeout(cluster, admin, name):
+    admin.alter_group_offsets("kitchen", ENDS)
+    # So many attempts take about ten seconds, after which the request would succeed.
+    cluster.fail("DescribeGroups", error="CoordinatorLoadInProgress", times=100)
+    with cluster.admin(default_api_timeout_ms=100) as hasty, pytest.raises(errors.KafkaError):
+        getattr(hasty.group("kitchen"), name)
