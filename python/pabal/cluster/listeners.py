@@ -26,10 +26,11 @@ class Endpoint(NamedTuple):
 
 
 class Port:
-    """A socket that is bound but never listens.
+    """A port that is held by one end of an idle connection.
 
-    The system gives its port to no other program, the broker can listen on it, and while the broker
-    is down connections are refused.
+    The system gives it to no other program, the broker can listen on it, and while the broker is
+    down connections are refused. A socket that is only bound would do on Linux, but on macOS it
+    keeps the broker from binding, and lets connections time out.
     """
 
     def __init__(self, endpoint: Endpoint) -> None:
@@ -43,13 +44,9 @@ class Port:
                 f"cannot listen on {wanted}: a pabal.Cluster of this process uses the port; "
                 "close that cluster, or choose another port"
             )
-        self._socket = socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET)
-        keep_from_children(self._socket)
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            self._socket.bind((self.host.strip("[]"), endpoint.port))
+            self._socket, self._peer = _connection_from(self.host.strip("[]"), endpoint.port)
         except OSError as error:
-            self._socket.close()
             reason = error.strerror
             if error.errno == errno.EADDRINUSE:
                 reason = "the port is in use; stop the program that has it, or choose another one"
@@ -61,6 +58,7 @@ class Port:
     def release(self) -> None:
         """Give the port back to the system."""
         _reserved.discard(self)
+        self._peer.close()  # First, so that its port lingers in TIME_WAIT instead of this one.
         self._socket.close()
 
     def __str__(self) -> str:
@@ -68,6 +66,25 @@ class Port:
 
 
 _reserved: weakref.WeakSet[Port] = weakref.WeakSet()
+
+
+def _connection_from(host: str, port: int) -> tuple[socket.socket, socket.socket]:
+    """Return both ends of a connection from a port, or a free one for 0, to this process."""
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    own = keep_from_children(socket.socket(family))
+    try:
+        # With this option, macOS would count the ports of connections as free.
+        own.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, port != 0)
+        own.bind((host, port))
+        own.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, True)
+        with keep_from_children(socket.socket(family)) as listener:
+            listener.bind((host, 0))
+            listener.listen()
+            own.connect(listener.getsockname())
+            return own, keep_from_children(listener.accept()[0])
+    except BaseException:
+        own.close()
+        raise
 
 
 class Listeners:

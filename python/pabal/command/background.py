@@ -463,7 +463,8 @@ def locked() -> Iterator[None]:
 def _free_port(wanted: int) -> Iterator[int]:
     """A port that is not in use: ``wanted``, or any for 0."""
     with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        # With this option, macOS would count the ports of connections as free.
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, wanted != 0)
         try:
             probe.bind(("127.0.0.1", wanted))
         except OverflowError:
