@@ -13,6 +13,7 @@ import json
 import logging
 import os
 import re
+import selectors
 import socket
 import ssl
 import threading
@@ -194,11 +195,16 @@ class HttpServer:
         self._lock = threading.Lock()  # Guards _connections.
         self._connections: dict[threading.Thread, socket.socket] = {}
         self._acceptor = threading.Thread(target=self._accept, name="pabal-http", daemon=True)
-        try:
+        with contextlib.ExitStack() as opened:
+            opened.enter_context(self._listener).setblocking(False)
+            # On macOS, shutting down a listener does not interrupt accept(), so close() rings.
+            pair = map(opened.enter_context, socket.socketpair())
+            self._bell, ear = map(keep_from_children, pair)
+            self._selector = opened.enter_context(selectors.DefaultSelector())
+            for each in (self._listener, ear):
+                self._selector.register(each, selectors.EVENT_READ)
             self._acceptor.start()
-        except RuntimeError:
-            self._listener.close()
-            raise
+            self._accepting = opened.pop_all()
 
     def _is_serving(self) -> bool:
         return not self._is_closed and self._pid == os.getpid()
@@ -208,9 +214,11 @@ class HttpServer:
         if not self._is_serving():
             return
         self._is_closed = True
-        self._listener.shutdown(socket.SHUT_RDWR)  # Interrupts accept().
+        self._bell.send(b"!")
         self._acceptor.join()
-        self._listener.close()
+        with contextlib.suppress(OSError):  # Frees the port even if a new child still has a copy.
+            self._listener.shutdown(socket.SHUT_RDWR)
+        self._accepting.close()
         with self._lock:
             threads = list(self._connections)
             for connection in self._connections.values():
@@ -243,7 +251,10 @@ class HttpServer:
         failures = 0
         while self._is_serving():
             try:
+                self._selector.select()
                 self._admit(keep_from_children(self._listener.accept()[0]))
+            except BlockingIOError:  # The bell has rung, or the client has gone.
+                continue
             except (OSError, RuntimeError) as error:
                 if self._is_serving():
                     _log.warning("%s cannot accept a connection: %s", self.url, error)
