@@ -85,7 +85,11 @@ def start_time(pid: int) -> str:
 
 def _start_time_by_ps(pid: int) -> str:
     shown = subprocess.run(
-        ["ps", "-o", "stat=,lstart=", "-p", str(pid)], capture_output=True, text=True, check=False
+        ["ps", "-o", "stat=,lstart=", "-p", str(pid)],
+        env={**os.environ, "LC_ALL": "C", "TZ": "UTC"},  # Other shells compare the text.
+        capture_output=True,
+        text=True,
+        check=False,
     )
     state, _, started = shown.stdout.strip().partition(" ")
     return "" if state.startswith("Z") else started.strip()

@@ -140,5 +140,5 @@ def _pass_on(errors: IO[bytes], last: deque[bytes]) -> None:
 
 
 def _kill(process: subprocess.Popen[bytes]) -> None:
-    with contextlib.suppress(ProcessLookupError):
+    with contextlib.suppress(ProcessLookupError, PermissionError):  # A zombie, on macOS.
         os.killpg(process.pid, signal.SIGKILL)
