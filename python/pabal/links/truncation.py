@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pabal import _requests
+from pabal._base.durability import sync_file, sync_folder
 from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError
@@ -86,7 +87,7 @@ def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, 
                 print(json.dumps(json_of_record(last)), file=file)
                 count += 1
             file.flush()
-            os.fsync(file.fileno())
+            sync_file(file.fileno())
         # A file's name has at most 255 bytes.
         path = folder / f"{first.topic[-190:]}-{first.partition}.{first.offset}-{last.offset}.jsonl"
         # An interrupted run has written the same file.
@@ -95,11 +96,7 @@ def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, 
         draft.replace(path)
     finally:
         draft.unlink(missing_ok=True)
-    descriptor = os.open(folder, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
+    sync_folder(folder)
     return count, path
 
 

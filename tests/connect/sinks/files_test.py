@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import sys
 from pathlib import Path
@@ -89,6 +90,20 @@ def test_a_damaged_newest_file_is_named(target: FileTarget) -> None:
     Path(target.config["path"], "orders", f"{FIRST}.{target.kind}").write_text("edited")
     with pytest.raises((ConfigError, OSError), match=f"orders/{FIRST}"):
         target.task()
+
+
+@pytest.mark.parametrize("kind", ["jsonl", "delta"])
+def test_a_topic_does_not_get_the_folder_of_one_in_another_case(
+    target: Target, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    task = target.task()
+    task.write({"id": 1})
+    # What a file system that ignores case lists if another topic has created the folder.
+    listdir = os.listdir
+    monkeypatch.setattr(os, "listdir", lambda path: [name.title() for name in listdir(path)])
+    for use in (target.task, lambda: task.write({"id": 2})):
+        with pytest.raises(ConfigError, match="ignores case, and already has Orders"):
+            use()
 
 
 @pytest.mark.parametrize("kind", ["parquet-s3"])

@@ -11,7 +11,7 @@ from typing import Any
 
 from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.lakes import Conflict, ConstraintViolated, LakeSink
-from pabal.connect.sinks.stores import Location
+from pabal.connect.sinks.stores import Location, check_spelling
 from pabal.connect.sinks.targets import COMMENT, table_name
 
 _LARGE_ROW_BYTES = 16 << 10
@@ -44,8 +44,12 @@ class DeltaSink(Location, LakeSink):
 
     def load(self, name: str) -> Any:
         delta = _library()
-        if self.is_local() and not Path(name).exists():
-            return None
+        if self.is_local():
+            if not (path := Path(name)).exists():
+                return None
+            for folder in (path, *path.parents):
+                if folder.name not in Path(self.path).parts:  # It is named after the topic.
+                    check_spelling(folder)
         try:
             return delta.DeltaTable(name, storage_options=self._storage_options())
         except delta.exceptions.TableNotFoundError:

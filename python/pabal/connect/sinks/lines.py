@@ -9,9 +9,10 @@ from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from typing import ClassVar
 
+from pabal._base.durability import sync_file, sync_folder
 from pabal.connect.api import Sink
 from pabal.connect.config.kafka_config import KafkaConnectConfig
-from pabal.connect.sinks.stores import make_folder, sync_folder
+from pabal.connect.sinks.stores import make_folder
 from pabal.records import Record
 from pabal.rows.connect_json import has_schema
 from pabal.rows.json_values import from_json, to_text
@@ -80,7 +81,7 @@ def _append(path: Path, text: bytes) -> None:
         try:
             while rest:
                 rest = rest[file.write(rest) :]
-            os.fsync(file.fileno())
+            sync_file(file.fileno())
         except OSError as error:
             file.truncate(size)  # Otherwise each attempt on a full disk would repeat some lines.
             raise OSError(error.errno, error.strerror, str(path)) from None

@@ -12,6 +12,7 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from pathlib import Path
 
+from pabal._base.durability import sync_file, sync_folder
 from pabal.connect.api import ConfigError, Connector, require, secret
 
 # The worker retries as well, and shows the error meanwhile.
@@ -92,6 +93,7 @@ class LocalStore(Store):
         self._root = root.absolute()
 
     def names(self, folder: str) -> Iterator[str]:
+        check_spelling(self._root / folder)
         try:
             yield from os.listdir(self._root / folder)
         except FileNotFoundError:
@@ -106,12 +108,13 @@ class LocalStore(Store):
     def create(self, name: str, data: bytes) -> bool:
         path = self._root / name
         make_folder(path.parent)
+        check_spelling(path.parent)
         partial = path.with_name(f".{path.name.lstrip('.')}.{uuid.uuid4().hex}.partial")
         try:
             with partial.open("xb") as file:
                 file.write(data)
                 file.flush()
-                os.fsync(file.fileno())
+                sync_file(file.fileno())
             os.link(partial, path)  # Unlike a rename, this never replaces a file.
         except FileExistsError:
             return False
@@ -134,13 +137,18 @@ def make_folder(path: Path) -> None:
         sync_folder(path.parent)
 
 
-def sync_folder(path: Path) -> None:
-    """Make the names in a folder durable."""
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
+def check_spelling(path: Path) -> None:
+    """Refuse a path that exists only because the file system ignores case.
+
+    It would be the folder of another topic.
+    """
+    if path.exists() and path.name not in (names := os.listdir(path.parent)):
+        for other in names:
+            if other.lower() == path.name.lower():
+                raise ConfigError(
+                    f"cannot use {path}: the file system ignores case, and already has {other}; "
+                    "write these topics to different paths"
+                )
 
 
 class S3Store(Store):

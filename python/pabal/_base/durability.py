@@ -1,0 +1,43 @@
+"""Makes files and their names survive a loss of power; the twin of ``cpp/os/write_back.h``."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+from pathlib import Path
+
+__all__ = ["sync_file", "sync_folder"]
+
+
+def sync_file(descriptor: int) -> None:
+    """Make the content of an open file durable.
+
+    Examples
+    --------
+    >>> import tempfile
+    >>> with tempfile.TemporaryFile() as file:
+    ...     sync_file(file.fileno())
+    """
+    if hasattr(fcntl, "F_FULLFSYNC"):  # On macOS, fsync leaves the data in the drive's cache.
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            return
+        except OSError as error:
+            if error.errno != errno.ENOTSUP:  # Network file systems offer only fsync.
+                raise
+    os.fsync(descriptor)
+
+
+def sync_folder(path: Path) -> None:
+    """Make the names in a folder durable.
+
+    Examples
+    --------
+    >>> sync_folder(Path.cwd())
+    """
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        sync_file(descriptor)
+    finally:
+        os.close(descriptor)
