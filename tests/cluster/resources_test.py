@@ -28,6 +28,8 @@ def run(program: str, *arguments: object, **environment: str) -> subprocess.Comp
 
 @pytest.fixture(scope="module")
 def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
+    if sys.platform != "linux":
+        pytest.skip("the preloaded library is for Linux")
     library = tmp_path_factory.mktemp("preload") / "refusing_system.so"
     source = HERE / "refusing_system.cc"
     subprocess.run(["c++", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)

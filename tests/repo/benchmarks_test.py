@@ -12,6 +12,9 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
+if sys.platform != "linux":
+    pytest.skip("the benchmarks pin processes to cores", allow_module_level=True)
+
 
 def run_benchmarks(*arguments: str | Path) -> None:
     command = [sys.executable, "-m", "benchmarks", *arguments]

@@ -228,6 +228,7 @@ def test_a_second_signal_ends_an_instance_whose_function_hangs(
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(not Path("/proc/self").exists(), reason="it reads the memory from /proc")
 def test_ten_times_the_keys_take_no_more_memory(cluster: pabal.Cluster, spawn: Spawn) -> None:
     """The keys have 5 and 50 MB. PABAL_TEST_KEYS sets the smaller number of them."""
     fewer = int(os.environ.get("PABAL_TEST_KEYS", "10000"))

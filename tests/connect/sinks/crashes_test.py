@@ -137,6 +137,7 @@ def assert_complete(orders: Orders, targets: dict[str, Target]) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(not hasattr(resource, "prlimit"), reason="only Linux limits other processes")
 def test_a_full_disk_loses_and_rejects_nothing(
     orders: Orders, make_target: Callable[[str], Target], tmp_path: Path
 ) -> None:
