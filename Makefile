@@ -42,7 +42,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
     check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
-    bench bench-short bench-summary lab clean
+    check-macos bench bench-short bench-summary lab clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -88,7 +88,7 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
-    check-compilers check-faults
+    check-macos check-compilers check-faults
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
 check-faults: $(VENV)/.test $(VENV)/.installed
@@ -132,6 +132,9 @@ check-aarch64: build/.system-aarch64
 	$(CONFIGURE) -B build/aarch64 --toolchain cmake/aarch64.cmake
 	cmake --build build/aarch64 -j $(JOBS)
 	$(CTEST) build/aarch64 -L short
+
+check-macos: $(VENV)/.cross $(VENV)/.installed
+	$(BIN)/python cmake/check_macos.py build/release --jobs $(JOBS)
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
 # `make bench-summary` writes docs/reference/performance.md and its picture, in about 20 minutes.
@@ -189,13 +192,14 @@ $(VENV)/.created: build/.system
 	@touch $@
 
 # The optional dependencies of pyproject.toml that each of these needs.
+$(VENV)/.cross: EXTRAS = cross
 $(VENV)/.demo: EXTRAS = demo
 $(VENV)/.lab: EXTRAS = notebook
 $(VENV)/.lint: EXTRAS = lint
 $(VENV)/.test: EXTRAS = test
 $(VENV)/.wheel: EXTRAS = wheel
 # Most of their modules are never imported, so Python compiles them on demand.
-$(addprefix $(VENV)/.,demo lab lint test wheel): $(VENV)/.created pyproject.toml Makefile
+$(addprefix $(VENV)/.,cross demo lab lint test wheel): $(VENV)/.created pyproject.toml Makefile
 	@echo "Installing the Python packages for: $(EXTRAS)"
 	@$(BIN)/pip install --quiet --no-compile $$($(BIN)/python cmake/extras.py $(EXTRAS))
 	@touch $@
