@@ -19,6 +19,7 @@ else
         packages="$packages $(awk -v part="$part" '$1 == part { print $3 }' "$table")"
     done
     conda=$(command -v micromamba || command -v mamba || command -v conda || true)
+    [ ! -d /System/Library ] || conda=""  # environment.yml is for Linux; macOS has Homebrew.
 fi
 
 use_conda_if_installed() {
