@@ -40,7 +40,7 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
 @pytest.mark.parametrize(
     ("function", "refused", "outcome"),
     [
-        ("accept4", 1, "0 worked"),
+        ("accept4", 1, "2 worked"),  # The first two calls reserve ports.
         ("epoll_create1", 1, "raise the limit with ulimit -n"),
         ("epoll_ctl", 1, "epoll cannot watch"),
         ("eventfd", 1, "cannot open a descriptor for the client"),
