@@ -31,6 +31,14 @@ def test_a_live_search_follows_new_records_and_partitions(any_shelf, monkeypatch
     assert str(search.report) == "3 matches in 5 records; stopped at the limit"
 
 
+def test_since_bounds_a_live_search_in_a_partition_that_has_not_reached_it(shelf):
+    shelf.create().fill([b"0"])
+    steps = shelf.open(order="live", since=3, limit=2).steps()
+    next(steps)
+    shelf.fill([b"1", b"2", b"3", b"4"])
+    assert numbers(one for one in steps if one is not None) == [3, 4]
+
+
 def test_a_live_search_outlasts_a_restart(monkeypatch):
     monkeypatch.setattr("pabal.search.following.METADATA_INTERVAL", 0.05)
     with pabal.Cluster() as cluster, Shelf(cluster.bootstrap_servers) as shelf:

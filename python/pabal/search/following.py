@@ -15,16 +15,19 @@ METADATA_INTERVAL = 2.0  # Seconds between two looks for new partitions and lost
 
 
 def follow(
-    reader: Reader, starts: Mapping[int, int], room: Room, *, takes_new_partitions: bool
+    reader: Reader, starts: Mapping[int, int], room: Room, *, since: int, takes_new_partitions: bool
 ) -> Iterator[Record | None]:
-    """Yield matches as they arrive, until the room is full, and None after each poll."""
+    """Yield matches as they arrive, until the room is full, and None after each poll.
+
+    The offset ``since`` may lie beyond the end of a log, where no consumer can start.
+    """
     known = set(reader.begin_following())
     windows = {one: Window(one, start, INT64) for one, start in starts.items()}
     due = monotonic() + METADATA_INTERVAL
     while readable := [window for one, window in windows.items() if one not in reader.problems]:
         with closing(reader.read(readable)) as polls:
             for sifted, _ in polls:
-                for record in (one for run in sifted for one in run.records):
+                for record in (one for run in sifted for one in run.records if one.offset >= since):
                     room.take(size_of(record))
                     yield record
                     if room.is_full():

@@ -213,7 +213,10 @@ class Search:
             yield from self._merge
         if self._order == "live" and not self._room.is_full():
             takes_new = self._chosen is None and not named
-            yield from follow(self._reader, ends, self._room, takes_new_partitions=takes_new)
+            since = self._since if isinstance(self._since, int) else 0
+            yield from follow(
+                self._reader, ends, self._room, since=since, takes_new_partitions=takes_new
+            )
 
     def _ranges(self, ends: Mapping[int, int]) -> dict[int, range]:
         """Return the offsets to read, without the partitions that have a problem."""
