@@ -4,6 +4,7 @@ import io
 import json
 import random
 from datetime import date, datetime, timedelta, timezone
+from functools import partial
 from typing import Any
 
 import duckdb
@@ -100,12 +101,34 @@ def test_the_caller_chooses_types_and_columns(topic: Topic) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 9])
-@pytest.mark.parametrize("values", [("abcd", b"x"), (timedelta(1), 5)])
+@pytest.mark.parametrize(
+    "values",
+    [("abcd", b"x"), (timedelta(1), 5), ({"b": b"x"}, {"b": "abcd"}), ([5], [None, timedelta(1)])],
+)
 def test_types_that_look_alike_in_json_are_not_mixed(topic: Topic, values: Any, count: int) -> None:
     topic.write([{"a": values[0]}] * count + [{"a": values[1]}])
-    with pytest.raises(SerializationError, match="only some records declare field 'a'"):
-        topic.to_arrow()
-    assert len(topic.to_arrow(schema={"a": str})) == count + 1
+    for read in (
+        topic.to_arrow,
+        topic.read().to_arrow,
+        partial(topic.to_arrow, value_deserializer="json"),
+    ):
+        with pytest.raises(SerializationError, match="only some records declare field 'a"):
+            read()
+        assert len(read(schema={"a": str})) == count + 1
+
+
+def test_decoded_bytes_are_not_mixed_with_text(topic: Topic) -> None:
+    topic.write([0, 1, 2])
+    cells = [{"b": [b"x"]}, {"b": [None]}, {"b": ["abcd"]}]
+    with pytest.raises(SerializationError, match=r"offset 2 .* field 'a\.b' as binary"):
+        topic.to_arrow(value_deserializer=lambda data: {"a": cells[int(data)]})
+
+
+def test_a_registry_leaves_binary_numbers_alone(cluster: Cluster, topic: Topic) -> None:
+    data = [b"\0\0\0\7", b"ABCD", b"\0\0\0\0\0\0\0\7", b"\1"]
+    topic.write(data, keys=data[::-1])
+    frame = topic.to_polars(registry=cluster.registry().url)
+    assert (frame["value"].to_list(), frame["key"].to_list()) == (data, data[::-1])
 
 
 def test_declared_types_widen(topic: Topic) -> None:

@@ -12,11 +12,18 @@ from pabal.rows.json_values import to_json
 from pabal.search.decoding import Part
 from pabal.tables.arrow_types import pa, pc
 from pabal.tables.core_columns import read_json
-from pabal.tables.declarations import SCHEMA_IDS, declared_types, mixed_types
+from pabal.tables.declarations import (
+    SCHEMA_IDS,
+    Lookalike,
+    declared_types,
+    declaring_rows,
+    lookalikes,
+    mixed_types,
+)
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import as_data
 from pabal.tables.field_types import IS_TEXT, FieldTypes, type_of, widened
-from pabal.tables.json_columns import JsonColumns, json_object
+from pabal.tables.json_columns import JsonColumns, json_object, mask_of
 
 Form = Literal["plain", "objects", "deserialized"]
 _Result = tuple[dict[str, Any], dict[int, str]]
@@ -30,6 +37,7 @@ _PLAIN_TYPES = {
 }
 _OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
 _SCHEMA_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
+_FRAMED = r"(?s)^(\x00([^\x00]...|.[^\x00]..|..[^\x00].|...[^\x00])|\x01.{16})"  # No id is 0.
 
 
 class PartColumns:
@@ -67,24 +75,29 @@ class PartColumns:
         if self._form == "deserialized":
             return self._read_deserialized(batch, headers)
         if self._form == "objects":
-            columns, reasons = self._read_objects(data, declared_types(headers))
-            learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
-            return columns, mixed_types(batch, headers, learned) | reasons
+            return self._read_objects(data, declared_types(headers), declaring_rows(batch, headers))
         return {self._part: self._read_plain(data, headers)}, {}
 
     def _has_schemas(self, data: Any, headers: Headers) -> bool:
-        has_header = SCHEMA_IDS[self._part] in dict(headers)
-        return has_header or any(pc.starts_with(data, magic).true_count for magic in "\0\1")
+        if SCHEMA_IDS[self._part] in dict(headers):
+            return True
+        marked = data.filter(pc.or_(pc.starts_with(data, "\0"), pc.starts_with(data, "\1")))
+        return bool(pc.match_substring_regex(marked, _FRAMED).true_count)
 
-    def _read_objects(self, texts: Any, declared: FieldTypes) -> _Result:
+    def _read_objects(
+        self, texts: Any, declared: FieldTypes, declaring: dict[Lookalike, Any]
+    ) -> _Result:
         columns, reasons = self._fields.read(texts, declared)
-        return columns, {row: f"does not fit the columns: {why}" for row, why in reasons.items()}
+        learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
+        misfits = {row: f"does not fit the columns: {why}" for row, why in reasons.items()}
+        return columns, mixed_types(learned, declaring) | misfits
 
     def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
         declared = declared_types(headers) if self._part == "value" else {}
         inferred: FieldTypes = {}
         texts: list[bytes | None] = [None] * len(batch)
         failures = {}
+        decoded_as: dict[Lookalike, list[int]] = {}
         for row, fields in enumerate(batch.select([self._part, "headers"]).to_pylist()):
             fields["headers"] = [(one["key"], one["value"]) for one in fields["headers"]]
             record: Any = SimpleNamespace(**fields)
@@ -95,11 +108,16 @@ class PartColumns:
                 if self._part == "key" or not isinstance(data, dict):
                     data, declared = {self._part: data}, {}
                 texts[row] = to_json(data).encode()
-                inferred = widened(inferred, type_of(data))
+                inferred = widened(inferred, kind := type_of(data))
+                for field in lookalikes(kind):
+                    decoded_as.setdefault(field, []).append(row)
             except (ValueError, TypeError) as error:
                 failures[row] = f"cannot be deserialized: {error}"
+        declaring = {field: mask_of(rows, len(batch)) for field, rows in decoded_as.items()}
+        for field, mask in (declaring_rows(batch, headers) if declared else {}).items():
+            declaring[field] = pc.or_(mask, declaring.get(field, False))
         columns, reasons = self._read_objects(
-            pa.array(texts, pa.large_binary()), inferred | declared
+            pa.array(texts, pa.large_binary()), inferred | declared, declaring
         )
         return columns, reasons | failures
 
