@@ -130,6 +130,8 @@ def test_a_refused_record_is_named_or_counted(topic: Topic) -> None:
     with pytest.warns(RuntimeWarning, match="skipped 1 record") as said:
         assert topic.head(2, value_deserializer="json", on_error="skip").values == [[1], [2]]
     assert said[0].filename == __file__
+    with pytest.warns(RuntimeWarning, match="skipped 1 record"):
+        assert topic.count(value_deserializer="json", on_error="skip") == 2
 
 
 @pytest.mark.parametrize(

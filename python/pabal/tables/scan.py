@@ -99,7 +99,8 @@ class Scan:
         """Return the number of records. Offsets cannot tell it, since some have no record."""
         if self._places is not None and self.limit is None:
             return len(self._places)
-        if self._is_latest or self._test or self.limit is not None:
+        may_skip = self.options.get("on_error", "raise") != "raise"
+        if self._is_latest or self._test or self.limit is not None or may_skip:
             return sum(1 for _ in self.rows())
         return sum(len(run.records) for runs in self._polls(self._sieve()) for run in runs)
 
