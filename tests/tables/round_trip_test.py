@@ -123,6 +123,15 @@ def test_pandas(topic: Topic, index: Any) -> None:
     pd.testing.assert_frame_equal(topic.to_pandas(metadata=False), frame, check_exact=True)
 
 
+def test_an_index_with_the_name_of_a_column(topic: Topic) -> None:
+    frame = pd.DataFrame({"id": [7, 5], "n": [1, 2]}).set_index("id", drop=False)
+    topic.write(frame)
+    pd.testing.assert_frame_equal(topic.to_pandas(metadata=False), frame)
+    assert list(topic.to_pandas().index) == [0, 1]
+    with pytest.raises(ValueError, match=r"index .* rename_axis"):
+        topic.write(frame.assign(id=0))
+
+
 def test_arrow(topic: Topic) -> None:
     pairs = [[("z", 0)], [("a", 1), ("b", None)], None, []]
     table = pa.table(

@@ -91,7 +91,7 @@ class FrameReader:
         library("pandas", "pandas")
         table = self.to_arrow()
         is_bare = not self._has_metadata and self._wanted is None
-        return to_pandas(table, self._notes if is_bare else self._notes | {"index": {}})
+        return to_pandas(table, self._notes, has_index=is_bare)
 
     def learn(self, scan: Scan) -> None:
         """Make the columns fit these records, without keeping them."""

@@ -25,7 +25,14 @@ def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
             one in frame and (frame.index.get_level_values(one) == frame[one]).all()
             for one in labels
         )
-        if not is_repeated:
+        if is_repeated:
+            notes["repeated_index"] = {str(one): one for one in labels}
+        elif taken := [one for one in labels if one is not None and one in frame]:
+            raise ValueError(
+                f"the frame's index and a column are both named {taken[0]}: rename the index "
+                "with rename_axis(), or drop it with frame.reset_index(drop=True)"
+            )
+        else:
             frame = frame.reset_index()
             notes["index"] = dict(zip(map(str, frame.columns), labels, strict=False))
     elif not frame.index.equals(library("pandas", "pandas").RangeIndex(len(frame))):
@@ -73,14 +80,14 @@ def _noted_dtype(column: Any) -> str | list[object] | None:
     return name if name in (*_NULLABLE_DTYPES, "object") else None
 
 
-def to_pandas(table: Any, notes: Mapping[str, Any]) -> Any:
+def to_pandas(table: Any, notes: Mapping[str, Any], *, has_index: bool) -> Any:
     """Return a frame. Integers with nulls get a nullable dtype, since floats would round them."""
     pandas = library("pandas", "pandas")
-    dtypes, index = notes.get("dtypes", {}), notes.get("index", {})
+    dtypes, index = notes.get("dtypes", {}), notes.get("index") or notes.get("repeated_index")
     columns = {name: _series(pandas, table[name], dtypes.get(name)) for name in table.column_names}
     frame = pandas.DataFrame(columns, index=range(len(table)), copy=False)
-    if index and index.keys() <= columns.keys():
-        return frame.set_index(list(index)).rename_axis(list(index.values()))
+    if has_index and index and index.keys() <= columns.keys():
+        return frame.set_index(list(index), drop="index" in notes).rename_axis(list(index.values()))
     return frame
 
 
