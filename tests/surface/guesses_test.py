@@ -16,6 +16,7 @@ import pabal
 from pabal._base.guesses import guiding
 from pabal._base.habits import LINES
 from pabal.command.parser import CommandParser
+from pabal.tables import Row
 
 GUESSES = {
     "pabal.KafkaProducer": "did you mean Producer?",
@@ -61,6 +62,18 @@ GUESSES = {
     "consumer.read(6)": "islice(consumer.read(), 6)",
     "topic.aio.send": "cluster.aio.producer()",
     "topic.partitions = 6": "topic.add_partitions(total=6)",
+    "topic.read(last=5)": "topic.tail(5)",
+    "topic.read(keys=['ann'])": "key in [",
+    "topic.read(columns=['cups'])": "topic.to_polars(columns=",
+    "topic.count(by='partition')": "value_counts()",
+    "topic.to_csv('orders.csv', index=False)": "metadata=False",
+    "topic.write([1], sep=';')": 'delimiter=";"',
+    "topic.get": "latest=True",
+    "topic.config.set": 'topic.config["retention.ms"] = ',
+    "topic.config.update(retention_ms=5)": 'topic.config["retention.ms"] = ',
+    "row.cups": "row['cups']",
+    "row.get": "row.value.get",
+    "pabal.explore.spread([row], 3)": "topic.read().keys",
     # Python would accept these, with a misleading result.
     "topic.retention_ms = 5": 'topic.config["retention.ms"]',
     "group.offset = 0": "group.reset(",
@@ -86,6 +99,7 @@ def names() -> Iterator[dict[str, Any]]:
             "consumer": consumer,
             "admin": admin,
             "topic": topic,
+            "row": Row("orders", 0, 0, 0, "ann", {"cups": 2}),
             "group": cluster.group("kitchen"),
             "program": cluster.streams("shop"),
         }

@@ -81,7 +81,10 @@ def key_list(keys: Iterable[object], key_serializer: Serializer | Format | None)
             f"keys must be a list, one column or a Counter, not {type(keys).__name__}; "
             "if it has the number of records for each key, pass collections.Counter(keys)"
         )
-    return column_items(keys, "keys", keeps_nan=key_serializer is not None)
+    given = column_items(keys, "keys", keeps_nan=key_serializer is not None)
+    if given and key_serializer is None and all(hasattr(given[0], n) for n in ("key", "offset")):
+        raise TypeError("keys must be the keys of the records, such as topic.read().keys")
+    return given
 
 
 def _checked(counts: Counter[Any]) -> Counter[Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pabal.tables.row_headers import RowHeaders
 
@@ -54,6 +54,18 @@ class Row:
 
     def __contains__(self, name: str) -> bool:
         return isinstance(self.value, dict) and name in self.value
+
+    if not TYPE_CHECKING:  # Type checkers should still report the mistake.
+
+        def __getattr__(self, name: str) -> object:
+            if name.startswith("_") or hasattr(Row, name):
+                return object.__getattribute__(self, name)  # Raises Python's error.
+            way = "; it has key, value, partition, offset, timestamp and headers"
+            if name in self:
+                way = f"; write row[{name!r}]"
+            elif hasattr(self.value, name):
+                way = f"; write row.value.{name}"
+            raise AttributeError(f"'Row' object has no attribute {name!r}{way}", name=name)
 
 
 def has_row(rows: Iterable[Row], row: object) -> bool:

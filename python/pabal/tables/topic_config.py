@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 
 from pabal import _requests
-from pabal._base.guesses import did_you_mean
+from pabal._base.guesses import did_you_mean, guiding
 from pabal._base.properties import property_texts
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
@@ -18,6 +18,7 @@ __all__ = ["TopicConfig"]
 _APPLY_SECONDS = 2.0
 
 
+@guiding()
 class TopicConfig(Mapping[str, str]):
     """The current settings of a topic, as text under Kafka's names. ``del`` restores a default.
 
