@@ -42,6 +42,11 @@ def test_an_empty_file_and_whole_floats(topic: Topic, tmp_path: Path) -> None:
     assert topic.to_polars()["price"].dtype == pl.Float64
 
 
+def test_a_directory_is_refused(topic: Topic, tmp_path: Path) -> None:
+    with pytest.raises(IsADirectoryError, match="each file"):
+        topic.write(tmp_path)
+
+
 def test_a_guess_is_a_warning(topic: Topic, tmp_path: Path) -> None:
     (path := tmp_path / "orders.csv").write_text(f"주문\n\n{CSV}", encoding="cp949")
     with pytest.warns(RuntimeWarning, match=r"orders\.csv: .*line"):

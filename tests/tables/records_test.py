@@ -193,6 +193,15 @@ def test_a_key_is_found_as_it_is_shown(cluster: Cluster, topic: Topic, wide: Top
     assert wide.read(key="ann", latest=True).values == [3]
 
 
+def test_a_list_is_one_key(topic: Topic) -> None:
+    topic.write([1, 2], keys=["ann", ["bob", "cy"]])
+    assert topic.read(key=["bob", "cy"]).values == [2]
+    assert topic.read(key=["bob", "cy"], latest=True).values == [2]
+    with pytest.warns(RuntimeWarning, match="for several keys"):
+        assert topic.read(key=["ann", "bob"]) == []
+    assert topic.read('key in ["ann", "bob"]').values == [1]
+
+
 def test_a_key_is_found_without_the_filters_of_the_full_build(
     topic: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -43,6 +43,8 @@ class _KeySieve(Sieve):
             self._forms.update(forms_of(key).values())
         self._rows = decoder
         self._rest = rest
+        self._seems_several = False  # Records were seen, but none with the list as its key.
+        self._is_found = False
 
     def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
         runs = super().poll(consumer, timeout, stops)
@@ -50,6 +52,8 @@ class _KeySieve(Sieve):
 
     def matches(self, record: Record) -> bool:
         has_key = record.key in self._forms or self._shows_key(record)
+        self._is_found |= has_key
+        self._seems_several = isinstance(self._key, list) and not self._is_found
         return has_key and self._rest.matches(record)
 
     def findings(self) -> tuple[int, int, list[str]]:
@@ -57,6 +61,10 @@ class _KeySieve(Sieve):
         if self._failure_count:
             keys = counted(self._failure_count, "key", commas=True)
             notes.append(f"Cannot decode {keys}; the first: {self._failure}")
+        if self._seems_several:
+            notes.append(
+                'No record has the list as its key: for several keys, filter by key in ["a", "b"].'
+            )
         return undecoded_count, incomparable_count, notes
 
     def misspellings(self) -> list[str]:

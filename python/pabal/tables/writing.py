@@ -122,6 +122,8 @@ def _is_frame(data: object) -> bool:
 
 
 def _is_parquet(path: Path) -> bool:
+    if os.path.isdir(path) and path.name:  # An empty text is the current directory.
+        raise IsADirectoryError(f"{path} is a directory: call write() for each file in it")
     if not os.path.isfile(path):
         raise FileNotFoundError(
             f"there is no file {str(path)!r}: write() takes a text for a path, so put a value "
