@@ -131,6 +131,42 @@ def test_a_registry_leaves_binary_numbers_alone(cluster: Cluster, topic: Topic) 
     assert (frame["value"].to_list(), frame["key"].to_list()) == (data, data[::-1])
 
 
+def test_a_time_without_a_zone_is_not_moved_into_the_chosen_one(topic: Topic) -> None:
+    topic.write([{"at": one} for one in ("2026-01-31T09:00:00+09:00", None, "2026-01-31 09:00:00")])
+    schema = {"at": pl.Datetime("us", "Asia/Seoul")}
+    assert topic.to_polars(schema=schema, until=2)["at"].dt.hour().to_list() == [9, None]
+    with pytest.raises(SerializationError, match=r"offset 2 .* 'at' has no time zone"):
+        topic.to_polars(schema=schema)
+
+
+def test_a_topic_takes_its_own_schema(topic: Topic) -> None:
+    topic.write({"n": 1, "offset": "late"}, key="n")
+    assert_frame_equal(topic.to_polars(schema=topic.schema), topic.to_polars())
+    with pytest.warns(RuntimeWarning, match="key_deserializer="):
+        topic.to_polars(schema={"key": int})
+
+
+def test_types_that_polars_lacks(topic: Topic) -> None:
+    times = pa.array([[0]], pa.list_(pa.timestamp("us", "+05:30")))
+    topic.write(pa.table({"at": times, "wei": pa.array([2**130], pa.decimal256(76, 0))}))
+    with pytest.raises(ValueError, match=r"column 'wei' .* schema="):
+        topic.to_polars(columns=["wei"])
+    with pytest.warns(RuntimeWarning, match=r"column 'at' is in UTC"):
+        frame = topic.to_polars(metadata=False, schema={"wei": str})
+    assert frame.rows() == [([datetime.fromtimestamp(0, timezone.utc)], str(2**130))]
+
+
+def test_the_limit_on_fields_allows_wide_records(
+    topic: Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pabal.tables.json_columns.MAX_COLUMNS", 5)
+    topic.write(frame := pl.DataFrame({name: [1] for name in "abcdefgh"}))
+    assert_frame_equal(topic.to_polars(metadata=False), frame)
+    topic.write([{f"user{n}": 1} for n in range(3)])
+    with pytest.raises(SerializationError, match="more than 5 different fields"):
+        topic.to_polars()
+
+
 def test_declared_types_widen(topic: Topic) -> None:
     schema = pl.Schema({"n": pl.Int8(), "kept": pl.Int8(), "size": pl.Enum(["S"])})
     topic.write(pl.DataFrame([(1, 1, "S")] * 9, schema, orient="row"))

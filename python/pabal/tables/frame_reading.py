@@ -17,14 +17,16 @@ from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal.rows.changes import Headers
 from pabal.search.decoding import Part
-from pabal.tables.arrow_types import chosen_types, pa, pc
+from pabal.tables.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import declared_types, distinct_headers, pandas_notes
 from pabal.tables.decoding import RowDecoder
+from pabal.tables.field_types import FieldTypes
 from pabal.tables.held_rows import HeldRows
 from pabal.tables.json_columns import JsonColumns, mask_of
 from pabal.tables.pandas_frames import to_pandas
 from pabal.tables.part_columns import PartColumns
+from pabal.tables.polars_frames import to_polars
 from pabal.tables.record_batches import batch_of, batches_of, runs_of
 from pabal.tables.row import METADATA, name_beside
 from pabal.tables.scan import Scan
@@ -73,13 +75,7 @@ class FrameReader:
     def to_polars(self, keep: Callable[[Any], Any] = _same) -> Any:
         """Return a frame of Polars, made of what ``keep`` returns for each piece of it."""
         polars = library("polars", "polars")
-
-        def converted(batch: Any) -> Any:
-            part = polars.from_arrow(batch)
-            part.columns = batch.schema.names  # Polars replaces an empty name.
-            return part
-
-        frame = polars.concat(self._runs(converted, keep), rechunk=False)
+        frame = polars.concat(self._runs(to_polars, keep), rechunk=False)
         for name, kind in self._values.types.items():
             match kind:
                 case ["category", "string", True, listed] if name in frame:
@@ -168,13 +164,24 @@ class FrameReader:
             self._fields.declare(declared_types(self._written))
             self._notes = pandas_notes(self._written)
         known = list(self._values.types)
-        for name in self._fields.chosen:
+        chosen = self._chosen_fields() if known else self._fields.chosen
+        for name in chosen:
             if known and name not in known:
-                warn(f"schema has {name!r}, which no record has{did_you_mean(name, known)}")
-        self._fields.declare(self._fields.chosen)
+                way = "; key_deserializer= chooses the type of keys" * (name == "key")
+                warn(f"schema has {name!r}, which no record has{way or did_you_mean(name, known)}")
+        self._fields.declare(chosen)
         names = [*self._own_names(), *self._values.types]
         if known and (missing := [name for name in self._wanted or () if name not in names]):
             raise ValueError(f"{scan.topic} has no column {missing[0]!r}, only {', '.join(names)}")
+
+    def _chosen_fields(self) -> FieldTypes:
+        """Return the caller's types. The schema of a whole frame also has the record's columns."""
+        chosen = self._fields.chosen
+        usual = {one.name: one.type for one in batch_of([]).schema}
+        usual["key"] = arrow_type(self._keys.types.get("key", "null"))
+        own = {name: usual[one] for name, one in self._own_names().items() if one in METADATA}
+        is_whole = all(name in chosen and arrow_type(chosen[name]) == own[name] for name in own)
+        return {name: kind for name, kind in chosen.items() if not (is_whole and name in own)}
 
     def _own_names(self) -> dict[str, str]:
         """Return the columns of a record, by their names in the frame."""

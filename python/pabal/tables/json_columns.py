@@ -15,9 +15,10 @@ from pabal.rows.json_values import from_json, to_json, to_text
 from pabal.rows.type_names import is_real
 from pabal.tables.arrow_types import pa, pc
 from pabal.tables.core_columns import read_json
-from pabal.tables.field_types import FieldType, FieldTypes, type_of, widened
+from pabal.tables.field_types import TEMPORAL, FieldType, FieldTypes, type_of, widened
 
 _MAX_DEPTH = 48  # Arrow allows 64.
+_LOCAL = r"^\d{4}-\d\d-\d\d([Tt ][\d:.,]+)?$"
 
 
 class JsonColumns:
@@ -64,7 +65,20 @@ class JsonColumns:
             values = pc.replace_with_mask(values, mask_of(refused, len(values)), _array(texts))
         self._add_names(present[-1:])  # The core accepts an unknown field that is null.
         hint = "; schema={name: type} chooses a field's type, and str takes every value"
-        return columns, {row: examined[row] or reason + hint for row, reason in reasons.items()}
+        explained = {row: examined[row] or reason + hint for row, reason in reasons.items()}
+        return columns, self._without_zone(values) | explained
+
+    def _without_zone(self, values: Any) -> dict[int, str]:
+        """Return the rows with a time that the core takes for UTC, against the caller's zone."""
+        zones = {name: TEMPORAL.fullmatch(str(self.chosen.get(name))) for name in self.types}
+        names = [name for name, time in zones.items() if time and time[3] not in (None, "UTC")]
+        texts = read_json(values, dict.fromkeys(self.types, "any"))[0] if names else {}
+        return {
+            row: f"field '{name}' has no time zone: choose a type without one in schema"
+            for name in names
+            if self.types[name] != "any"
+            for row in pc.indices_nonzero(pc.match_substring_regex(texts[name], _LOCAL)).to_pylist()
+        }
 
     def _wider(self, name: str, kind: FieldType) -> FieldType:
         if self._wanted is not None and name not in self._wanted:
@@ -86,9 +100,10 @@ class JsonColumns:
             row[name] = _respelled(value, new, may_round=name in self.chosen)
             if old in ("null", new) or not _fits(row[name], old):
                 types[name] = new
-        if types != self.types and _field_count(types) > MAX_COLUMNS:
+        most = max(MAX_COLUMNS, 2 * len(row))  # It is meant for names that are data, such as ids.
+        if types != self.types and _field_count(types) > most:
             raise ValueError(
-                f"the records have more than {MAX_COLUMNS} different fields; "
+                f"the records have more than {most} different fields; "
                 "schema={name: str} keeps an object as text"
             )
         self.types = types
