@@ -107,6 +107,7 @@ def test_the_caller_chooses_types_and_columns(topic: Topic) -> None:
 )
 def test_types_that_look_alike_in_json_are_not_mixed(topic: Topic, values: Any, count: int) -> None:
     topic.write([{"a": values[0]}] * count + [{"a": values[1]}])
+    read: Any
     for read in (
         topic.to_arrow,
         topic.read().to_arrow,
