@@ -1,5 +1,8 @@
 """Getting a topic, also from an address, and changing it through its handle."""
 
+import io
+from datetime import timedelta
+
 import pytest
 
 import pabal
@@ -105,3 +108,15 @@ def test_settings_take_sizes_with_units(topic: Topic) -> None:
     assert topic.config["retention.bytes"] == "1610612736"
     with pytest.raises(errors.InvalidConfigError, match="2 lots"):
         topic.config["retention.bytes"] = "2 lots"
+
+
+def test_an_open_file_is_not_taken_for_lines(topic: Topic) -> None:
+    with pytest.raises(TypeError, match="takes the path of a file"):
+        topic.write(io.StringIO("item,cups\ntea,2\n"))
+    assert len(topic) == 0
+
+
+def test_a_start_in_the_future_is_a_warning(topic: Topic) -> None:
+    topic.write(["tea"])
+    with pytest.warns(RuntimeWarning, match="1:00:00 in the future"):
+        assert topic.count(since=timedelta(hours=-1)) == 0

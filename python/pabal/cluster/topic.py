@@ -13,6 +13,7 @@ from pabal._base.arguments import INT32, LOG_END, LOG_START, TopicHandle, text, 
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address
+from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
@@ -635,6 +636,8 @@ class Topic(TopicHandle):
         """Add the registry. Durations count back from the cluster's clock, as timestamps do."""
         from pabal._base.positions import position_in
 
+        if isinstance(since := options.get("since"), timedelta) and since < timedelta():
+            warn(f"since counts back from now, so a negative duration is {-since} in the future")
         if isinstance(self._site, RemoteCluster):
             options.setdefault("registry", self._registry)
             return

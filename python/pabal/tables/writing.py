@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import math
 import os
 from collections import deque
@@ -24,6 +25,11 @@ from pabal.tables.text_files import chunks_of_file
 
 def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
     """Return the records for a file, a frame, several values or one row."""
+    if isinstance(data, io.IOBase):
+        raise TypeError(
+            "write() takes the path of a file, not an open file; for a record of each line, "
+            "pass file.read().splitlines()"
+        )
     is_file = isinstance(data, str | os.PathLike)
     if is_file and not _is_parquet(data := Path(data).expanduser()):
         return chunks_of_file(data, recipe, file_options)
