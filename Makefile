@@ -42,7 +42,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
     check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
-    check-macos bench bench-short bench-summary lab clean
+    check-macos check-bare bench bench-short bench-summary lab clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -88,7 +88,7 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
-    check-macos check-compilers check-faults
+    check-macos check-compilers check-faults check-bare
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
 check-faults: $(VENV)/.test $(VENV)/.installed
@@ -135,6 +135,12 @@ check-aarch64: build/.system-aarch64
 
 check-macos: $(VENV)/.cross $(VENV)/.installed
 	$(BIN)/python cmake/check_macos.py build/release --jobs $(JOBS)
+
+# The README's two commands on minimal systems of Debian 12 and 13.
+check-bare:
+	sh cmake/system_packages.sh --packages debootstrap
+	sh cmake/check_bare_system.sh bookworm
+	sh cmake/check_bare_system.sh trixie
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
 # `make bench-summary` writes docs/reference/performance.md and its picture, in about 20 minutes.
