@@ -1,0 +1,83 @@
+"""What a search concludes from a round that ends badly. It must not pass in silence."""
+
+from __future__ import annotations
+
+import importlib
+import textwrap
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from pabal.faults import scenarios
+from pabal.faults.scenarios import Mishap
+from pabal.fixtures import fault_verdict
+
+pytest_plugins = ["pytester"]
+
+Search = Callable[[str, str], pytest.RunResult]
+
+PRELUDE = """
+import math, queue, threading, pytest, pabal
+
+def send(cluster):
+    "Returns what it has written, without a retry."
+    try:
+        with cluster.producer(enable_idempotence=False, retries=0) as producer:
+            return [producer.send("orders", b"tea").result()]
+    except Exception:
+        return []
+
+def stop(error):
+    raise error
+"""
+ELECTION = "error='NotLeaderOrFollower').end_after"
+
+
+@pytest.fixture
+def search(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Search:
+    """Runs a test with the first mishap that has some words, and repeats its failure only once."""
+    for name in ("cluster.autopsy", "fixtures.baseline", "fixtures.applications", "producer"):
+        importlib.import_module(f"pabal.{name}")  # Pytester forgets what a run imports.
+    every = scenarios.mishaps_of
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setattr(fault_verdict, "_SHORTENING_SECONDS", 0)
+    monkeypatch.setattr(fault_verdict, "_CONTROLS", 0)
+
+    def run(words: str, source: str) -> pytest.RunResult:
+        def chosen(*arguments: Any, **options: Any) -> list[Mishap]:
+            return [one for one in every(*arguments, **options) if words in one.steps[0].text("")]
+
+        monkeypatch.setattr(scenarios, "mishaps_of", chosen)
+        pytester.makepyfile(PRELUDE + textwrap.dedent(source))
+        plugins = ["-p", "pabal.pytest_plugin", "-p", "no:cacheprovider"]
+        return pytester.runpytest_inprocess(*plugins, "--assert=plain", "--tb=native")
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("check", "outcome"),
+    [
+        ("written[0]", "failed"),
+        ("(one,) = written", "failed"),
+        ("next(iter(written), None).offset", "failed"),
+        ("written or queue.Queue().get_nowait()", "failed"),
+        ("pabal_cluster.wait_until(lambda: written, timeout=0)", "failed"),
+        ("written or stop(RuntimeError())", "passed"),
+        ("written or stop(ValueError())", "passed"),
+        ("written or stop(TimeoutError())", "passed"),
+    ],
+)
+def test_a_missing_record_is_no_stop_however_it_is_noticed(
+    search: Search, check: str, outcome: str
+) -> None:
+    source = f"""
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster):
+            written = send(pabal_cluster)
+            {check}
+        """
+    result = search(ELECTION, source)
+    result.assert_outcomes(**{outcome: 1})
+    result.stdout.fnmatch_lines(["The test fails under*" if outcome == "failed" else "*stops*"])
