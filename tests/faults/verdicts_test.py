@@ -81,3 +81,34 @@ def test_a_missing_record_is_no_stop_however_it_is_noticed(
     result = search(ELECTION, source)
     result.assert_outcomes(**{outcome: 1})
     result.stdout.fnmatch_lines(["The test fails under*" if outcome == "failed" else "*stops*"])
+
+
+@pytest.mark.parametrize(("ending", "outcome"), [("pass", "failed"), ("exit(1)", "passed")])
+def test_a_child_that_still_runs_has_not_stopped(
+    search: Search, monkeypatch: pytest.MonkeyPatch, ending: str, outcome: str
+) -> None:
+    monkeypatch.setattr(fault_verdict, "_WAITING_SECONDS", -1e6)  # Every round counts as a wait.
+    source = f"""
+        import sys
+
+        BILLING = '''
+        import os, signal, pabal
+        servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+        producer = pabal.Producer(servers, transactional_id="bill")
+        try:
+            with producer.transaction():
+                producer.send("bills", b"3.50")
+        except pabal.errors.PabalError:
+            {ending}
+        print("done")
+        signal.pause()
+        '''
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic_factory, pabal_application):
+            bills = pabal_topic_factory("bills")
+            billing = pabal_application([sys.executable, "-c", BILLING])
+            pabal_cluster.wait_until(lambda: "done" in billing.output)
+            assert bills.wait_for(1, timeout=0 if pabal_cluster.faults() else 30)
+        """
+    search("time_out_transaction", source).assert_outcomes(**{outcome: 1})

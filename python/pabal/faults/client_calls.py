@@ -68,9 +68,14 @@ class Calls:
         self._in_foreground: list[bool] = []  # For each commit of a transaction.
 
     @property
+    def transacts(self) -> bool:
+        """Whether this process commits transactions."""
+        return bool(self._in_foreground)
+
+    @property
     def transacts_in_foreground(self) -> bool:
         """Whether only the test's thread or task commits transactions, and gets their errors."""
-        return bool(self._in_foreground) and all(self._in_foreground)
+        return self.transacts and all(self._in_foreground)
 
     @contextmanager
     def watching(self) -> Iterator[None]:
