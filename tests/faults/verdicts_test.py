@@ -112,3 +112,42 @@ def test_a_child_that_still_runs_has_not_stopped(
             assert bills.wait_for(1, timeout=0 if pabal_cluster.faults() else 30)
         """
     search("time_out_transaction", source).assert_outcomes(**{outcome: 1})
+
+
+def test_a_skipped_round_is_named(search: Search) -> None:
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster):
+            if not send(pabal_cluster):
+                pytest.skip("Kafka is not available")
+        """
+    result = search(ELECTION, source)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  the test skips itself under *NotLeaderOrFollower*"])
+
+
+def test_a_leader_that_cannot_crash_is_named(search: Search) -> None:
+    source = """
+        @pytest.mark.pabal(brokers=3)
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic_factory):
+            pabal_topic_factory("orders", replication_factor=1)
+            assert send(pabal_cluster)
+        """
+    result = search("crash_leader", source)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  no leader was crashed: no broker could take over orders-0*"])
+
+
+def test_a_share_group_is_named_as_only_delayed(search: Search) -> None:
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic):
+            pabal_cluster.group("cooks").reset(pabal_topic.name, to="earliest", share=True)
+            pabal_topic.write(["tea"])
+            with pabal_cluster.queue(pabal_topic.name, group="cooks") as jobs:
+                jobs.run(lambda job: None, until_empty=True)
+        """
+    result = search(".delay_response", source)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  not disturbed: the group cooks (a share group*"])

@@ -52,6 +52,8 @@ class Coverage:
                 by_reason.setdefault("give random names different prefixes", []).append(one)
             elif one.role != "application" and one.activity.kind != "the client":
                 by_reason.setdefault(_REASONS[one.role], []).append(one)
+            elif one.request == "ShareFetch":
+                by_reason.setdefault("a share group, so only delayed briefly", []).append(one)
             elif not hits and one.request not in _OCCASIONAL:
                 sender = f" by {one.client_id}" if one.client_id else ""
                 missed.setdefault(f"{one.activity}{sender}", []).append(one.request)
