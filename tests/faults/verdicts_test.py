@@ -139,6 +139,25 @@ def test_a_leader_that_cannot_crash_is_named(search: Search) -> None:
     result.stdout.fnmatch_lines(["  no leader was crashed: no broker could take over orders-0*"])
 
 
+def test_a_hanging_round_is_interrupted_until_it_ends(
+    search: Search, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pabal.fixtures.interruption._AGAIN_SECONDS", 0.5)
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, monkeypatch):
+            if not send(pabal_cluster):
+                try:
+                    monkeypatch.setattr("pabal.fixtures.fault_runs.monotonic", lambda: math.inf)
+                    threading.Event().wait()
+                finally:
+                    threading.Event().wait()  # As close() of a client that hangs.
+        """
+    result = search(ELECTION, source)
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*the test still runs after*"])
+
+
 def test_a_share_group_is_named_as_only_delayed(search: Search) -> None:
     source = """
         @pytest.mark.pabal_faults(rounds=1)
