@@ -411,7 +411,7 @@ def pabal_registry(request: pytest.FixtureRequest, pabal_cluster: Cluster) -> It
 
 @pytest.fixture
 def pabal_application(
-    pabal_cluster: Cluster, pabal_topic_factory: TopicFactory
+    request: pytest.FixtureRequest, pabal_cluster: Cluster, pabal_topic_factory: TopicFactory
 ) -> Iterator[Applications]:
     """Starts a command or a function as a child process: ``pabal_application(["./billing"])``.
 
@@ -422,6 +422,8 @@ def pabal_application(
 
     # Depending on the topic factory ends the children before the test's topics are deleted.
     applications = Applications(pabal_cluster)
+    # The hooks look there, and pytest leaves out what getfixturevalue returns.
+    request.node.funcargs.setdefault("pabal_application", applications)
     yield applications
     applications.close()
 

@@ -170,3 +170,23 @@ def test_a_share_group_is_named_as_only_delayed(search: Search) -> None:
     result = search(".delay_response", source)
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["  not disturbed: the group cooks (a share group*"])
+
+
+def test_an_application_from_getfixturevalue_is_crashed(search: Search) -> None:
+    source = """
+        import sys
+
+        ORDERING = '''
+        import os, pabal
+        with pabal.Producer(os.environ["KAFKA_BOOTSTRAP_SERVERS"]) as producer:
+            producer.send("orders", b"tea")
+        '''
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(request):
+            start = request.getfixturevalue("pabal_application")
+            ordering = start([sys.executable, "-c", ORDERING])
+            ordering.wait()
+            assert ordering.starts == 1
+        """
+    search("crash", source).stdout.fnmatch_lines(["The test fails under*", "*application.crash*"])
