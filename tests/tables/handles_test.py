@@ -120,3 +120,16 @@ def test_a_start_in_the_future_is_a_warning(topic: Topic) -> None:
     topic.write(["tea"])
     with pytest.warns(RuntimeWarning, match="1:00:00 in the future"):
         assert topic.count(since=timedelta(hours=-1)) == 0
+
+
+def test_a_partition_reads_its_own_records(wide: Topic) -> None:
+    wide.write([{"n": n} for n in range(30)], key="n")
+    for state in wide.describe():
+        partition, rows = wide.partition(state.index), wide.read(partition=state.index)
+        assert (list(partition), len(partition)) == (rows, len(rows))
+        assert (partition.head(2), partition.tail(2)) == (rows[:2], rows[-2:])
+        assert partition.to_polars()["n"].to_list() == [row["n"] for row in rows]
+        assert partition == state == partition
+        assert (hash(partition), repr(partition)) == (hash(state), repr(state))
+    with pytest.raises(TypeError, match="this is partition 0"):
+        wide.partition(0).read(partition=1)

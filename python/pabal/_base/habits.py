@@ -170,11 +170,17 @@ LINES = {
     },
     "AsyncioClients": {'await cluster.topic("orders").aio.read()': "topic"},
     "PartitionState": {
-        "topic.read(partition=0)": "read records messages head tail",
-        "topic.to_polars(partition=0)": "to_polars to_pandas to_arrow",
+        "topic.partition(0).read()": "read records messages head tail",
+        "topic.partition(0).to_polars()": "to_polars to_pandas to_arrow",
+        "topic.partition(0).count()": "count size",
+        "start, end = topic.offsets()[0]": "offsets start end start_offset end_offset",
+    },
+    "Partition": {
+        "topic.partition(0).read()": "records messages",
         'topic.to_parquet("orders.parquet", partition=0)': "to_parquet",
         'topic.to_csv("orders.csv", partition=0)': "to_csv",
-        "topic.count(partition=0)": "count size",
+        "topic.partition(0).count()": "size",
+        "topic.write([1], partition=0)": "write send append",
         "start, end = topic.offsets()[0]": "offsets start end start_offset end_offset",
     },
     "AsyncTopic": {

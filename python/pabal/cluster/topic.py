@@ -17,6 +17,7 @@ from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._requests import Client
 from pabal._requests.remote_cluster import RemoteCluster
+from pabal.cluster.partition import Partition, partition_of
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
 from pabal.errors import InvalidPartitionsError, PabalError
@@ -143,8 +144,8 @@ class Topic(TopicHandle):
         empty: polars.DataFrame = self._frame_reader(None, {}).to_polars(lambda rows: rows.clear())
         return empty.schema
 
-    def partition(self, index: int) -> PartitionState:
-        """The current state of partition ``index``.
+    def partition(self, index: int) -> Partition:
+        """Partition ``index``: its current state, and the methods that read its records.
 
         Raises
         ------
@@ -155,7 +156,7 @@ class Topic(TopicHandle):
         states = self.describe()
         for state in states:
             if state.index == wanted:
-                return state
+                return partition_of(self, state)
         raise IndexError(f"{self._name} has no partition {wanted}; it has {len(states)}")
 
     def describe(self, *, timeout: Duration = 30.0) -> tuple[PartitionState, ...]:
