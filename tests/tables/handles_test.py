@@ -1,7 +1,7 @@
 """Getting a topic, also from an address, and changing it through its handle."""
 
 import io
-from datetime import timedelta
+from datetime import datetime, timedelta, timezone
 
 import pytest
 
@@ -133,3 +133,8 @@ def test_a_partition_reads_its_own_records(wide: Topic) -> None:
         assert (hash(partition), repr(partition)) == (hash(state), repr(state))
     with pytest.raises(TypeError, match="this is partition 0"):
         wide.partition(0).read(partition=1)
+
+
+def test_rows_can_share_a_timestamp(topic: Topic) -> None:
+    topic.write([{"cups": 1}, "tea"], timestamp=datetime.fromtimestamp(1000, timezone.utc))
+    assert [row.timestamp for row in topic] == [1_000_000] * 2

@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
-from datetime import timedelta
+from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, overload
 
 from pabal import _requests
@@ -252,7 +252,7 @@ class Topic(TopicHandle):
         *,
         key: Key = None,
         keys: Iterable[object] | None = None,
-        timestamp: str | None = None,
+        timestamp: str | date | None = None,
         partition: int | None = None,
         headers: Headers | None = None,
         key_serializer: Serializer | Format | None = None,
@@ -271,8 +271,9 @@ class Topic(TopicHandle):
             The field or fields with the key, or a function of a row. The value keeps these fields.
         keys : iterable, optional
             Instead of ``key``, one key for each row.
-        timestamp : str, optional
-            The field with the record's time, which is local if it has no zone; by default now.
+        timestamp : str or datetime, optional
+            The field with the record's time, or the time of all records; by default now. A time
+            without a zone is local.
         partition : int, optional
             The partition of all records.
         headers : mapping or pairs, optional
@@ -306,15 +307,18 @@ class Topic(TopicHandle):
         has_keys = key is not None or keys is not None or isinstance(data, Topic | Rows)
         if has_keys and partition is None and "partitioner" not in options:
             self._check_partitioner(partitions)
-        recipe = Recipe(self._name, key, timestamp, key_serializer, value_serializer)
+        time_field = None if isinstance(timestamp, date) else timestamp
+        recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         if isinstance(data, Topic):
             scan = data._scan(None, {})
-            needs_rows = key or timestamp or key_serializer or value_serializer
+            needs_rows = key or time_field or key_serializer or value_serializer
             data = scan.rows() if needs_rows else scan.records()
         chunks = writing.chunks_of(data, recipe, of_file)
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
+        if isinstance(timestamp, date):
+            chunks = writing.with_time(chunks, timestamp)
         chunks = writing.watching_retention(chunks, self._name, self.config)
         settings = self._login(options)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)

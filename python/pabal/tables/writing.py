@@ -8,6 +8,7 @@ import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sized
 from contextlib import ExitStack, suppress
+from datetime import date
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,7 @@ from pabal._base.real_time import since_1970
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.producer import BulkDelivery, Headers, Producer
 from pabal.rows import changes
-from pabal.tables.chunks import Chunk, Recipe, chunks_of_values
+from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, milliseconds
 from pabal.tables.text_files import chunks_of_file
 
 
@@ -59,6 +60,13 @@ def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -
     for chunk in listed:
         yield chunk._replace(keys=encoded[start : start + len(chunk.values)])
         start += len(chunk.values)
+
+
+def with_time(chunks: Iterable[Chunk], time: date) -> Iterator[Chunk]:
+    """Yield the records with one timestamp."""
+    stamp = milliseconds(time)
+    for chunk in chunks:
+        yield chunk._replace(timestamps=[stamp] * len(chunk.values))
 
 
 def watching_retention(
