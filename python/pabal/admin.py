@@ -41,7 +41,12 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
 from pabal._base.positions import Position, position_in, timestamp_of
-from pabal._base.properties import CONFIG_RESOURCES, ConfigOperation, property_texts
+from pabal._base.properties import (
+    CONFIG_RESOURCES,
+    ConfigOperation,
+    property_texts,
+    topic_properties,
+)
 from pabal._client.client_config import bootstrap_text
 from pabal._requests import Client
 from pabal.acls import Acl, AclFilter
@@ -160,6 +165,8 @@ class Admin:
         *,
         replicas: Sequence[Sequence[int]] | None = None,
         config: Mapping[str, object] | None = None,
+        retention: str | timedelta | None = None,
+        compact: bool = False,
         exist_ok: bool = False,
         replace: bool = False,
         validate_only: bool = False,
@@ -177,6 +184,10 @@ class Admin:
             Instead of both: for each partition the ids of its brokers, the preferred leader first.
         config : mapping, optional
             Settings of the topic under Kafka's names, e.g. ``{"retention.ms": -1}``.
+        retention : str or timedelta, optional
+            How long records are kept, such as ``"7d"``.
+        compact : bool
+            Keep only the newest record of each key; with ``retention``, only for that long.
         exist_ok : bool
             Keep a topic that exists. If it has fewer partitions, that is still an error; any other
             difference is a `RuntimeWarning`.
@@ -208,7 +219,7 @@ class Admin:
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
-            property_texts(config, "config"),
+            topic_properties(config, retention, compact),
             replicas=_replicas(replicas),
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),

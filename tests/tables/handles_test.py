@@ -138,3 +138,16 @@ def test_a_partition_reads_its_own_records(wide: Topic) -> None:
 def test_rows_can_share_a_timestamp(topic: Topic) -> None:
     topic.write([{"cups": 1}, "tea"], timestamp=datetime.fromtimestamp(1000, timezone.utc))
     assert [row.timestamp for row in topic] == [1_000_000] * 2
+
+
+def test_a_new_topic_takes_a_retention_and_compaction(cluster: Cluster) -> None:
+    def settings(**options: object) -> dict[str, str]:
+        return cluster.create_topic("short", replace=True, **options).config.overrides
+
+    assert settings(retention="1m") == {"retention.ms": "60000"}
+    assert settings(compact=True) == {"cleanup.policy": "compact"}
+    assert settings(compact=True, retention="1m")["cleanup.policy"] == "compact,delete"
+    with pytest.raises(TypeError, match=r"retention\.ms is given twice"):
+        settings(retention="1m", config={"retention.ms": 5})
+    with pytest.raises(TypeError, match='duration such as "7d"'):
+        settings(retention=60_000)

@@ -100,10 +100,8 @@ LINES = {
         'cluster.create_topic("orders", partitions=3, exist_ok=True)': "partitions create config",
     },
     "Cluster.create_topic": {
-        'cluster.create_topic("orders", config={"retention.ms": "7d"})': "retention retention_ms",
-        'cluster.create_topic("orders", config={"cleanup.policy": "compact"})': (
-            "compact compacted cleanup_policy"
-        ),
+        'cluster.create_topic("orders", retention="7d")': "retention_ms ttl",
+        'cluster.create_topic("orders", compact=True)': "compacted cleanup_policy",
     },
     "Rows": {
         "topic.read().to_polars()": "to_frame to_df pl",

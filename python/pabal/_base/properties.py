@@ -8,8 +8,8 @@ from os import PathLike
 from typing import TypeVar
 
 from pabal import _core
-from pabal._base.arguments import mapping_of, text
-from pabal._base.duration import duration_in
+from pabal._base.arguments import flag, mapping_of, text
+from pabal._base.duration import Duration, duration_in, seconds
 from pabal._base.sizes import bytes_in
 
 __all__ = [
@@ -21,6 +21,7 @@ __all__ = [
     "property_texts",
     "read_properties",
     "read_text",
+    "topic_properties",
 ]
 
 _Content = TypeVar("_Content")
@@ -118,6 +119,32 @@ def property_texts(config: Mapping[str, object] | None, name: str) -> dict[str, 
         return {}
     given = mapping_of(config, f"{name} by Kafka's names")
     return {key: property_text(key, value) for key, value in given.items()}
+
+
+def topic_properties(
+    config: Mapping[str, object] | None, retention: Duration | None, compact: bool
+) -> dict[str, str]:
+    """Return the properties for these arguments of ``create_topic``.
+
+    Examples
+    --------
+    >>> topic_properties(None, "1m", compact=True)
+    {'retention.ms': '60000', 'cleanup.policy': 'compact,delete'}
+    """
+    short: dict[str, str] = {}
+    if retention is not None:
+        if not isinstance(retention, str | timedelta):  # Seconds in pabal, milliseconds in Kafka.
+            raise TypeError(
+                'retention must be a duration such as "7d"; for milliseconds, or -1 to keep '
+                f'records forever, pass config={{"retention.ms": {retention!r}}}'
+            )
+        short["retention.ms"] = str(round(seconds(retention, "retention") * 1000))
+    if flag(compact, "compact"):  # Kafka ignores the retention of a topic that is only compacted.
+        short["cleanup.policy"] = "compact" if retention is None else "compact,delete"
+    properties = property_texts(config, "config")
+    if twice := properties.keys() & short.keys():
+        raise TypeError(f"{min(twice)} is given twice: leave it out of config")
+    return properties | short
 
 
 def broker_properties(config: Mapping[str, object]) -> dict[str, str]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from datetime import timedelta
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -15,7 +16,7 @@ from pabal._base import reruns
 from pabal._base.arguments import Connected, TopicName, flag, items, text, topic_count
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.properties import property_texts
+from pabal._base.properties import topic_properties
 from pabal._base.real_time import monotonic
 from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
 from pabal.cluster import access, resizing
@@ -389,6 +390,8 @@ class Cluster:
         replication_factor: int | None = None,
         *,
         config: Mapping[str, object] | None = None,
+        retention: str | timedelta | None = None,
+        compact: bool = False,
         exist_ok: bool = False,
         replace: bool = False,
         timeout: Duration = 30.0,
@@ -405,6 +408,10 @@ class Cluster:
             By default, the brokers' ``num.partitions`` and ``default.replication.factor``.
         config : mapping, optional
             Topic configuration under Kafka's names, e.g. ``{"retention.ms": -1}``.
+        retention : str or timedelta, optional
+            How long records are kept, such as ``"7d"``.
+        compact : bool
+            Keep only the newest record of each key; with ``retention``, only for that long.
         exist_ok : bool
             Keep a topic that exists. If it has fewer partitions, that is still an error; any other
             difference is a `RuntimeWarning`.
@@ -430,7 +437,7 @@ class Cluster:
             text(name, "name"),
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
-            property_texts(config, "config"),
+            topic_properties(config, retention, compact),
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
         )
