@@ -3,6 +3,24 @@
 #include <string_view>
 
 namespace pabal::bindings {
+namespace {
+
+bool take_buffer(PyObject* from, Py_buffer* buffer, std::optional<ByteView>* view) {
+    if (PyObject_GetBuffer(from, buffer, PyBUF_ND) != 0) return false;
+    *view = ByteView(static_cast<const std::uint8_t*>(buffer->buf),
+                     static_cast<std::size_t>(buffer->len));
+    return true;
+}
+
+// Returns new bytes, or null with Python's error set.
+PyObject* json_of(PyObject* dict) {
+    const auto serializers =
+        pybind11::reinterpret_steal<pybind11::object>(PyImport_ImportModule("pabal.serializers"));
+    if (!serializers) return nullptr;
+    return PyObject_CallMethod(serializers.ptr(), "json_serializer", "(O)", dict);
+}
+
+}  // namespace
 
 bool ByteArgument::take_other(PyObject* from, const char* what) {
     if (PyUnicode_Check(from)) {
@@ -14,11 +32,14 @@ bool ByteArgument::take_other(PyObject* from, const char* what) {
         return true;
     }
     if (PyObject_CheckBuffer(from)) {
-        if (PyObject_GetBuffer(from, &buffer_, PyBUF_ND) != 0) return false;
-        view_ = ByteView(static_cast<const std::uint8_t*>(buffer_.buf),
-                         static_cast<std::size_t>(buffer_.len));
+        if (!take_buffer(from, &buffer_, &view_)) return false;
         // A buffer without dimensions is a number of numpy, and refused like other numbers.
         if (buffer_.ndim > 0) return true;
+    }
+    if (PyDict_Check(from) && std::string_view(what) == "value") {
+        const auto json = pybind11::reinterpret_steal<pybind11::object>(json_of(from));
+        // The buffer keeps the text alive.
+        return json && take_buffer(json.ptr(), &buffer_, &view_);
     }
     if (std::string_view(what) == "header value") {
         PyErr_Format(PyExc_TypeError, "a %s must be bytes, str, a buffer or None, not %.100s", what,

@@ -1,5 +1,5 @@
 // The bytes of a Python argument without a copy: bytes, text (as UTF-8) or any contiguous buffer.
-// Keeps the argument's memory alive.
+// A dict as a record's value becomes JSON. Keeps the argument's memory alive.
 #pragma once
 
 #include <pybind11/pybind11.h>

@@ -279,6 +279,9 @@ void bind_delivery_future(py::module_& module) {
         {"result", erased(future_result), METH_FASTCALL | METH_KEYWORDS,
          "result($self, timeout=None)\n--\n\nWait for the delivery. Returns the record's "
          "RecordMetadata, or raises the error of the delivery."},
+        {"get", erased(future_result), METH_FASTCALL | METH_KEYWORDS,
+         "get($self, timeout=None)\n--\n\nThe same as result(), under its name in Java and "
+         "kafka-python."},
         {"exception", erased(future_exception), METH_FASTCALL | METH_KEYWORDS,
          "exception($self, timeout=None)\n--\n\nWait for the delivery. Returns its error, or "
          "None."},

@@ -192,7 +192,8 @@ class Producer(Connected):
         topic : str
             The topic's name.
         value, key : bytes, str, buffer or None
-            Or an object that the serializer accepts. A value of None is a tombstone.
+            Or an object that the serializer accepts. A value of None is a tombstone, and a dict is
+            sent as JSON unless there is a serializer.
         partition : int, optional
             Overrides the partitioner.
         timestamp : datetime or int, optional

@@ -323,6 +323,19 @@ def test_columns_are_sent_in_the_order_of_their_rows(servers: str, partition: in
     assert [record.timestamp for record in records] == [10, 30, 40, 10, 30]
 
 
+def test_a_dict_is_sent_as_json(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=1)
+    for partitioner in ("java", lambda topic, key, value, count: 0):
+        with cluster.producer(partitioner=partitioner) as producer:
+            assert producer.send(topic, {"차": 1}).get(timeout=20).partition == 0
+            producer.send_many(topic, [{"차": 2}])
+            with pytest.raises(TypeError, match="a key must be bytes"):
+                producer.send(topic, b"", key={"id": 1})
+            with pytest.raises(ValueError, match=r"\$\.cups is inf"):
+                producer.send(topic, {"cups": float("inf")})
+    assert topic.read().values == [{"차": 1}, {"차": 2}] * 2
+
+
 @pytest.mark.parametrize("number", [3, 3.5, numpy.int64(3), numpy.float32(3), numpy.array(3)])
 def test_numbers_are_refused_whatever_library_they_are_from(servers: str, number: Any) -> None:
     with pabal.Producer(servers) as producer:

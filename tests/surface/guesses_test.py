@@ -34,7 +34,7 @@ GUESSES = {
     "cluster.consumer(consumer_timeout_ms=5)": "consumer.read()",
     "cluster.consumer(since='yesterday')": '"1h"',
     "producer.produce": "write producer.send(",
-    "producer.send('orders', {})": 'value_serializer="json"',
+    "producer.send('orders', [1])": 'value_serializer="json"',
     "producer.send('orders', b'', callback=print)": "add_done_callback",
     "consumer.poll(timeout_ms=5)": 'timeout="500ms"',
     "consumer.poll('5 minutes')": '"5m"',
