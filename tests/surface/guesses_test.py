@@ -60,6 +60,8 @@ GUESSES = {
     "topic.describe()[0].to_polars": "topic.partition(0).to_polars()",
     "topic.partition(0).write": "topic.write([1], partition=0)",
     "group.reset(topic='orders', to=0)": 'group.reset("orders", ',
+    "group.reset(shift=-3)": "from pabal.reset import Shift",
+    "cluster.consumer(idle_timeout='2s')": "consumer.read()",
     "consumer.read(6)": "islice(consumer.read(), 6)",
     "topic.aio.send": "cluster.aio.producer()",
     "topic.partitions = 6": "topic.add_partitions(total=6)",

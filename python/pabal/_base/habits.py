@@ -197,7 +197,10 @@ LINES = {
         'topic.to_pandas().set_index("key") or topic.to_csv("orders.csv", metadata=False)': "index",
         'topic.to_polars().write_csv("orders.csv", separator=";")': "sep separator delimiter",
     },
-    "Group.reset": {'group.reset("orders", to="earliest")': "topic topics"},
+    "Group.reset": {
+        'group.reset("orders", to="earliest")': "topic topics",
+        "from pabal.reset import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
+    },
     "Group.__setattr__": {'group.reset(to="earliest")': "offset offsets position"},
     "Group": {
         'group.reset(to="earliest")': "reset_offsets rewind seek seek_to_beginning",
@@ -239,7 +242,9 @@ LINES = {
     },
     "Consumer": {
         'consumer.poll("1s", max_records=100)': "consume getmany getone fetch",
-        "for record in consumer.read(): ...": "consumer_timeout_ms enable_partition_eof read_all",
+        "for record in consumer.read(): ...": (
+            "consumer_timeout_ms enable_partition_eof read_all idle_timeout timeout stop_at_end"
+        ),
         'cluster.consumer("orders", since="earliest")': "from_beginning topic",
         'cluster.topic("orders").read(until="1h")': "until",
         'cluster.topic("orders").to_polars()': "to_polars to_pandas to_arrow",
