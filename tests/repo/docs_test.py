@@ -121,9 +121,13 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(Receipt|Receipt.__init__|ShareConsumer)\n"
         "pabal._core.RecordMetadata\\..*\n"
     )
+    # The stub alone is compared, so mypy need not analyze the package and its libraries.
+    config = tmp_path / "mypy.ini"
+    config.write_text("[mypy]\nfollow_imports = skip\n")
     done = subprocess.run(
         [
             *(sys.executable, "-m", "mypy.stubtest", "pabal._core"),
+            *("--mypy-config-file", str(config)),
             *("--allowlist", str(allowed), "--ignore-unused-allowlist"),
         ],
         capture_output=True,
