@@ -36,8 +36,12 @@ DEPENDENCIES = [
     for artifact in ("log4j-core", "log4j-api", "log4j-slf4j-impl", "log4j-1.2-api")
 ]
 
-# Options of Java. The processes of tests end before the optimizing compiler pays off.
-QUICK_START = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+# Options of Java. The processes of tests end before the optimizing compiler pays off, and
+# verifying Kafka's classes takes a fifth of a broker's start.
+QUICK_START = (
+    *("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:-PrintWarnings"),
+    *("-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"),
+)
 FULL_SPEED = ("-XX:+UseG1GC",)
 
 LOGGING = """\
