@@ -1,6 +1,6 @@
 # make demo   set everything up and run the demonstration
 # make lab    set everything up and open the notebooks in JupyterLab
-# make test   set everything up and run every test
+# make test   set everything up and run the tests
 # make build  set everything up and install pabal into .venv
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
@@ -42,7 +42,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
     check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
-    check-macos check-bare bench bench-short bench-summary lab clean
+    check-exhaustive check-macos check-bare bench bench-short bench-summary lab clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -55,7 +55,7 @@ build: $(VENV)/.installed
 
 test: databases browser $(VENV)/.test build/.tests
 	$(CTEST) build/release
-	$(PYTEST) $(PYTEST_FLAGS)
+	$(PYTEST) -m "not exhaustive" $(PYTEST_FLAGS)
 
 quick: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python .ci/quick.py $(if $(SINCE),--since $(SINCE)) -- $(PYTEST)
@@ -88,7 +88,10 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
-    check-macos check-compilers check-faults check-bare
+    check-exhaustive check-macos check-compilers check-faults check-bare
+
+check-exhaustive: databases $(VENV)/.test $(VENV)/.installed
+	$(PYTEST) -m exhaustive
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
 check-faults: $(VENV)/.test $(VENV)/.installed

@@ -1,6 +1,6 @@
 """Runs the tests of the files that differ from the upstream branch, committed or not.
 
-It chooses by folders and names, and leaves out the tests marked `slow` or `reference`. So it finds
+It chooses by folders and names, and leaves out the tests that are marked as long. So it finds
 most mistakes in a few minutes; `make test` finds the rest.
 """
 
@@ -141,7 +141,7 @@ def main() -> int:
         run_cpp_tests(selection)
     except subprocess.CalledProcessError as failed:
         return failed.returncode
-    quick = ["-m", "not slow and not reference", *sorted(selection.paths)]
+    quick = ["-m", "not (slow or reference or exhaustive)", *sorted(selection.paths)]
     return subprocess.run([*options.pytest, *quick], check=False).returncode
 
 

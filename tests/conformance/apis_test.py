@@ -94,6 +94,7 @@ def test_pabal_responds_as_kafka_does(
     assert not found, found
 
 
+@pytest.mark.exhaustive
 @pytest.mark.reference
 @pytest.mark.parametrize("function", SCRIPTS, ids=lambda function: function.__name__)
 def test_kafkas_stored_responses_are_current(function: Script, kafka_port: int) -> None:

@@ -76,6 +76,7 @@ def test_first_answers_and_defaults_are_kafkas() -> None:
         assert not differing(kept(first_answers), answers_at(cluster.bootstrap_servers))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.reference
 def test_kafkas_stored_answers_are_current(kafka: KafkaReference) -> None:
     with kafka.broker({}) as broker:

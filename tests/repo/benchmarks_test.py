@@ -73,6 +73,7 @@ def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     assert sorted(path.name for path in (tmp_path / "docs").iterdir()) == ["speed.md", "speed.svg"]
 
 
+@pytest.mark.exhaustive
 def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     """The raw client fails at any error code for its produce, fetch and commit requests."""
     folder, page = tmp_path / "figures", tmp_path / "figures.md"
@@ -90,6 +91,7 @@ def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     assert page.read_text(encoding="utf-8") == measured
 
 
+@pytest.mark.exhaustive
 def test_a_resumed_matrix_keeps_its_cells_and_adds_the_others(tmp_path: Path) -> None:
     def cells_after(*arguments: str) -> dict[str, object]:
         run_benchmarks("matrix", "--short", "--no-kafka", "--output", tmp_path / "out", *arguments)
@@ -102,6 +104,7 @@ def test_a_resumed_matrix_keeps_its_cells_and_adds_the_others(tmp_path: Path) ->
     assert both["base"] == first["base"]
 
 
+@pytest.mark.exhaustive
 def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> None:
     options = ("--no-kafka", "--runs", "1", "--records", "200", "--output", tmp_path / "figures")
     run_benchmarks("offsets", "large_image", *options)

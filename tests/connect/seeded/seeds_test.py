@@ -15,6 +15,11 @@ from connect.seeded.sqlite import Sqlite
 from connect.seeded.trial import run, script_of
 
 SEEDS = {"postgres": [1, 2, 3], "mariadb": [1, 2, 3], "sqlite": [1, 2]}
+CASES = [
+    pytest.param(kind, seed, marks=pytest.mark.exhaustive if seed > 1 else ())
+    for kind in SEEDS
+    for seed in SEEDS[kind]
+]
 
 
 @pytest.fixture
@@ -24,7 +29,7 @@ def sqlite() -> Iterator[Sqlite]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "seed"), [(kind, n) for kind in SEEDS for n in SEEDS[kind]])
+@pytest.mark.parametrize(("kind", "seed"), CASES)
 def test_each_copy_is_equal_or_reported(
     kind: str, seed: int, request: pytest.FixtureRequest
 ) -> None:
