@@ -422,8 +422,9 @@ def pabal_application(
 
     # Depending on the topic factory ends the children before the test's topics are deleted.
     applications = Applications(pabal_cluster)
-    # The hooks look there, and pytest leaves out what getfixturevalue returns.
-    request.node.funcargs.setdefault("pabal_application", applications)
+    if "pabal_application" not in request.node.fixturenames:
+        # The hooks look there, and pytest leaves out what getfixturevalue returns.
+        request.node.funcargs["pabal_application"] = applications
     yield applications
     applications.close()
 
