@@ -81,6 +81,7 @@ GUESSES = {
     "topic.retention_ms = 5": 'topic.config["retention.ms"]',
     "group.offset = 0": "group.reset(",
     "{'cups': 2} not in topic": "in topic.read().values",
+    "'tea' not in topic.partition(0)": "in topic.read().values",
     "'tea' not in topic.read()": "in topic.read().values",
 }
 

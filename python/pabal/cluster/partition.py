@@ -83,6 +83,11 @@ class Partition(PartitionState):
     def __iter__(self) -> Iterator[Row]:
         return iter(self.read())
 
+    def __contains__(self, row: object) -> bool:
+        from pabal.tables.row import has_row
+
+        return has_row(self, row)
+
     def __len__(self) -> int:
         return self.count()
 
