@@ -2,6 +2,8 @@
 
 #include <string_view>
 
+#include "bindings/released.h"
+
 namespace pabal::bindings {
 namespace {
 
@@ -10,14 +12,6 @@ bool take_buffer(PyObject* from, Py_buffer* buffer, std::optional<ByteView>* vie
     *view = ByteView(static_cast<const std::uint8_t*>(buffer->buf),
                      static_cast<std::size_t>(buffer->len));
     return true;
-}
-
-// Returns new bytes, or null with Python's error set.
-PyObject* json_of(PyObject* dict) {
-    const auto serializers =
-        pybind11::reinterpret_steal<pybind11::object>(PyImport_ImportModule("pabal.serializers"));
-    if (!serializers) return nullptr;
-    return PyObject_CallMethod(serializers.ptr(), "json_serializer", "(O)", dict);
 }
 
 }  // namespace
@@ -37,7 +31,8 @@ bool ByteArgument::take_other(PyObject* from, const char* what) {
         if (buffer_.ndim > 0) return true;
     }
     if (PyDict_Check(from) && std::string_view(what) == "value") {
-        const auto json = pybind11::reinterpret_steal<pybind11::object>(json_of(from));
+        const auto json = pybind11::reinterpret_steal<pybind11::object>(
+            call_python("pabal.serializers", "json_serializer", "(O)", from));
         // The buffer keeps the text alive.
         return json && take_buffer(json.ptr(), &buffer_, &view_);
     }

@@ -36,6 +36,19 @@ auto unless_interpreter_ends(Action action) {
     }
 }
 
+// Calls a function of the package. Returns a new reference, or null with Python's error set.
+template <class... Arguments>
+PyObject* call_python(const char* module, const char* function, const char* format,
+                      Arguments... arguments) {
+    return unless_interpreter_ends([&]() -> PyObject* {
+        PyObject* imported = PyImport_ImportModule(module);
+        if (imported == nullptr) return nullptr;
+        PyObject* result = PyObject_CallMethod(imported, function, format, arguments...);
+        Py_DECREF(imported);
+        return result;
+    });
+}
+
 class Released {
 public:
     Released() : state_(PyEval_SaveThread()) {}

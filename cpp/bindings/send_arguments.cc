@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "bindings/released.h"
 #include "bindings/waiting.h"
 
 namespace py = pybind11;
@@ -12,9 +13,10 @@ namespace pabal::bindings {
 WallTime timestamp_argument(PyObject* given, const char* name) {
     if (PyLong_CheckExact(given)) [[likely]]
         return WallTime{integer_argument(given, name)};
-    return WallTime{py::module_::import("pabal._base.arguments")
-                        .attr("timestamp")(py::handle(given), name)
-                        .cast<std::int64_t>()};
+    const auto milliseconds = py::reinterpret_steal<py::object>(
+        call_python("pabal._base.arguments", "timestamp", "(Os)", given, name));
+    if (!milliseconds) throw py::error_already_set();
+    return WallTime{milliseconds.cast<std::int64_t>()};
 }
 
 void SendArguments::intern_names() {

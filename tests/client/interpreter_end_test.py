@@ -66,7 +66,12 @@ def write():
     while True:
         writer.send("busy", b"v")
 
-for call in (read, write):
+def write_objects():  # The core calls Python to convert these.
+    from datetime import datetime
+    while True:
+        writer.send("busy", {"at": datetime.now()}, timestamp=datetime.now())
+
+for call in (read, write, write_objects):
     threading.Thread(target=call, daemon=True).start()
 waits.wait(60)
 """
