@@ -119,9 +119,11 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
                     record.timestamp = timestamp_argument(time, "a timestamp");
                 }
             } catch (const py::error_already_set& error) {
-                if (!error.matches(PyExc_TypeError)) throw;
-                throw py::type_error(std::string(py::str(error.value())) +
-                                     place_of_error(index, begin));
+                const auto text =
+                    std::string(py::str(error.value())) + place_of_error(index, begin);
+                if (error.matches(PyExc_TypeError)) throw py::type_error(text);
+                if (error.type().ptr() == PyExc_ValueError) throw py::value_error(text);
+                throw;
             }
         }
         append_all(appender, topic, where, records, wait, &delivery);

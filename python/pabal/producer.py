@@ -75,7 +75,7 @@ class Producer(Connected):
         ``host:port`` of some brokers of the cluster.
     key_serializer, value_serializer : str or callable, optional
         Turn objects into bytes; see `pabal.serializers`. Without them keys and values must be
-        bytes, str (sent as UTF-8), buffers or None.
+        bytes, str (sent as UTF-8), buffers or None; a value may also be a dict (sent as JSON).
     partitioner : str or callable, optional
         Chooses the partition if `send` does not name one. ``"sticky"`` sends a key to the same
         partition as the Java client (murmur2), and other records to one partition until its batch
@@ -192,8 +192,8 @@ class Producer(Connected):
         topic : str
             The topic's name.
         value, key : bytes, str, buffer or None
-            Or an object that the serializer accepts. A value of None is a tombstone, and a dict is
-            sent as JSON unless there is a serializer.
+            Or an object that the serializer accepts. A value of None is a tombstone. One that is
+            a dict, after the serializer if there is one, is sent as JSON.
         partition : int, optional
             Overrides the partitioner.
         timestamp : datetime or int, optional

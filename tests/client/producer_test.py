@@ -333,6 +333,8 @@ def test_a_dict_is_sent_as_json(cluster: pabal.Cluster) -> None:
                 producer.send(topic, b"", key={"id": 1})
             with pytest.raises(ValueError, match=r"\$\.cups is inf"):
                 producer.send(topic, {"cups": float("inf")})
+    with cluster.producer() as producer, pytest.raises(ValueError, match=r"is inf.*index 1"):
+        producer.send_many(topic, [{}, {"cups": float("inf")}])
     assert topic.read().values == [{"차": 1}, {"차": 2}] * 2
 
 
