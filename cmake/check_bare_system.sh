@@ -7,7 +7,10 @@
 # commands pass. Further arguments replace the two commands' targets.
 set -eu
 
-release=$1
+release=${1:-}
+case $release in
+    "" | *[!a-z]*) echo "usage: $0 RELEASE [TARGET...], where RELEASE is e.g. trixie" >&2; exit 2 ;;
+esac
 shift
 [ $# -gt 0 ] || set -- demo test
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -26,7 +29,7 @@ debootstrap --variant=minbase --include=ca-certificates,git,make "$release" "$sy
     >"$system.log" || { tail "$system.log" >&2; exit 1; }
 git clone --quiet --no-hardlinks "$root" "$system/pabal"
 
-# The system reaches its packages as this machine does, and installing them starts no service.
+# The system gets this machine's host names and authorities, and its packages start no service.
 cp /etc/hosts "$system/etc/"
 cp /usr/local/share/ca-certificates/*.crt "$system/usr/local/share/ca-certificates/" 2>/dev/null ||
     true
