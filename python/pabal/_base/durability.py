@@ -19,9 +19,10 @@ def sync_file(descriptor: int) -> None:
     >>> with tempfile.TemporaryFile() as file:
     ...     sync_file(file.fileno())
     """
-    if hasattr(fcntl, "F_FULLFSYNC"):  # On macOS, fsync leaves the data in the drive's cache.
+    # On macOS, fsync leaves the data in the drive's cache.
+    if full_sync := getattr(fcntl, "F_FULLFSYNC", None):
         try:
-            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            fcntl.fcntl(descriptor, full_sync)
             return
         except OSError as error:
             if error.errno != errno.ENOTSUP:  # Network file systems offer only fsync.
