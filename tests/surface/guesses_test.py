@@ -55,6 +55,8 @@ GUESSES = {
     "topic.read()['cups']": "row['cups'] for row in rows",
     "topic.read({'cups': 2})": 'topic.read("amount > 100")',
     "topic.write([1], mode='overwrite')": "topic.clear()",
+    "topic.delete_records": "admin.delete_records(",
+    "topic.clear(before=5)": "admin.delete_records(",
     "topic.delete_key": "topic.write([None], keys=",
     "topic.scan_polars": "topic.to_polars().lazy()",
     "topic.describe()[0].to_polars": "topic.partition(0).to_polars()",

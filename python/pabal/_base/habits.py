@@ -49,6 +49,7 @@ OPTIONS = {
 
 _ELSEWHERE = 'pabal.Topic("orders", "host:9092") or pabal.Admin("host:9092")'
 _SEND = 'producer.send("orders", b"tea", key="table-7")'
+_DELETE_BEFORE = 'admin.delete_records({("orders", 0): 5})  # Those before offset 5.'
 _CALLBACK = 'producer.send("orders", b"tea").add_done_callback(print)'
 
 # By class or method: the right line, and the attributes or keywords that are guesses at it.
@@ -125,7 +126,8 @@ LINES = {
         'topic.to_csv("orders.csv")': "write_csv",
         "topic.count()": "size height shape num_records",
         "topic.tail(5)": "last show peek",
-        "topic.clear()": "empty truncate purge delete_records",
+        "topic.clear()": "empty truncate purge",
+        _DELETE_BEFORE: "delete_records delete_before trim",
         'topic.config["retention.ms"] = "7d"': "alter alter_config set_config configure retention",
         "topic.add_partitions(total=6)": "resize repartition set_partitions create_partitions",
         "topic.offsets()": "watermarks",
@@ -160,6 +162,7 @@ LINES = {
         'del topic.config["retention.ms"]': "pop reset delete",
     },
     "TopicConfig.update": {'topic.config["retention.ms"] = "7d"': "retention_ms cleanup_policy"},
+    "Topic.clear": {_DELETE_BEFORE: "before until offset partition"},
     "Topic.__setattr__": {
         'topic.config["retention.ms"] = "7d"': "config retention retention_ms",
         'topic.config["cleanup.policy"] = "compact"': "cleanup_policy compact compacted",
