@@ -114,6 +114,7 @@ def test_only_a_new_use_creates_a_deleted_topic_again(cluster: pabal.Cluster) ->
     with cluster.producer() as producer, cluster.consumer(name, client_id=name) as consumer:
         producer.send(name, b"old").result(PATIENCE)
         assert len(list(consumer.read())) == 1
+        assert not consumer.poll(timeout=0)  # After a read, the consumer fetches only once polled.
         topic.delete()
         cluster.clear_requests()
         producer.send(fresh(), b"elsewhere").result(PATIENCE)
