@@ -12,6 +12,7 @@ from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.real_time import since_1970
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
+from pabal.links import steps
 from pabal.links.broker_status import (
     COPY_STATES,
     STATE,
@@ -25,6 +26,7 @@ from pabal.links.creation import change_link, either, new_link
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
+from pabal.links.switch import Rollback
 from pabal.links.switching import await_transactions, sealed
 from pabal.links.truncation import Cut, lost_by, read, rewinds, save, settle
 from pabal.records import Record
@@ -181,7 +183,10 @@ class WayBack:
         allowed = Allowed(
             cutting=may_lose, copying_again=True, skipping=True, keeping_deleted_keys=False
         )
-        return name, lost + self._turn(name, cuts_to_make, again, allowed, save_to)
+        lost += self._turn(name, cuts_to_make, again, allowed, save_to)
+        starts = {one: cut.start for one, cut in cuts_to_make.items()}
+        notes = steps.after_cut(Rollback(self.old, name, [*self._kept, *self._turned], starts))
+        return name, lost + LostRecords(notes=notes)
 
     def _outdated(self, found: Survey, cuts: Collection[TopicPartition]) -> set[str]:
         """The topics that these cuts would not make equal to their new home."""

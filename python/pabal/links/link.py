@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
+from pabal import _requests
 from pabal._base.arguments import Connected, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address
@@ -41,6 +42,7 @@ Folder = str | os.PathLike[str] | None
 
 _TIMEOUT = 30.0
 _PATIENCE = 1.0
+_PROBE_SECONDS = 3.0
 
 
 def create_link(
@@ -254,7 +256,9 @@ class Link(Connected):
         with self._session(timeout) as session:
             names = self._copies(session, topics)
             if flag(dry_run, "dry_run"):
-                return switching.preview(session, self.name, names, is_all=topics is None)
+                return switching.preview(
+                    session, None, self.name, names, is_all=topics is None, is_planned=False
+                )
             return switching.fail_over(session, self.name, names, is_all=topics is None)
 
     def promote(
@@ -280,39 +284,31 @@ class Link(Connected):
         dry_run : bool
             Only check that the source can be sealed or stands still, and report the lag.
         """
-        with self._session(timeout) as session:
-            if flag(dry_run, "dry_run") or topics is not None:
-                names = self._copies(session, topics)
+        dry_run, is_all = flag(dry_run, "dry_run"), topics is None
+        stopped = flag(writers_stopped, "writers_stopped")
+        with self._session(timeout) as session, ExitStack() as stack:
+            names = self._copies(session, topics) if dry_run or not is_all else []
+            if stopped:
+                source = self._source_if_reachable(session, source_config, stack)
             else:
-                names = []
-            if flag(writers_stopped, "writers_stopped"):
-                return self._promote(session, None, names, is_all=topics is None, dry_run=dry_run)
-            with self._source_session(session, source_config) as source:
+                source = stack.enter_context(self._source_session(session, source_config))
                 if not survey(source).is_pabal:
                     raise LinkError(
                         "the source is not a pabal cluster and cannot be sealed: stop its writers, "
                         "and say so with writers_stopped"
                     )
-                return self._promote(session, source, names, is_all=topics is None, dry_run=dry_run)
-
-    def _promote(
-        self,
-        session: Session,
-        source: Session | None,
-        names: list[str],
-        *,
-        is_all: bool,
-        dry_run: bool,
-    ) -> FailOver:
-        if dry_run:
-            if source is None:
-                switching.check_quiet(
-                    session, self.name, names, await_sync(session, self.name, names)
+            if dry_run:
+                if stopped:
+                    before = await_sync(session, self.name, names)
+                    switching.check_quiet(session, self.name, names, before)
+                return switching.preview(
+                    session, source, self.name, names, is_all=is_all, is_planned=True
                 )
-            return switching.preview(session, self.name, names, is_all=is_all)
-        if is_all and session.link(self.name).get("paused") == "true":
-            raise LinkError(f"link {self.name} is paused or has failed over: resume it first")
-        return switching.promote(session, source, self.name, names, is_all=is_all)
+            if is_all and session.link(self.name).get("paused") == "true":
+                raise LinkError(f"link {self.name} is paused or has failed over: resume it first")
+            return switching.promote(
+                session, source, self.name, names, is_all=is_all, writers_stopped=stopped
+            )
 
     def lost_records(
         self,
@@ -449,6 +445,19 @@ class Link(Connected):
                     f"for {made_for}"
                 )
             yield source
+
+    def _source_if_reachable(
+        self, session: Session, config: Mapping[str, Any] | None, stack: ExitStack
+    ) -> Session | None:
+        """A session at the source, which the brokers may reach although this process does not."""
+        if config is not None:
+            return stack.enter_context(self._source_session(session, config))
+        try:
+            source = stack.enter_context(self._source_site(session, None).session(session.timeout))
+            found = _requests.cluster.describe(source.admin.within(_PROBE_SECONDS)).cluster_id
+        except (PabalError, TimeoutError):
+            return None
+        return source if found == session.link(self.name).get("cluster.id") else None
 
     @contextmanager
     def _way_back(

@@ -200,6 +200,8 @@ class FailOver(_Shown):
         The Streams programs whose state may not match their input any more.
     problems : tuple of str
         What was not copied at all, and the groups whose offsets here are not the source's.
+    notes : tuple of str
+        What else you should know before the clients move.
     """
 
     topics: tuple[str, ...]
@@ -209,6 +211,7 @@ class FailOver(_Shown):
     aborted: tuple[AbortedTransaction, ...] = ()
     programs: tuple[str, ...] = ()
     problems: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
     def _headline(self) -> str:
         verb = "would take writes" if self.is_dry_run else "now taking writes"
@@ -224,6 +227,7 @@ class FailOver(_Shown):
             ),
             *(f"the state of program {name} may not match its input" for name in self.programs),
             *(f"problem: {one}" for one in self.problems),
+            *(f"note: {one}" for one in self.notes),
         ]
 
 

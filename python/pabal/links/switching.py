@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 
 from pabal import _requests
 from pabal._base.real_time import attempts, monotonic
 from pabal.errors import PabalError
+from pabal.links import steps
 from pabal.links.broker_status import COPY_STATES, STATE, Survey, await_state, name_of, survey
 from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
 from pabal.links.reports import AbortedTransaction, FailOver, Lag
 from pabal.links.session import LinkError, Session, listed
+from pabal.links.switch import Note, Problem, Remark, Switch
 
 __all__ = ["await_transactions", "check_quiet", "fail_over", "preview", "promote", "sealed"]
 
@@ -23,9 +25,8 @@ _QUIET_SECONDS = 1.0  # For this long, a source that cannot be sealed must not g
 _LEADER_SECONDS = 2.0  # A fail-over does not wait longer for a report than this.
 
 
-def _report(
-    session: Session, link: str, found: Survey, topics: Collection[str], began: float
-) -> FailOver:
+def _report(switch: Switch, began: float, remarks: Iterable[Remark]) -> FailOver:
+    link, found, topics, remarks = switch.link, switch.found, switch.topics, list(remarks)
     partitions = tuple(partition_lags(found, link, topics, began))
     aborted = tuple(
         AbortedTransaction(*partition, int(producer), int(first))
@@ -43,9 +44,17 @@ def _report(
         for one in found.findings.get(link, ())
         if one.kind == "pending" or (one.kind, one.subject) == ("note", "group")
     ]
-    missing = Lag.total(one.lag for one in partitions)
-    programs = _programs(session, topics)
-    return FailOver(tuple(topics), False, missing, partitions, aborted, programs, tuple(problems))
+    problems += [one.text for one in remarks if isinstance(one, Problem)]
+    return FailOver(
+        tuple(topics),
+        switch.is_dry_run,
+        Lag.total(one.lag for one in partitions),
+        partitions,
+        aborted,
+        _programs(switch.here, topics),
+        tuple(problems),
+        tuple(one.text for one in remarks if isinstance(one, Note)),
+    )
 
 
 def _programs(session: Session, topics: Collection[str]) -> tuple[str, ...]:
@@ -69,12 +78,21 @@ def _programs(session: Session, topics: Collection[str]) -> tuple[str, ...]:
     return tuple(sorted(set(owners)))
 
 
-def preview(session: Session, link: str, topics: Collection[str], *, is_all: bool) -> FailOver:
-    """What a fail-over would leave behind now."""
+def preview(
+    session: Session,
+    source: Session | None,
+    link: str,
+    topics: Collection[str],
+    *,
+    is_all: bool,
+    is_planned: bool,
+) -> FailOver:
+    """What a promotion or a fail-over would leave behind now."""
     found, began = fresh_survey(session, link, _NEWS_SECONDS)
-    report = _report(session, link, found, topics, began)
+    switch = Switch(session, source, link, topics, found, is_all, is_planned, is_dry_run=True)
+    report = _report(switch, began, steps.attempt(steps.CHECKS, switch))
     is_exact = report.missing.is_exact and not (is_all and found.lacks_topics(link))
-    return replace(report, is_dry_run=True, missing=report.missing._replace(is_exact=is_exact))
+    return replace(report, missing=report.missing._replace(is_exact=is_exact))
 
 
 def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: bool) -> FailOver:
@@ -93,9 +111,13 @@ def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: b
             for _, entry in found.of(topics)
         ):
             break
+    found = replace(found, findings=before.findings)
+    switch = Switch(session, None, link, topics, found, is_all, is_planned=False, is_dry_run=False)
+    remarks = steps.attempt((*steps.BEFORE_RELEASE, *steps.CHECKS), switch)
     _release(session, found, topics)
+    remarks += steps.attempt(steps.AFTER_RELEASE, switch)
     # The source may have accepted more at any time since it was last heard.
-    return _report(session, link, replace(found, findings=before.findings), topics, float("inf"))
+    return _report(switch, float("inf"), remarks)
 
 
 def _release(session: Session, found: Survey, topics: Collection[str]) -> None:
@@ -162,17 +184,23 @@ def await_transactions(session: Session, topics: Collection[str]) -> Survey:
 
 
 def promote(
-    session: Session, source: Session | None, link: str, topics: Collection[str], *, is_all: bool
+    session: Session,
+    source: Session | None,
+    link: str,
+    topics: Collection[str],
+    *,
+    is_all: bool,
+    writers_stopped: bool,
 ) -> FailOver:
-    """Let the copies accept writes once they have everything. Only a ``source`` is sealed."""
+    """Let the copies accept writes once they have everything, which takes a source at rest."""
     chosen = None if is_all else topics
     # Most of the lag is copied while the source still accepts writes.
     found = await_sync(session, link, chosen)
-    if source is None:
-        found = check_quiet(session, link, chosen, found)
-        topics = found.topics_of(link, COPY_STATES) if is_all else topics
-    else:
-        with ExitStack() as seals:
+    with ExitStack() as seals:
+        if writers_stopped or source is None:
+            found = check_quiet(session, link, chosen, found)
+            topics = found.topics_of(link, COPY_STATES) if is_all else topics
+        else:
             done: set[str] = set()
             while more := {*(found.topics_of(link, COPY_STATES) if is_all else topics)} - done:
                 seals.enter_context(sealed(source, more, session.cluster_id))
@@ -180,11 +208,15 @@ def promote(
                 done |= more
                 found = await_sync(session, link, chosen)  # It may find further topics.
             topics = sorted(done)
+        switch = Switch(
+            session, source, link, topics, found, is_all, is_planned=True, is_dry_run=False
+        )
+        remarks = steps.run(steps.BEFORE_RELEASE, switch) + steps.attempt(steps.CHECKS, switch)
     # From here on the source stays sealed, whatever happens: both sides must not accept writes.
     _release(session, found, topics)
     if is_all:
         session.alter_link(link, {"paused": "true"})
-    report = _report(session, link, found, topics, 0.0)
+    report = _report(switch, 0.0, remarks + steps.attempt(steps.AFTER_RELEASE, switch))
     nothing = Lag(0, 0, 0.0, True, report.missing.as_of)
     partitions = tuple(one._replace(state="failed-over", lag=nothing) for one in report.partitions)
     return replace(report, missing=nothing, partitions=partitions, programs=())
