@@ -54,6 +54,42 @@ def test_a_broker_is_emptied_and_unregistered_as_the_command_says(run, cluster, 
     cluster.wait_until(lambda: len(admin.describe_cluster(fenced=True).brokers) == 1)
 
 
+def test_an_emptied_broker_is_used_again_as_the_command_says(run, cluster, admin):
+    run("--remove 1")
+    output = run()
+    assert "balanced" not in output
+    words = output.partition("to use it again, run pabal ")[2].splitlines()[0].split()
+    assert main([*words, "-b", cluster.bootstrap_servers]) == 0
+    cluster.wait_until(lambda: cluster.balance(dry_run=True).moves)
+
+
+def test_a_plan_can_be_limited_to_topics(run, cluster, admin):
+    def moved(words):
+        return {one["topic"] for one in json.loads(run(f"--dry-run --json {words}"))["moves"]}
+
+    admin.create_topic("bills", replicas=[[0], [0]])
+    cluster.wait_until(lambda: moved("") == {"bills", "orders"})
+    assert moved("--only bills") == moved("--exclude orders") == {"bills"}
+    assert "no topic order" in run("--exclude order", 1)
+    assert "bills is excluded" in run("--only bills --exclude bills", 1)
+    assert "not balanced by this plan: orders" in run("--topic bills --replication-factor 2")
+    assert held(admin) == {0: 4, 1: 2}
+
+
+def test_a_disk_without_replicas_is_reported(tmp_path, capsys):
+    disks = [tmp_path / "one", tmp_path / "two"]
+    with pabal.Cluster(config={"log.dirs": ",".join(map(str, disks))}) as cluster:
+        with cluster.admin() as admin:
+            admin.alter_configs("broker", 0, {"cordoned.log.dirs": str(disks[1])})
+            cluster.create_topic("orders", partitions=8)
+            admin.alter_configs("broker", 0, {"cordoned.log.dirs": None})
+        cluster.wait_until(lambda: cluster.balance(dry_run=True).warnings)
+        assert main(["balance", "-b", cluster.bootstrap_servers]) == 0
+    output = capsys.readouterr().out
+    assert f"8 replicas on disk {disks[0]} and 0 on {disks[1]}" in output
+    assert output.endswith("nothing was moved\n")
+
+
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_leaves_nothing_behind(cluster, admin, ending):
     end_a_slow_run(cluster, admin, ending)

@@ -7,7 +7,7 @@ import pytest
 
 from pabal import TopicPartition
 from pabal.balancing.planner import plan_replicas
-from pabal.balancing.state import BrokerState, ClusterState, PartitionPlace
+from pabal.balancing.state import BrokerState, ClusterState, Directory, PartitionPlace
 
 GB = 10**9
 
@@ -173,3 +173,50 @@ def test_the_only_copy_of_a_partition_is_never_given_up():
     state.partitions["orders", 0] = PartitionPlace((1,), -1)
     with pytest.raises(ValueError, match="orders-0 has no leader to copy from"):
         plan_replicas(state, [1])
+
+
+@pytest.mark.parametrize("racks", [[None] * 5, "abcabc", "aabbc"])
+def test_topics_that_are_left_out_do_not_change(racks):
+    for seed in range(20):
+        state = random_cluster(random.Random(seed), racks)
+        left_out = {name.topic for name in state.partitions} - {"t0"}
+        target = plan_replicas(state, factors={"t0": 3}, left_out=left_out)
+        for name, replicas in target.replicas.items():
+            if name.topic == "t0":
+                assert len(set(replicas)) == 3, seed
+            else:
+                assert replicas == state.partitions[name].replicas, seed
+        assert target.warnings == [], seed
+
+
+def test_a_broker_is_not_emptied_of_a_topic_that_is_left_out():
+    with pytest.raises(ValueError, match="broker 1 cannot be emptied while topic orders is left"):
+        plan_replicas(cluster_of(3, orders=[[0, 1]]), [1], left_out=["orders"])
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "expected"),
+    [
+        ({"replica_count": 8}, {}, "8 replicas on disk /a and 0 on /b"),
+        ({"replica_count": 8}, {"has_failed": True}, "disk /b of broker 0 has failed"),
+        ({"replica_count": 8}, {"is_cordoned": True}, None),
+        ({"replica_count": 5}, {"replica_count": 3}, None),
+        ({"replica_count": 4, "used_share": 0.9}, {"replica_count": 4}, "/a of broker 0 is more"),
+    ],
+)
+def test_uneven_disks_of_one_broker_get_a_warning(first, second, expected):
+    broker = BrokerState(0, directories=(Directory("/a", **first), Directory("/b", **second)))
+    warnings = plan_replicas(cluster_of([broker], orders=[[0]] * 8)).warnings
+    assert [expected in one for one in warnings] == ([True] if expected else [])
+
+
+@pytest.mark.parametrize(
+    ("state", "expected"),
+    [
+        (cluster_of(in_racks("aab"), orders=[[0, 2]] * 8), "broker 2 will have 8 replicas"),
+        (cluster_of(2, orders=[([0], GB), ([1], 0)]), "broker 0 will hold"),
+    ],
+)
+def test_what_no_move_evens_out_gets_a_note(state, expected):
+    (note,) = plan_replicas(state).notes
+    assert expected in note

@@ -233,15 +233,18 @@ class Mover:
             warnings.warn(message, RuntimeWarning, stacklevel=2)
 
 
-def elect_preferred(admin: Client) -> None:
+def elect_preferred(admin: Client, partitions: Collection[TopicPartition]) -> None:
     """Let the preferred replicas lead, where they are in sync, and wait until brokers know it."""
-    _requests.replicas.elect_leaders(admin)
+    if not partitions:
+        return
+    _requests.replicas.elect_leaders(admin, partitions)
 
     def is_known() -> bool:
         return all(
             one.leader == one.replicas[0] or one.replicas[0] not in one.isr
             for topic in _requests.topics.describe_all(admin)
             for one in topic.partitions
+            if (topic.name, one.index) in partitions
         )
 
     if not is_true_by(monotonic() + _ELECTION_SECONDS, is_known):

@@ -49,12 +49,18 @@ class Placement:
         The brokers that may get replicas: those that are up, stay, and are not cordoned.
     stuck : set of TopicPartition
         The partitions without a leader, from which nothing can be copied.
+    left_out : set of str
+        The topics that the user wants unchanged.
     fixed : set of TopicPartition
-        These, and those on a cordoned broker that stays, which Kafka refuses to reassign.
+        The partitions of both, and those on a cordoned broker that stays, which Kafka refuses to
+        reassign.
     """
 
-    def __init__(self, state: ClusterState, leaving: Collection[int]) -> None:
+    def __init__(
+        self, state: ClusterState, leaving: Collection[int], left_out: Collection[str]
+    ) -> None:
         self.state = state
+        self.left_out = set(left_out)
         self.receivers = [
             one.id
             for one in state.brokers.values()
@@ -63,7 +69,9 @@ class Placement:
         self.stuck = {name for name, place in state.partitions.items() if place.leader < 0}
         cordoned = {one.id for one in state.brokers.values() if one.is_cordoned} - {*leaving}
         self.fixed = self.stuck | {
-            name for name, place in state.partitions.items() if cordoned & {*place.replicas}
+            name
+            for name, place in state.partitions.items()
+            if cordoned & {*place.replicas} or name.topic in self.left_out
         }
         # A broker without a rack is one of its own.
         self.racks = {one.id: one.rack or one.id for one in state.brokers.values()}

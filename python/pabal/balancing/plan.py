@@ -17,6 +17,7 @@ from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
+from pabal.balancing.scope import Scope, Topics
 from pabal.balancing.state import CORDON, ClusterState, read_state
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import TopicPartition
@@ -58,6 +59,8 @@ class Plan:
         By the id of each broker.
     warnings : tuple of str
         The goals that the plan cannot reach, and the topics whose writes it interrupts.
+    notes : tuple of str
+        What else stays uneven, such as a cordoned broker or the topics that were left out.
 
     Examples
     --------
@@ -72,7 +75,12 @@ class Plan:
     """
 
     def __init__(
-        self, connect: Connect, remove: Iterable[int], factors: Mapping[str, int] | None
+        self,
+        connect: Connect,
+        remove: Iterable[int],
+        factors: Mapping[str, int] | None,
+        only: Topics | None = None,
+        exclude: Topics = (),
     ) -> None:
         self._connect = connect
         self._leaving = broker_ids(remove)
@@ -81,12 +89,16 @@ class Plan:
             topic_name(topic): whole(factor, "a replication factor", 1, _MOST_REPLICAS)
             for topic, factor in given.items()
         }
+        self._scope = Scope.of(only, exclude, self._factors, is_removal=bool(self._leaving))
         with connect() as connected:
             admin = _client_of(connected)
             self._state = read_state(admin)
-            target = plan_replicas(self._state, self._leaving, self._factors)
+            self._scope.check(self._state)
+            left_out = self._scope.left_out(self._state)
+            target = plan_replicas(self._state, self._leaving, self._factors, left_out)
             self.moves = _moves(self._state, target.replicas)
             self.warnings = (*target.warnings, *_interruptions(admin, self.moves))
+        self.notes = tuple(target.notes)
         self.before = _loads(self._state, _replicas_of(self._state))
         self.after = _loads(self._state, target.replicas)
 
@@ -141,6 +153,7 @@ class Plan:
                 while True:
                     Mover(admin, moves, rate).run(deadline, show)
                     state = _settled(admin, moves)
+                    left_out = self._scope.left_out(state)
                     # A topic may have been created on a leaving broker before its cordon.
                     if not any(
                         one in self._leaving
@@ -148,9 +161,11 @@ class Plan:
                         for one in place.replicas
                     ):
                         break
-                    moves = _moves(state, plan_replicas(state, self._leaving).replicas)
+                    moves = _moves(
+                        state, plan_replicas(state, self._leaving, {}, left_out).replicas
+                    )
                 undo.pop_all()
-            elect_preferred(admin)
+            elect_preferred(admin, {one for one in state.partitions if one.topic not in left_out})
 
     def _still_due(self, state: ClusterState) -> Sequence[Move]:
         now = _replicas_of(state)
@@ -201,7 +216,8 @@ class Plan:
         parts = [self._summary(), text_table(_BROKER_COLUMNS, self._broker_rows())]
         if self.moves:
             parts.append(text_table(_MOVE_COLUMNS, self._move_rows()))
-        return "\n\n".join([*parts, *(f"warning: {warning}" for warning in self.warnings)])
+        parts += [f"warning: {warning}" for warning in self.warnings]
+        return "\n\n".join([*parts, *(f"note: {note}" for note in self.notes)])
 
     def _repr_html_(self) -> str:
         most = max((load.replicas for load in self.after.values()), default=0) or 1
@@ -209,8 +225,9 @@ class Plan:
         shown = html_table(self._summary(), _BROKER_COLUMNS, self._broker_rows(), bars)
         if self.moves:
             shown += html_table("", _MOVE_COLUMNS, self._move_rows())
-        if self.warnings:
-            shown += html_table("", ["warning"], [[warning] for warning in self.warnings])
+        for title, texts in (("warning", self.warnings), ("note", self.notes)):
+            if texts:
+                shown += html_table("", [title], [[text] for text in texts])
         return shown
 
 
@@ -219,6 +236,8 @@ def plan_balance(
     *,
     remove: Iterable[int] = (),
     replication_factors: Mapping[str, int] | None = None,
+    only: Topics | None = None,
+    exclude: Topics = (),
 ) -> Plan:
     """Plan how to balance the cluster of an admin client, which has to stay open for `Plan.run`.
 
@@ -228,6 +247,9 @@ def plan_balance(
         The brokers that are to be emptied, running or not.
     replication_factors : mapping of str to int, optional
         The topics that are to get more or fewer replicas.
+    only, exclude : str or iterable of str, optional
+        The only topics that may change, and those that must not. By default these are all topics,
+        or those of ``replication_factors`` if no broker is removed.
 
     Raises
     ------
@@ -240,7 +262,7 @@ def plan_balance(
     ...     plan_balance(admin).moves
     ()
     """
-    return Plan(lambda: nullcontext(admin), remove, replication_factors)
+    return Plan(lambda: nullcontext(admin), remove, replication_factors, only, exclude)
 
 
 def cancel_moves(admin: Admin) -> int:

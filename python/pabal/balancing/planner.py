@@ -8,14 +8,14 @@ replicas, in each topic and over all; even bytes; even numbers of leaders.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from itertools import permutations
 from typing import NamedTuple
 
 from pabal._base.plurals import counted
 from pabal.balancing.equalizing import Evening
-from pabal.balancing.placement import FULLEST, Placement, Tally
+from pabal.balancing.placement import Placement, Tally
+from pabal.balancing.shortfalls import notes_of, some, warnings_of
 from pabal.balancing.state import ClusterState
 from pabal.descriptions import TopicPartition
 
@@ -24,7 +24,6 @@ __all__ = ["Target", "plan_replicas"]
 # Bytes are not moved for a difference below this share of the average, or this number.
 _UNEVEN_SHARE = 0.1
 _UNEVEN_BYTES = 1 << 20
-_NAMES_SHOWN = 5
 
 
 class Target(NamedTuple):
@@ -32,12 +31,18 @@ class Target(NamedTuple):
 
     replicas: dict[TopicPartition, tuple[int, ...]]
     warnings: list[str]
+    notes: list[str]
 
 
 def plan_replicas(
-    state: ClusterState, leaving: Collection[int] = (), factors: Mapping[str, int] | None = None
+    state: ClusterState,
+    leaving: Collection[int] = (),
+    factors: Mapping[str, int] | None = None,
+    left_out: Collection[str] = (),
 ) -> Target:
     """Plan for a cluster without the ``leaving`` brokers, and with these replication factors.
+
+    The topics that are ``left_out`` do not change, but count towards the load of their brokers.
 
     Raises
     ------
@@ -53,7 +58,7 @@ def plan_replicas(
     [(1,), (0,)]
     """
     factors = factors or {}
-    placement = Placement(state, leaving)
+    placement = Placement(state, leaving, left_out)
     _check(placement, leaving, factors)
     for name in placement.replicas:
         wanted = factors.get(name.topic, len(placement.replicas[name]))
@@ -61,6 +66,7 @@ def plan_replicas(
         _spread(placement, name)
     _relieve_disks(placement)
     topics = list(dict.fromkeys(name.topic for name in state.partitions))
+    topics = [topic for topic in topics if topic not in placement.left_out]
     replicas = Evening(
         placement.tally, placement.receivers, placement.may_move, placement.move, placement.movable
     )
@@ -68,18 +74,15 @@ def plan_replicas(
         pass
     _even_out_leaders(placement, topics)
     planned = {name: tuple(brokers) for name, brokers in placement.replicas.items()}
-    return Target(planned, list(_warnings(placement, leaving)))
-
-
-def _some(names: Collection[object]) -> str:
-    shown = ", ".join(map(str, list(names)[:_NAMES_SHOWN]))
-    return shown + (f" and {len(names) - _NAMES_SHOWN} more" if len(names) > _NAMES_SHOWN else "")
+    return Target(
+        planned, list(warnings_of(placement, leaving)), list(notes_of(placement, leaving))
+    )
 
 
 def _check(placement: Placement, leaving: Collection[int], factors: Mapping[str, int]) -> None:
     brokers, partitions = placement.state
     if unknown := sorted(set(leaving) - brokers.keys()):
-        raise ValueError(f"the cluster has no broker {unknown[0]}, only {_some(brokers)}")
+        raise ValueError(f"the cluster has no broker {unknown[0]}, only {some(brokers)}")
     if missing := sorted(factors.keys() - {name.topic for name in partitions}):
         raise ValueError(f"there is no topic {missing[0]}")
     if not placement.receivers and leaving:
@@ -88,15 +91,21 @@ def _check(placement: Placement, leaving: Collection[int], factors: Mapping[str,
     for name, (replicas, _, _) in partitions.items():
         wanted = factors.get(name.topic, len(replicas))
         staying = {*replicas} - {*leaving}
-        if wanted > len(staying.union(placement.receivers)):
+        if name.topic in placement.left_out:
+            if len(staying) < len(replicas):
+                raise ValueError(
+                    f"broker {min({*replicas} - staying)} cannot be emptied while topic "
+                    f"{name.topic} is left out of the plan"
+                )
+        elif wanted > len(staying.union(placement.receivers)):
             short[name.topic] = wanted
         elif name in placement.stuck and (wanted != len(replicas) or len(staying) < wanted):
             raise ValueError(
                 f"{name.topic}-{name.partition} has no leader to copy from: first start one of its "
-                f"brokers, {_some(replicas)}"
+                f"brokers, {some(replicas)}"
             )
     if short:
-        needs = _some([f"{topic} needs {count}" for topic, count in short.items()])
+        needs = some([f"{topic} needs {count}" for topic, count in short.items()])
         raise ValueError(
             f"too few brokers: {counted(len(placement.receivers), 'broker')} can take replicas, "
             f"but {needs}; add a broker, or lower the replication factor"
@@ -259,25 +268,3 @@ def _even_out_leaders(placement: Placement, topics: list[str]) -> None:
     evening = Evening(leaders, able, may_lead, lead)
     while evening.run(topics):
         pass
-
-
-def _warnings(placement: Placement, leaving: Collection[int]) -> Iterator[str]:
-    brokers = placement.state.brokers.values()
-    if down := [one.id for one in brokers if not one.is_up and one.id not in leaving]:
-        yield f"brokers that are down keep their replicas, and get no others: {_some(down)}"
-    if placement.stuck:
-        names = sorted(f"{topic}-{index}" for topic, index in placement.stuck)
-        yield f"partitions without a leader stay where they are: {_some(names)}"
-    if placement.fixed - placement.stuck:
-        cordoned = _some([one.id for one in brokers if one.is_cordoned and one.id not in leaving])
-        yield f"the partitions of cordoned brokers stay, unless you remove these: {cordoned}"
-    racks = len({one.rack for one in brokers if one.rack})
-    crowded = Counter(
-        name.topic
-        for name, replicas in placement.replicas.items()
-        if len({placement.racks[one] for one in replicas}) < min(racks, len(replicas))
-    )
-    if crowded:
-        yield f"too few racks are left to spread these topics as far as before: {_some(crowded)}"
-    if full := [one.id for one in brokers if placement.room(one.id) < 0 and one.id not in leaving]:
-        yield f"the disks of these brokers will be more than {FULLEST:.0%} full: {_some(full)}"

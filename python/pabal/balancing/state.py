@@ -9,9 +9,26 @@ from pabal import _requests
 from pabal._requests import Client
 from pabal.descriptions import LogDir, TopicPartition
 
-__all__ = ["BrokerState", "ClusterState", "PartitionPlace", "read_state", "replica_sizes"]
+__all__ = [
+    "BrokerState",
+    "ClusterState",
+    "Directory",
+    "PartitionPlace",
+    "read_state",
+    "replica_sizes",
+]
 
 CORDON = "cordoned.log.dirs"
+
+
+class Directory(NamedTuple):
+    """A log directory. ``used_share`` is that of its volume, from 0 to 1."""
+
+    path: str
+    replica_count: int = 0
+    used_share: float = 0.0
+    is_cordoned: bool = False
+    has_failed: bool = False
 
 
 class BrokerState(NamedTuple):
@@ -23,6 +40,7 @@ class BrokerState(NamedTuple):
     is_cordoned: bool = False
     disk_bytes: int = 0
     used_bytes: int = 0
+    directories: tuple[Directory, ...] = ()
 
 
 class PartitionPlace(NamedTuple):
@@ -68,8 +86,9 @@ def read_state(admin: Client) -> ClusterState:
     }
     for broker, node in nodes.items():
         disk = (0, 0) if is_shared else disks.get(broker, (0, 0))
-        is_cordoned = broker in directories and _is_cordoned(admin, broker, directories[broker])
-        brokers[broker] = BrokerState(broker, node.rack, broker in up, is_cordoned, *disk)
+        own = _directories(admin, broker, directories[broker]) if broker in directories else ()
+        is_cordoned = bool(own) and all(one.is_cordoned for one in own)
+        brokers[broker] = BrokerState(broker, node.rack, broker in up, is_cordoned, *disk, own)
     return ClusterState(dict(sorted(brokers.items())), dict(sorted(partitions.items())))
 
 
@@ -92,7 +111,16 @@ def _disk(directories: tuple[LogDir, ...]) -> tuple[int, int]:
     return sum(total for total, _ in volumes), sum(total - free for total, free in volumes)
 
 
-def _is_cordoned(admin: Client, broker: int, directories: tuple[LogDir, ...]) -> bool:
+def _directories(admin: Client, broker: int, found: tuple[LogDir, ...]) -> tuple[Directory, ...]:
     entry = _requests.configs.describe(admin, "broker", str(broker)).get(CORDON)
-    paths = {path.strip() for path in ((entry and entry.value) or "").split(",")}
-    return "*" in paths or paths >= {directory.path for directory in directories}
+    cordoned = {path.strip() for path in ((entry and entry.value) or "").split(",")}
+    return tuple(
+        Directory(
+            one.path,
+            sum(not replica.is_future for replica in one.replicas.values()),
+            1 - (one.usable_bytes or 0) / one.total_bytes if one.total_bytes else 0.0,
+            is_cordoned="*" in cordoned or one.path in cordoned,
+            has_failed=one.error is not None,
+        )
+        for one in found
+    )

@@ -19,6 +19,7 @@ from pabal._base.guesses import guiding
 from pabal._base.properties import topic_properties
 from pabal._base.real_time import monotonic
 from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
+from pabal.balancing.scope import Topics
 from pabal.cluster import access, resizing
 from pabal.cluster.access import Resources
 from pabal.cluster.broker import Broker, Isolation, start_brokers
@@ -642,6 +643,8 @@ class Cluster:
         self,
         *,
         replication_factors: Mapping[str, int] | None = None,
+        only: Topics | None = None,
+        exclude: Topics = (),
         throttle: int | None = DEFAULT_THROTTLE,
         dry_run: bool = False,
         timeout: Duration | None = None,
@@ -651,7 +654,9 @@ class Cluster:
         Parameters
         ----------
         replication_factors : mapping of str to int, optional
-            The topics that are to get more or fewer replicas.
+            The topics that are to get more or fewer replicas. No other topic changes then.
+        only, exclude : str or iterable of str, optional
+            The only topics that may change, and those that must not.
         dry_run : bool
             Only return the plan, which shows the moves and has a method ``run``.
         throttle, timeout
@@ -671,7 +676,9 @@ class Cluster:
         >>> [partition.leader for partition in orders.describe()]
         [1, 0]
         """
-        return resizing.balance(self._open(), replication_factors, throttle, dry_run, timeout)
+        return resizing.balance(
+            self._open(), replication_factors, only, exclude, throttle, dry_run, timeout
+        )
 
     def controller(self, *, timeout: Duration = 30.0) -> Broker:
         """The broker that is the active controller.

@@ -11,6 +11,7 @@ from pabal._base.arguments import flag
 from pabal._base.duration import Duration
 from pabal._base.real_time import monotonic, time_until
 from pabal.balancing.plan import Plan
+from pabal.balancing.scope import Topics
 from pabal.cluster.broker import Broker
 from pabal.cluster.defaults import REPLICATION_FACTORS
 from pabal.cluster.parts import Parts
@@ -79,11 +80,13 @@ def _make_voters_dynamic(parts: Parts, deadline: float) -> None:
 def balance(
     parts: Parts,
     factors: Mapping[str, int] | None,
+    only: Topics | None,
+    exclude: Topics,
     throttle: int | None,
     dry_run: bool,
     timeout: Duration | None,
 ) -> Plan:
-    plan = _plan(parts, (), factors)
+    plan = _plan(parts, (), factors, only, exclude)
     if not flag(dry_run, "dry_run"):
         plan.run(throttle=throttle, timeout=timeout)
     return plan
@@ -144,7 +147,13 @@ def _running(parts: Parts) -> list[Broker]:
     return [one for one in parts.brokers if one.is_running and not one.is_paused]
 
 
-def _plan(parts: Parts, leaving: Sequence[int], factors: Mapping[str, int] | None) -> Plan:
+def _plan(
+    parts: Parts,
+    leaving: Sequence[int],
+    factors: Mapping[str, int] | None,
+    only: Topics | None = None,
+    exclude: Topics = (),
+) -> Plan:
     """Plan once the controller knows which brokers run."""
     running = {one.id for one in _running(parts)}
     if not parts.network.is_cut:
@@ -154,7 +163,7 @@ def _plan(parts: Parts, leaving: Sequence[int], factors: Mapping[str, int] | Non
             what="the controller's list of running brokers",
             timeout=_TIMEOUT,
         )
-    return Plan(lambda: parts.new_admin(monotonic() + _TIMEOUT), leaving, factors)
+    return Plan(lambda: parts.new_admin(monotonic() + _TIMEOUT), leaving, factors, only, exclude)
 
 
 def discard(parts: Parts, brokers: Sequence[Broker]) -> None:

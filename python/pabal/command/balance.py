@@ -36,8 +36,15 @@ def add_options(parser: CommandParser) -> None:
         "--topic", action="append", default=[], help="a topic for --replication-factor; repeatable"
     )
     parser.add_argument(
-        "--replication-factor", type=replication_factor, metavar="COUNT", help="their new one"
+        "--replication-factor",
+        type=replication_factor,
+        metavar="COUNT",
+        help="their new one; other topics stay as they are",
     )
+    for name, text in (("--only", "change only"), ("--exclude", "do not change")):
+        parser.add_argument(
+            name, action="append", metavar="TOPIC", help=f"{text} this topic; repeatable"
+        )
     parser.add_argument(
         "--throttle",
         type=byte_rate,
@@ -52,9 +59,11 @@ def add_options(parser: CommandParser) -> None:
 
 def _balance(options: Namespace) -> int:
     if bool(options.topic) != (options.replication_factor is not None):
-        raise PabalError("--topic and --replication-factor need each other")
+        raise PabalError("--topic and --replication-factor need each other; see also --only")
     if options.cancel and (options.dry_run or options.remove or options.topic):
         raise PabalError("--cancel takes none of --dry-run, --remove and --topic")
+    if options.cancel and (options.only or options.exclude):
+        raise PabalError("--cancel ends all moves, so it takes neither --only nor --exclude")
     with administrator(options) as admin, user_errors():
         if options.cancel:
             cancelled = cancel_moves(admin)
@@ -63,7 +72,13 @@ def _balance(options: Namespace) -> int:
             print(f"{counted(cancelled, 'move')} cancelled")
             return 0
         factors = dict.fromkeys(options.topic, options.replication_factor or 0)
-        plan = plan_balance(admin, remove=options.remove, replication_factors=factors)
+        plan = plan_balance(
+            admin,
+            remove=options.remove,
+            replication_factors=factors,
+            only=options.only,
+            exclude=options.exclude or (),
+        )
         if not options.json:
             print(plan, flush=True)
         with warnings.catch_warnings():
@@ -74,13 +89,19 @@ def _balance(options: Namespace) -> int:
     if options.json:
         return print_json(_document(plan))
     if not options.dry_run:
-        print("\nthe cluster is balanced" if not plan.warnings else "\nthe moves have ended")
+        print(f"\n{_result(plan)}")
         for broker in options.remove:
             print(
                 f"broker {broker} is empty: take it out of the quorum if it votes (pabal quorum "
                 f"remove), stop it, and run pabal kafka-cluster unregister --id {broker}"
             )
     return 0
+
+
+def _result(plan: Plan) -> str:
+    if not (plan.warnings or plan.notes):
+        return "the cluster is balanced"
+    return "the moves have ended" if plan.moves else "nothing was moved"
 
 
 def _run(plan: Plan, throttle: int | None) -> None:
@@ -98,4 +119,5 @@ def _document(plan: Plan) -> dict[str, Any]:
             for broker, before in plan.before.items()
         ],
         "warnings": plan.warnings,
+        "notes": plan.notes,
     }
